@@ -20,7 +20,7 @@ use crate::authorization::VoteBrief;
 use crate::ledger::signing::ProposalDraft;
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
-use crate::values::id::{NodeId, ProposalId, Subject};
+use crate::values::id::{NodeId, ProposalId};
 use crate::values::label::Prose;
 use crate::values::time::Timestamp;
 
@@ -145,8 +145,6 @@ pub enum Caution {
     OtherGrant(ProposalId),
     /// This vote revokes the subject, and the member has not approved it.
     OpenRevocation(ProposalId),
-    /// Neither a grant nor a proposal for one has ever named this subject.
-    UnknownSubject(Subject),
     /// The statement is dated ahead of the clock.
     DatedAhead,
     /// What the change of members means for a cluster.

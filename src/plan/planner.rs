@@ -173,9 +173,6 @@ impl<'a> Planner<'a> {
                     draft.description = reason.clone();
                     votes.push(self.join_stop(plan, &draft, reason)?);
                 }
-                if !self.signed.proposals.has_grant_proposal(subject.as_str()) {
-                    plan.cautions.push(Caution::UnknownSubject(subject.clone()));
-                }
                 if !revokes && votes.is_empty() {
                     self.name_open_revocations(plan, &subject);
                 }

@@ -36,7 +36,7 @@ pub fn show() -> Outcome {
     Ok(())
 }
 
-fn approved(systems: usize) -> Outcome<TestGroup> {
+pub fn approved(systems: usize) -> Outcome<TestGroup> {
     let mut group = TestGroup::signing(
         SignatureMode::MlDsa(KeyAlgorithm::MlDsa44),
         Policy::default(),

@@ -17,6 +17,7 @@ mod idle;
 mod inventory;
 mod members;
 mod pages;
+mod plans;
 mod program;
 mod records;
 mod replicas;
@@ -49,7 +50,7 @@ How long Althing takes beside programs that do a part of its work, as a table.
 Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
-pages, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
+pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
 `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
@@ -100,6 +101,7 @@ fn run() -> Outcome {
         ("cluster", cluster::measure),
         ("idle", idle::traffic),
         ("pages", pages::show),
+        ("plans", plans::show),
         ("inventory", inventory::show),
         ("formats", records::formats),
         ("records", records::log),

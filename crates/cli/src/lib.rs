@@ -35,7 +35,7 @@ use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::process::ExitCode;
 
-use clap::error::ErrorKind;
+use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{CommandFactory as _, FromArgMatches as _};
 
 use args::{CliArgs, CliCommand};
@@ -96,6 +96,15 @@ fn usage_error(usage: &clap::Error) -> ExitCode {
             overview::daily().render_help().ansi()
         );
         return ExitReason::Usage.into();
+    }
+    if matches!(usage.get(ContextKind::InvalidSubcommand), Some(ContextValue::String(word)) if word == "revoke")
+        && !std::env::args_os().any(|argument| argument == "--json")
+    {
+        let failure = CliError::usage("usage", "there is no command `revoke`").hint(
+            "to revoke a model or agent: `althing stop NAME --revoke --reason TEXT`; \
+             for one of its grants: `althing propose revoke-model NAME --grant ID --title TEXT`",
+        );
+        return CliOutput::default().failure(&failure).into();
     }
     // What was meant can't be parsed, but a program that asked for JSON can't read anything else.
     if std::env::args_os().any(|argument| argument == "--json") {

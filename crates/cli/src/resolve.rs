@@ -1,37 +1,128 @@
 //! From what a user types to the id that is meant: whole, by a unique prefix, or by name.
 
+use std::collections::BTreeSet;
+
 use super::error::CliError;
 use super::exit::ExitReason;
 use super::style::escaped;
+use althing::authorization::Standings;
 use althing::rules::State;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
-use althing::{GrantKind, SubjectName};
+use althing::{Action, GrantKind, ProposalStatus, SubjectName};
 
-/// The proposal whose id starts with `text`, or the one that is open on this subject.
-pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
-    let name = text.parse::<SubjectName>().ok();
-    let subjects = name.map(|name| {
-        [GrantKind::Model, GrantKind::Agent].map(|kind| name.subject(kind).to_string())
-    });
-    let is_meant = |subject: String| {
-        subject == text || subjects.iter().flatten().any(|meant| *meant == subject)
+/// The subjects that a text can name: a model, an agent, a member, or `*`.
+pub fn subjects(state: &State, text: &str) -> BTreeSet<String> {
+    let mut subjects = BTreeSet::new();
+    if let Ok(name) = text.parse::<SubjectName>() {
+        subjects.extend(
+            [GrantKind::Model, GrantKind::Agent].map(|kind| name.subject(kind).to_string()),
+        );
+    } else if text == "*" {
+        subjects.insert(text.to_owned());
+    }
+
+    // A model keeps its name even if a member has the same.
+    if subjects
+        .iter()
+        .all(|subject| state.proposals.about(subject).next().is_none())
+    {
+        subjects.extend(state.members.named(text).map(|(node, _)| node.to_string()));
+        for vote in state.proposals.open() {
+            if matches!(&vote.content.action, Action::AddNode(new) if new.name.as_str() == text) {
+                subjects.extend(vote.content.action.subject());
+            }
+        }
+    }
+    subjects
+}
+
+/// For each subject that `text` can name, the last vote to end that is of the needed kind.
+fn latest<'a>(
+    state: &'a State,
+    text: &str,
+    is_needed: impl Fn(&ProposalState) -> bool,
+) -> Vec<&'a ProposalState> {
+    let last_about = |subject: String| {
+        let needed = state
+            .proposals
+            .about(&subject)
+            .filter(|vote| is_needed(vote));
+        needed.max_by_key(|vote| vote.ended.as_ref().map(|end| end.entry))
     };
-    let is_about = |it: &&ProposalState| it.content.action.subject().is_some_and(is_meant);
+    subjects(state, text)
+        .into_iter()
+        .filter_map(last_about)
+        .collect()
+}
+
+fn choice(vote: &ProposalState) -> String {
+    let title = escaped(vote.content.title.as_str());
+    format!(
+        "{} ({}, \"{title}\")",
+        vote.id.short(),
+        vote.content.action.kind()
+    )
+}
+
+/// The proposal whose id starts with `text`. A name means the only open vote on it, or else the latest one.
+pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
+    let subjects = subjects(state, text);
+    let is_about = |vote: &&ProposalState| {
+        vote.content
+            .action
+            .subject()
+            .is_some_and(|subject| subjects.contains(&subject))
+    };
     let mut matching: Vec<_> = state.proposals.with_id_prefix(text).collect();
     matching.extend(state.proposals.open().filter(is_about));
-    matching.sort_by_key(|it| it.entry);
-    matching.dedup_by_key(|it| it.entry);
-    unique("proposal", text, matching, |it| it.id.to_string())
+    if matching.is_empty() {
+        matching = latest(state, text, |_| true);
+    }
+
+    matching.sort_by_key(|vote| vote.entry);
+    matching.dedup_by_key(|vote| vote.entry);
+    unique("proposal", text, matching, |vote| choice(vote))
         .map_err(|failure| failure.hint("`althing proposal list` shows them"))
 }
 
-/// The grant whose id starts with `text`.
+/// As [`proposal`], but a name means its latest freeze or revocation that passed.
+pub fn stop<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
+    let stops = latest(state, text, |vote| {
+        vote.content.action.is_stop() && vote.status == ProposalStatus::Passed
+    });
+    if stops.is_empty() || state.proposals.with_id_prefix(text).next().is_some() {
+        return proposal(state, text);
+    }
+    unique("proposal", text, stops, |vote| choice(vote))
+}
+
+/// The grant whose id starts with `text`. A name means its only live grant, or else its latest one.
 pub fn grant(state: &State, text: &str) -> Result<GrantId, CliError> {
-    let ids = state.proposals.with_id_prefix(text).map(|vote| vote.id);
-    let matching = ids.filter(|id| state.grants.get(*id).is_some());
-    unique("grant", text, matching.collect(), GrantId::to_string)
-        .map_err(|failure| failure.hint("`althing grants` shows them"))
+    let is_grant = |vote: &ProposalState| state.grants.get(vote.id).is_some();
+    let mut matching = Vec::from_iter(
+        state
+            .proposals
+            .with_id_prefix(text)
+            .filter(|vote| is_grant(vote)),
+    );
+    if matching.is_empty()
+        && let Ok(name) = text.parse::<SubjectName>()
+    {
+        let standings = Standings::of(state);
+        for kind in [GrantKind::Model, GrantKind::Agent] {
+            let live = standings.live_grants(kind, &name.subject(kind), state.now);
+            matching.extend(live.filter_map(|grant| state.proposals.get(grant.id)));
+        }
+    }
+    if matching.is_empty() {
+        matching = latest(state, text, is_grant);
+    }
+
+    let found = unique("grant", text, matching, |vote| choice(vote));
+    Ok(found
+        .map_err(|failure| failure.hint("`althing grants` shows them"))?
+        .id)
 }
 
 /// Finds the member with this name, or the current or former member whose id starts with `text`.

@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use etcetera::BaseStrategy as _;
+use rustix::termios::{QueueSelector, tcflush};
 use zeroize::Zeroizing;
 
 use crate::error::CliError;
@@ -213,8 +214,7 @@ impl CliSession {
         usual: Answer,
         (code, declined): (&str, &str),
     ) -> Result<(), CliError> {
-        let agrees = || ask(question, usual, io::stdin().lock(), io::stderr()).unwrap_or(false);
-        if self.may_ask() && !agrees() {
+        if self.may_ask() && !ask_terminal(question, usual) {
             return Err(CliError::new(ExitReason::Failure, code, declined));
         }
         Ok(())
@@ -307,6 +307,12 @@ impl CliSession {
 enum Answer {
     Yes,
     No,
+}
+
+/// Asks the person at the terminal. What was typed or pasted before the question appeared does not answer it.
+fn ask_terminal(question: &str, usual: Answer) -> bool {
+    let is_flushed = tcflush(io::stdin(), QueueSelector::IFlush).is_ok();
+    is_flushed && ask(question, usual, io::stdin().lock(), io::stderr()).unwrap_or(false)
 }
 
 /// Asks a question. The end of the input counts as no.

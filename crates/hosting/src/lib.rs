@@ -49,8 +49,8 @@ pub use history::RestoredEntries;
 pub use login::HostLogin;
 pub use machine_key::MachineKey;
 pub use node::{
-    Declined, Node, NodeBuilder, NodeError, NodeReport, Reach, StopOutcome, StopRequest,
-    Submission, SyncReport,
+    AlsoSigned, Committed, Declined, Node, NodeBuilder, NodeError, NodeReport, Reach, StopOutcome,
+    StopRequest, Submission, SyncReport,
 };
 pub use protocol::stops::{StopProgress, StopState};
 pub use published::compare_published;
@@ -72,8 +72,8 @@ pub mod internal {
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
-        ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Replication, Serving,
-        StopSigning, SyncOptions, check_address, sign_first_ballot,
+        ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Plans, Replication,
+        Serving, SyncOptions, check_address,
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};

@@ -3,6 +3,7 @@
 //! Everything here blocks and takes its time from the ledger's clock. The command line and the server only parse and
 //! format around it, so simulations run the same code.
 
+mod actions;
 mod builder;
 mod cluster;
 mod confirm;
@@ -22,10 +23,7 @@ mod record;
 mod report;
 mod requests;
 mod restoring;
-mod signing;
 mod snapshot;
-mod stop;
-mod stop_outcome;
 mod submit;
 mod sync;
 
@@ -49,6 +47,7 @@ use althing::side_files::CLUSTER;
 use althing::storage::Upstream;
 use althing::{Context, Head, Ledger, SubjectName, Subscription, Timestamp};
 
+pub use actions::{AlsoSigned, Committed, Plans, StopOutcome, StopRequest, Submission};
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
@@ -56,13 +55,10 @@ pub use heartbeats::FindVotingKey;
 pub use leasing::OpenLease;
 pub use mesh::Mesh;
 pub use outcomes::ConfirmedStop;
-pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication, StopSigning};
+pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication};
 pub use receipts::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
 pub use report::{NodeReport, Reach};
-pub use signing::{Submission, sign_first_ballot};
 pub use snapshot::BackgroundReplay;
-pub use stop::StopRequest;
-pub use stop_outcome::StopOutcome;
 pub use sync::{SyncOptions, SyncReport};
 
 /// An installation: a ledger directory with its keys, as the host, a replica or a cluster node.

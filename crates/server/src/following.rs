@@ -10,12 +10,9 @@ use tokio::time::sleep;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::ledger::signing::JournaledKey;
-use althing::{Command, Entry, Member, Timestamp};
-use althing_hosting::internal::{Reason, StopSigning};
+use althing::{Command, Entry, Member};
+use althing_hosting::internal::{Plans, Reason};
 use althing_hosting::{CopyError, HostError, MachineKey, Node, NodeError};
-
-/// How a statement gets its date.
-pub(crate) type Clock = fn(&Node) -> Result<Timestamp, NodeError>;
 
 /// The shortest time between two looks for identical stops.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -31,23 +28,25 @@ pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
             .last_view()
             .and_then(|view| service.signs_for(&view.state));
         let has_unsigned = service.on_node(move |node| {
-            Ok(member
-                .is_some_and(|member| !StopSigning::of(node).unsigned_stops(member).is_empty()))
+            Ok(member.is_some_and(|member| !Plans::of(node).unsigned_stops(member).is_empty()))
         });
         if has_unsigned.await.unwrap_or(false) {
             let mut key = signer.lock().await;
-            let signed = service
-                .prepare_signer(&mut key, |node| StopSigning::of(node).stop_time())
-                .await;
-            match signed.and_then(|_| {
-                Ok(block_in_place(|| {
-                    StopSigning::of(&service.node).sign_identical_stops(&mut key)
-                })?)
-            }) {
-                Ok(signed) => tracing::info!(
-                    ?signed,
-                    "approved stops that are identical to an approved one"
-                ),
+            match service.follow_rotation(&mut key).await {
+                Ok(()) => {
+                    for twin in block_in_place(|| {
+                        Plans::of(&service.node).approve_identical_stops(&mut key)
+                    }) {
+                        match twin.error {
+                            None => {
+                                tracing::info!(signed = ?twin.proposal, "approved a stop that is identical to an approved one")
+                            }
+                            Some(detail) => {
+                                tracing::warn!(detail, "an identical stop was not approved")
+                            }
+                        }
+                    }
+                }
                 Err(HttpError { code, detail, .. }) => {
                     tracing::warn!(code, detail, "an identical stop was not approved")
                 }
@@ -71,14 +70,8 @@ impl Service {
         Ok(done.map_err(|error| HttpError::internal("server.panic", error))??)
     }
 
-    /// Gets the server's voting key ready: follows a rotation, and refuses a clock that is known to be wrong. Returns
-    /// the date for a statement.
-    pub(crate) async fn prepare_signer(
-        &self,
-        key: &mut JournaledKey,
-        clock: Clock,
-    ) -> Result<Timestamp, HttpError> {
-        let now = self.on_node(clock).await?;
+    /// Replaces the server's voting key if its member has rotated it.
+    pub(crate) async fn follow_rotation(&self, key: &mut JournaledKey) -> Result<(), HttpError> {
         let state = Arc::clone(&self.view().await?.state);
         let member = self
             .signs_for(&state)
@@ -90,7 +83,7 @@ impl Service {
         {
             *key = stored.open().map_err(|error| HttpError::from(&error))?;
         }
-        Ok(now.max(state.now))
+        Ok(())
     }
 
     /// Has commands recorded, here or by the host; one answer for each.
@@ -99,20 +92,7 @@ impl Service {
         commands: Vec<Command>,
     ) -> Result<Vec<Result<Vec<Entry>, HttpError>>, HttpError> {
         self.on_node(move |node| {
-            let failed = |error: NodeError| {
-                let progress = error
-                    .is_kept()
-                    .then(|| node.stop_progress_of(&commands))
-                    .flatten();
-                let mut problem = match error {
-                    NodeError::Ledger(error) => HttpError::from(error),
-                    error => error.into(),
-                };
-                if let Some(progress) = progress {
-                    problem.detail = format!("{progress} ({})", problem.detail);
-                }
-                problem
-            };
+            let failed = |error| not_recorded(node, error, &commands);
             let outcomes = node.submit_each(&commands).map_err(failed);
             Ok(outcomes.map(|outcomes| {
                 outcomes
@@ -123,6 +103,19 @@ impl Service {
         })
         .await?
     }
+}
+
+/// The response for statements that were not recorded, with what is true of a stop among them.
+pub(crate) fn not_recorded(node: &Node, error: NodeError, commands: &[Command]) -> HttpError {
+    let is_kept = error.is_kept();
+    let mut problem = match error {
+        NodeError::Ledger(error) => HttpError::from(error),
+        error => error.into(),
+    };
+    if is_kept && let Some(progress) = node.stop_progress_of(commands) {
+        problem.detail = format!("{progress} ({})", problem.detail);
+    }
+    problem
 }
 
 impl From<NodeError> for HttpError {

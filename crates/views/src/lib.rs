@@ -20,7 +20,7 @@ pub mod model;
 #[doc(hidden)]
 pub mod moment;
 pub mod nodes;
-mod overlap;
+
 pub mod overview;
 pub mod pages;
 pub mod proposals;

@@ -147,9 +147,6 @@ impl DemoStage<'_> {
             DemoScene::MakesKey(name) => {
                 self.run(&format!("key new {name} --quiet"), ExitReason::Ok)
             }
-            DemoScene::Quietly(command) => {
-                self.run(&format!("{} --quiet", self.show(command)?), ExitReason::Ok)
-            }
             DemoScene::Runs(command, expected) => self.run(&self.show(command)?, *expected),
             DemoScene::Starts(command) => self.start_process(&self.show(command)?),
             DemoScene::Stops => self.await_stop(),
@@ -283,12 +280,7 @@ impl DemoStage<'_> {
             states_equal: before == after,
             commands: STORY
                 .iter()
-                .filter(|it| {
-                    matches!(
-                        it,
-                        DemoScene::Runs(..) | DemoScene::Quietly(_) | DemoScene::Starts(_)
-                    )
-                })
+                .filter(|it| matches!(it, DemoScene::Runs(..) | DemoScene::Starts(_)))
                 .count(),
             kept: None,
         })

@@ -7,13 +7,14 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use super::signing::approval;
+use super::planning::sign_unasked;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{TextGrid, escaped};
-use althing::{Command, Subject, Timestamp};
+use althing::plan::Intent;
+use althing::{Subject, Timestamp};
 use althing_logs::Workbook;
 use althing_views::model::columns::{Field, Mapping, Register};
 use althing_views::model::facts::{FactChange, SystemFacts};
@@ -336,14 +337,12 @@ pub fn run(
         let current = plan_in(&session.view()?.state, &terms);
         plan.today.retain(|system| current.today.contains(system));
         for system in &plan.today {
-            let (state, now) = (session.view()?.state, session.now());
-            let signed = signer.propose(system.draft.clone(), &state, now)?;
-            let proposal = Command::Propose(signed.clone());
-            let vote = import
-                .approve
-                .then(|| approval(&mut signer, &signed, &state, now))
-                .transpose()?;
-            session.submit(&Vec::from_iter([proposal].into_iter().chain(vote)))?;
+            let draft = system.draft.clone();
+            let intent = match import.approve {
+                true => Intent::propose_and_approve(draft, Default::default()),
+                false => Intent::propose(draft),
+            };
+            sign_unasked(&mut signer, &intent, session)?;
         }
     }
     let rows = plan.today.iter().map(|system| ImportedRow {

@@ -3,16 +3,17 @@
 use clap::Args;
 use serde::Serialize;
 
-use super::preview;
-use super::signing::{SigningArgs, sign_and_approve};
+use super::planning::sign;
+use super::signing::SigningArgs;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::bold;
+use althing::plan::Intent;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
-use althing::{Command, Timestamp, Weight};
+use althing::{Timestamp, Weight};
 use althing_server::PublicUrl;
 use althing_server::invitations::{InvitationError, Invitations};
 use althing_views::wording::names::PersonName;
@@ -122,28 +123,22 @@ fn confirm(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let dir = session.dir()?;
-    sign_and_approve(
-        &invite.signing,
-        session,
-        output,
-        |signer, state, now| {
-            let invitations = Invitations::new(dir, state, now);
-            let person = invitations.identify(&invite.person, true)?;
-            let draft = invitations.admission(&person.name, fingerprint)?.draft();
-            let mut draft =
-                draft.map_err(|problem| CliError::usage("key.claim", problem.to_string()))?;
-            if let althing::Action::AddNode(new) = &mut draft.action {
-                new.weight = invite.weight.unwrap_or(new.weight);
-                new.roles.extend(invite.roles.iter().cloned());
-            }
-            let shown = preview::text("You propose and approve this:", &draft.action, state);
-            let command = Command::Propose(signer.propose(draft, state, now)?);
-            invite.signing.judge(&command, state, now)?;
-            session.confirm(&shown)?;
-            Ok(command)
-        },
-        true,
-    )
+    sign(&invite.signing, session, output, |state| {
+        let invitations = Invitations::new(dir, state, session.now());
+        let person = invitations.identify(&invite.person, true)?;
+        let draft = invitations.admission(&person.name, fingerprint)?.draft();
+        let mut draft =
+            draft.map_err(|problem| CliError::usage("key.claim", problem.to_string()))?;
+        if let althing::Action::AddNode(new) = &mut draft.action {
+            new.weight = invite.weight.unwrap_or(new.weight);
+            new.roles.extend(invite.roles.iter().cloned());
+        }
+        // A file holds one statement.
+        Ok(match invite.signing.out {
+            Some(_) => Intent::propose(draft),
+            None => Intent::propose_and_approve(draft, Default::default()),
+        })
+    })
 }
 
 impl From<InvitationError> for CliError {

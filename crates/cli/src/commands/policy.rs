@@ -15,6 +15,7 @@ use crate::style::{bold, escaped, fields};
 use althing::rules::action::Action;
 use althing::rules::policy::Policy;
 use althing::rules::{Constitution, State};
+use althing_views::wording::warnings::evasions;
 
 /// Show the requirements for grants.
 #[derive(Debug, Subcommand)]
@@ -81,6 +82,7 @@ impl LintReport {
             remarks: state
                 .lint()
                 .into_iter()
+                .chain(evasions(&state.policy))
                 .chain(state.spelling_warnings(&Action::UpdatePolicy {
                     policy: state.policy.clone(),
                 }))
@@ -92,6 +94,7 @@ impl LintReport {
     /// Before a group is founded, only the policy itself can be checked.
     fn without_group(policy: &Policy) -> Self {
         let mut remarks = policy.spelling_warnings();
+        remarks.extend(evasions(policy));
         for requirement in &policy.requirements {
             let roles = requirement.roles.iter().filter(|(_, needed)| **needed > 0);
             remarks.extend(roles.map(|(role, needed)| {

@@ -1,97 +1,94 @@
-//! Previews of actions as text: what is signed is what is shown.
+//! Plans and actions as text: what is signed is what is shown.
 
-use crate::error::CliError;
-use crate::session::CliSession;
-use crate::style::{TextGrid, bold, escaped};
-use althing::rules::State;
-use althing::rules::action::Action;
-use althing::rules::kind::GrantKind;
-use althing::rules::preview::PreviewedChange;
-use althing::rules::state::ProposalState;
-use althing_hosting::internal::ClusterRole;
-use althing_views::wording::consequences;
+use super::proposal::facts;
+use crate::style::{TextGrid, bold, escaped, escaped_lines};
+use althing::plan::{PlanStep, Prospect, StatementDraft};
+use althing::rules::preview::{Preview, PreviewedChange};
+use althing::{Action, Decision, State};
 use althing_views::wording::names::spelled_out;
-use althing_views::wording::progress;
+use althing_views::wording::plan::WordedPlan;
 
-/// The action in a sentence, and a table of what changes, below a heading.
+/// An action in a sentence, with its table of changes and its warnings, below a heading.
 pub fn text(heading: &str, action: &Action, state: &State) -> String {
-    with_warning(
-        heading,
-        action,
-        state,
-        progress::warning(state, action, state.now),
-    )
-}
-
-/// What Reject will do.
-pub fn if_rejected(action: &Action, state: &State) -> String {
-    format!(
-        "{}\n\n",
-        escaped(&consequences::of_rejecting(state, action, state.now))
-    )
-}
-
-/// The warning for a change of a cluster's members. Where no preview is shown, it is printed by itself.
-pub fn for_cluster(
-    action: &Action,
-    state: &State,
-    session: &CliSession,
-) -> Result<String, CliError> {
-    let Some(warning) = ClusterRole::of(session.node()?).cluster_warning(state, action) else {
-        return Ok(String::new());
-    };
-    if !session.has_shown() {
-        session.warn(&escaped(&warning));
-    }
-    Ok(format!("! {}\n\n", escaped(&warning)))
-}
-
-/// What a decided proposal said. Compared with today's state, one that has passed would seem to change nothing.
-pub fn decided(heading: &str, proposal: &ProposalState, state: &State) -> String {
-    let sentence = state.preview_of(proposal).sentence;
-    format!("{heading}\n\n  {}\n\n", bold(&escaped(&sentence)))
-}
-
-/// As [`text`], with `further` after the action's own warnings.
-pub fn with_warning(
-    heading: &str,
-    action: &Action,
-    state: &State,
-    further: Option<String>,
-) -> String {
     let preview = state.preview(action);
-    let mut text = format!(
-        "{heading}\n\n  {}\n",
-        bold(&escaped(&spelled_out(&preview.sentence)))
-    );
-    if !preview.changes.is_empty() {
-        text.push('\n');
-        text += &changes(&preview.changes);
-    }
-    for warning in preview.warnings.iter().chain(&further) {
-        text += &format!("\n! {}\n", escaped(warning));
-    }
-    if ends_nothing(action, state) {
-        text += "\n! This subject has no such grant. Check the name.\n";
-    }
-    let subject = action.subject().and_then(|subject| subject.parse().ok());
-    if let Some(near) = subject.and_then(|subject| althing::names::suggestion(state, &subject)) {
-        text += &format!("\n! This name is new. The group already knows a similar one: {near}\n");
-    }
-    text.push('\n');
-    text
+    format!(
+        "{heading}\n{}{}\n",
+        terms(&preview),
+        lines("! ", &preview.warnings)
+    )
 }
 
-/// Returns whether a subject without grants is to lose them: perhaps somebody has mistyped it in a hurry.
-fn ends_nothing(action: &Action, state: &State) -> bool {
-    let (kind, terms) = match action {
-        Action::RevokeModel(terms) => (GrantKind::Model, terms),
-        Action::RevokeAgent(terms) => (GrantKind::Agent, terms),
-        Action::RevokeDelegation(terms) => (GrantKind::Delegation, terms),
-        _ => return false,
+/// A plan. Without `has_verdict`, it does not say what the vote still needs.
+pub fn plan(worded: &WordedPlan, state: &State, has_verdict: bool) -> String {
+    let steps = &worded.plan.steps;
+    let mut text = String::from_iter(steps.iter().map(|step| signed_terms(step, state)));
+    if steps.is_empty() {
+        text += "It is stopped already.\n";
+    }
+    text += &lines("  ", &worded.background);
+
+    let is_late = steps.iter().any(|step| step.consequences.is_none());
+    let decides = steps
+        .iter()
+        .all(|step| step.prospect == Prospect::DecidesNow);
+    if has_verdict || is_late || decides {
+        text += &lines("", &worded.verdict);
+    }
+    // Until the decision gives it dates, a single change only repeats the terms.
+    if decides {
+        text += &lines("  ", &worded.changes);
+    } else if worded.changes.len() > 1 {
+        text += &format!("If it passes:\n{}", lines("  ", &worded.changes));
+    }
+
+    text += &lines("", &worded.also_signs);
+    text += &lines("! ", &worded.warnings);
+    text += &lines("  ", &worded.hints);
+    text + "\n"
+}
+
+fn signed_terms(step: &PlanStep, state: &State) -> String {
+    let heading = match (&step.draft, step.decision()) {
+        (None, _) => "You have already approved this:",
+        (Some(StatementDraft::Proposal { .. }), None) => "You propose this:",
+        (Some(StatementDraft::Proposal { .. }), Some(_)) => "You propose and approve this:",
+        (_, Some(Decision::Approve)) => "You approve this:",
+        (_, Some(Decision::Reject)) => "You reject this:",
+        (_, Some(Decision::Abstain)) => "You abstain on this:",
+        (_, None) => "You are withdrawing:",
     };
-    let holds = |kind| state.grants.standing(kind, &terms.subject).next().is_some();
-    !(holds(kind) || kind == GrantKind::Agent && holds(GrantKind::Delegation))
+
+    let vote = step
+        .vote
+        .as_ref()
+        .and_then(|vote| state.proposals.get(vote.proposal));
+    let mut preview = vote.map_or_else(
+        || state.preview(&step.action),
+        |vote| state.preview_of(vote),
+    );
+    // The plan lists the grants that a revocation ends, and a decided vote changes nothing more.
+    if step.action.is_stop() || step.consequences.is_none() {
+        preview.changes.clear();
+    }
+    let stated = vote
+        .map(|vote| facts(&vote.content.parameters))
+        .unwrap_or_default();
+    format!("{heading}\n{}{stated}", terms(&preview))
+}
+
+fn terms(preview: &Preview) -> String {
+    let sentence = format!("  {}\n", bold(&escaped(&spelled_out(&preview.sentence))));
+    if preview.changes.is_empty() {
+        return sentence;
+    }
+    format!("{sentence}\n{}", changes(&preview.changes))
+}
+
+/// Indenting keeps a member's line breaks from passing for lines of the plan.
+fn lines(prefix: &str, sentences: &[String]) -> String {
+    let line =
+        |sentence: &String| format!("{prefix}{}\n", escaped_lines(sentence).join("\n    > "));
+    sentences.iter().map(line).collect()
 }
 
 /// Changes as a table of today and after.

@@ -17,7 +17,7 @@ use althing_views::model::outcome::Outcome;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
 use althing_views::wording::consequences;
-use althing_views::wording::names::spelled_out;
+use althing_views::wording::names::{Names, spelled_out};
 use althing_views::{View, text};
 
 /// Look at proposals.
@@ -46,7 +46,7 @@ pub struct ListProposalsArgs {
 /// Arguments of `proposal show`.
 #[derive(Debug, Args)]
 pub struct ShowProposalArgs {
-    /// The proposal's id or id prefix.
+    /// The proposal's id or id prefix, or the model or agent that it is about.
     proposal: String,
     #[command(flatten)]
     past: PastArgs,
@@ -140,11 +140,22 @@ pub fn facts(parameters: &serde_json::Map<String, serde_json::Value>) -> String 
         .collect()
 }
 
-/// The standing of a vote in lines, without the votes.
+/// A vote's id and result. `proposal show` has the count and the thresholds.
 pub fn brief(view: &ProposalView) -> Vec<(&'static str, String)> {
-    let id = view.summary.proposal_id.to_string();
-    let mut lines = vec![("proposal", bold(&id))];
-    lines.extend(standing(view));
+    let summary = &view.summary;
+    let mut status = bold(Outcome::of_summary(summary).name());
+    if view.ended.is_none() {
+        status += &format!(" until {} UTC", text::time(summary.deadline));
+    }
+
+    let mut lines = vec![
+        ("proposal", bold(&summary.proposal_id.to_string())),
+        ("status", status),
+    ];
+    if summary.status != ProposalStatus::Passed {
+        let reasons = view.ended.iter().flat_map(|end| &end.reasons);
+        lines.extend(reasons.map(|reason| ("", escaped(reason))));
+    }
     lines
 }
 
@@ -227,9 +238,16 @@ pub fn run(
             let found = session.state(show.past)?;
             let state = found.settled();
             let proposal = resolve::proposal(&state, &show.proposal)?;
+            let local = found.authorizer().map(|(authorizer, _)| authorizer);
             output.show(&ShownProposal {
                 view: ProposalView::of(&state, proposal),
-                consequences: consequences::all(&state, proposal, state.at),
+                consequences: consequences::all(
+                    &state,
+                    &Names::of(&state),
+                    local,
+                    proposal,
+                    state.at,
+                ),
             })?;
         }
     }

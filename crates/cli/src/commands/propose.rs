@@ -6,16 +6,16 @@ mod terms;
 
 use clap::{Args, Subcommand};
 
-use super::preview;
-use super::signing::{SigningArgs, sign_and_approve};
+use super::planning::PlanArgs;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::Intent;
+use althing::rules::State;
 use althing::rules::action::{Action, GrantTerms, RevocationTerms};
 use althing::rules::kind::GrantKind;
-use althing::rules::{Command, State};
 use althing::values::label::{Prose, Title};
 
 use group::{AddNodeArgs, ChangeNodeArgs, RemoveNodeArgs, ReplaceKeyArgs, UpdatePolicyArgs};
@@ -134,7 +134,7 @@ pub struct Proposed<T: Args> {
     #[arg(long, conflicts_with = "out")]
     approve: bool,
     #[command(flatten)]
-    signing: SigningArgs,
+    signing: PlanArgs,
 }
 
 /// Runs `althing propose`.
@@ -215,39 +215,20 @@ impl Desk<'_> {
         &self,
         (title, description): (&Title, &Prose),
         approve: bool,
-        signing: &SigningArgs,
+        signing: &PlanArgs,
         action: impl Fn(&State) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        sign_and_approve(
-            signing,
-            self.session,
-            self.output,
-            |signer, state, now| {
-                let action = action(state)?;
-                let mut shown = preview::text("You propose this:", &action, state);
-                shown += &preview::for_cluster(&action, state, self.session)?;
-                if !self.session.has_shown() {
-                    for warning in state.spelling_warnings(&action) {
-                        self.session.warn(&warning);
-                    }
-                }
-                let mut open = state.proposals.open();
-                if let Some(same) = open.find(|it| it.content.action == action) {
-                    let id = same.id.short();
-                    shown += &format!("! An identical proposal, {id}, is already open.\n\n");
-                }
-                let draft = ProposalDraft {
-                    action,
-                    title: title.clone(),
-                    description: description.clone(),
-                    parameters: serde_json::Map::new(),
-                };
-                let command = Command::Propose(signer.propose(draft, state, now)?);
-                signing.judge(&command, state, now)?;
-                self.session.confirm(&shown)?;
-                Ok(command)
-            },
-            approve,
-        )
+        signing.run(self.session, self.output, |state| {
+            let draft = ProposalDraft {
+                action: action(state)?,
+                title: title.clone(),
+                description: description.clone(),
+                parameters: serde_json::Map::new(),
+            };
+            Ok(match approve {
+                true => Intent::propose_and_approve(draft, Prose::default()),
+                false => Intent::propose(draft),
+            })
+        })
     }
 }

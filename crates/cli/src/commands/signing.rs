@@ -1,6 +1,7 @@
 //! Common ground of the commands that sign a statement: show it, sign it, then record it or write it to a file.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 
 use clap::Args;
 use serde::Serialize;
@@ -10,20 +11,23 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
-use crate::style::{bold, dim, fields, numbers};
+use crate::style::{bold, dim, escaped, fields, numbers};
 use althing::chain::entry::Entry;
 use althing::guards::Hazard;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::signing::JournaledKey;
+use althing::plan::{Prospect, Purpose};
 use althing::rules::event::Event;
-use althing::rules::statements::{Proposal, hash_of, id_of};
+use althing::rules::statements::hash_of;
 use althing::rules::{Command, State, decide};
-use althing::values::label::Prose;
 use althing::values::time::Timestamp;
-use althing::{Decision, Digest, Signed};
-use althing_hosting::internal::sign_first_ballot;
+use althing::{Decision, Digest};
+use althing_hosting::{AlsoSigned, Node};
 use althing_views::SettledState;
 use althing_views::proposals::ProposalView;
+use althing_views::wording::names::Names;
+use althing_views::wording::plan::WordedPlan;
+use althing_views::wording::progress;
 
 /// The key that signs, and where the statement goes.
 #[derive(Debug, Args)]
@@ -33,12 +37,20 @@ pub struct SigningArgs {
     signer: Option<String>,
     /// Write the signed statement to a file instead of submitting it; standard output for '-'.
     #[arg(long, value_name = "FILE")]
-    out: Option<PathBuf>,
+    pub out: Option<PathBuf>,
 }
 
 impl SigningArgs {
-    pub const fn is_to_file(&self) -> bool {
-        self.out.is_some()
+    pub fn key_name(&self, session: &CliSession) -> Result<String, CliError> {
+        session.key_name(self.signer.as_deref())
+    }
+
+    /// The node, if it would take the statement. A file can be signed anywhere.
+    pub fn node<'a>(&self, session: &'a CliSession) -> Result<&'a Arc<Node>, CliError> {
+        match self.out {
+            Some(_) => session.node(),
+            None => session.writable_node(),
+        }
     }
 
     /// Refuses what the rules refuse, before anybody reads and confirms it. What goes to a file is judged when it is
@@ -47,7 +59,7 @@ impl SigningArgs {
         if self.out.is_none() {
             decide(state, command, now.max(state.now), &MlDsaVerifier)?;
         }
-        Ok(Hazard::check(state, command)?)
+        Ok(())
     }
 }
 
@@ -69,23 +81,41 @@ pub struct StatementReport {
     /// A ballot's id, as the audit export has it.
     #[serde(skip_serializing_if = "Option::is_none")]
     vote_id: Option<Digest>,
+    /// What was shown before signing.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    plan: Option<WordedPlan>,
+    also_signed: Vec<AlsoSigned>,
+    /// What the vote still needs, if it is open.
+    next_step: Option<String>,
 }
 
 impl CommandReport for StatementReport {
     const SCHEMA: &'static str = "althing.statement/1";
 
     fn text(&self) -> String {
-        let proposal = self.proposal.as_ref();
-        let mut lines = proposal.map_or_else(Vec::new, super::proposal::brief);
-        let remark = self.remark.as_ref();
-        lines.extend(remark.map(|remark| ("your vote", bold(remark))));
-        let recorded = if self.recorded {
-            format!("entry {}", numbers(&self.entries))
-        } else {
-            dim("already; nothing changed")
-        };
-        lines.push(("added", recorded));
-        fields(&lines)
+        let mut lines = self
+            .proposal
+            .as_ref()
+            .map_or_else(Vec::new, super::proposal::brief);
+        if let Some(remark) = &self.remark {
+            lines.push(("your vote", bold(remark)));
+        }
+        if !self.recorded {
+            lines.push(("added", dim("already; nothing changed")));
+        } else if self.proposal.is_none() {
+            lines.push(("added", format!("entry {}", numbers(&self.entries))));
+        }
+
+        let mut text = fields(&lines);
+        for sentence in self
+            .next_step
+            .iter()
+            .cloned()
+            .chain(self.also_signed.iter().map(ToString::to_string))
+        {
+            text += &format!("{}\n", escaped(&sentence));
+        }
+        text
     }
 }
 
@@ -108,6 +138,9 @@ impl StatementReport {
             _ => None,
         };
         let proposal = hash.and_then(|hash| state.proposals.named(&hash));
+        let open = proposal.filter(|proposal| proposal.ended.is_none());
+        let next_step =
+            open.map(|vote| progress::prospect(&Prospect::of(&state, vote), &Names::of(&state)));
         let proposal = proposal.map(|proposal| ProposalView::of(&state, proposal));
         let ballot = match command {
             Command::Vote(signed) => Some(signed),
@@ -120,7 +153,25 @@ impl StatementReport {
             entries,
             remark: proposal.as_ref().and_then(|view| remark(command, view)),
             proposal,
+            plan: None,
+            also_signed: Vec::new(),
+            next_step,
         })
+    }
+
+    /// Adds the plan that the statement came from, and what became of its extras.
+    pub fn with_plan(mut self, plan: WordedPlan, also_signed: Vec<AlsoSigned>) -> Self {
+        let repeat = also_signed
+            .iter()
+            .find(|extra| extra.purpose == Purpose::RepeatAdmission);
+        if let Some(id) = repeat.and_then(|extra| extra.proposal) {
+            self.remark = Some(format!("proposed again as {}", id.short()));
+        }
+        Self {
+            plan: Some(plan),
+            also_signed,
+            ..self
+        }
     }
 }
 
@@ -147,93 +198,33 @@ fn contradiction(state: &State, voter: althing::values::id::NodeId, entries: Vec
         .detail("entries", entries)
 }
 
-/// Signs a statement on the present state, and records it or writes it to a file. Others can write while somebody reads
-/// what is to be signed.
+/// Signs a key rotation or an anchor, and records it or writes it to a file. Nobody votes on these, so they have no plan.
 pub fn sign(
     signing: &SigningArgs,
     session: &CliSession,
     output: &CliOutput,
-    statement: impl FnMut(&mut JournaledKey, &State, Timestamp) -> Result<Command, CliError>,
+    statement: impl FnOnce(&mut JournaledKey, &State, Timestamp) -> Result<Command, CliError>,
 ) -> Result<ExitReason, CliError> {
-    sign_and_approve(signing, session, output, statement, false)
-}
-
-/// As [`sign`]. If `approves`, a proposal gets its proposer's approval, and the two are kept or recorded together.
-pub fn sign_and_approve(
-    signing: &SigningArgs,
-    session: &CliSession,
-    output: &CliOutput,
-    mut statement: impl FnMut(&mut JournaledKey, &State, Timestamp) -> Result<Command, CliError>,
-    approves: bool,
-) -> Result<ExitReason, CliError> {
-    sign_together(signing, session, output, |signer, state, now| {
-        let first = statement(signer, state, now)?;
-        let second = match &first {
-            Command::Propose(signed) if approves && !signing.is_to_file() => {
-                Some(approval(signer, signed, state, now)?)
-            }
-            _ => None,
-        };
-        Ok((first, Vec::from_iter(second)))
-    })
-}
-
-/// As [`sign`], with further statements that are kept or recorded together with the first. A file holds only the first.
-pub fn sign_together(
-    signing: &SigningArgs,
-    session: &CliSession,
-    output: &CliOutput,
-    statements: impl FnOnce(
-        &mut JournaledKey,
-        &State,
-        Timestamp,
-    ) -> Result<(Command, Vec<Command>), CliError>,
-) -> Result<ExitReason, CliError> {
-    let mut signer = session.signer(&session.key_name(signing.signer.as_deref())?)?;
-    let node = match signing.out {
-        Some(_) => session.node()?,
-        None => session.writable_node()?,
-    };
+    let mut signer = session.signer(&signing.key_name(session)?)?;
+    let node = signing.node(session)?;
     let now = match signing.out {
         // The host's clock is judged when the file is submitted.
         Some(_) if node.is_host() => session.now(),
         _ => node.signing_time()?,
     };
-    let mut state = node.signing_state(now)?;
-    // Previews and renewals are about today, however long ago the last entry was.
-    state.now = state.now.max(now);
-    // Someone who can't sign need not read what there is to sign.
-    signer.member(&state)?;
-    let (first, further) = statements(&mut signer, &state, now)?;
+
+    let command = statement(&mut signer, &node.signing_state(now)?, now)?;
     if let Some(path) = &signing.out {
-        statement_file::write(path, &first, output)?;
+        statement_file::write(path, &command, output)?;
         return Ok(ExitReason::Ok);
     }
-    let commands = Vec::from_iter([first.clone()].into_iter().chain(further));
-    let recorded = session.submit(&commands)?;
-    let ballot = commands
-        .iter()
-        .find(|command| matches!(command, Command::Vote(_)));
-    let mut report =
-        StatementReport::of(&session.view()?.state, ballot.unwrap_or(&first), &recorded)?;
-    if let [Command::Vote(_), Command::Propose(again), ..] = &commands[..] {
-        let id = id_of(&hash_of(&again.statement)).short();
-        report.remark = Some(format!("proposed again as {id}"));
-    }
-    output.report(&report);
-    super::stop::approve_identical(&mut signer, session);
+    let recorded = session.submit(std::slice::from_ref(&command))?;
+    output.report(&StatementReport::of(
+        &session.view()?.state,
+        &command,
+        &recorded,
+    )?);
     Ok(ExitReason::Ok)
-}
-
-/// The proposer's own ballot.
-pub fn approval(
-    signer: &mut JournaledKey,
-    proposal: &Signed<Proposal>,
-    state: &State,
-    now: Timestamp,
-) -> Result<Command, CliError> {
-    let choice = (Decision::Approve, Prose::default());
-    Ok(sign_first_ballot(signer, choice, proposal, state, now)?)
 }
 
 impl From<Hazard> for CliError {

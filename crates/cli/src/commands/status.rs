@@ -22,8 +22,7 @@ use althing::rules::{Command, State};
 use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
 use althing_hosting::internal::{
-    ClusterRole, ClusterStatus, ConfirmedStop, EnforcementPoints, OpenLease, Replication,
-    StopSigning,
+    ClusterRole, ClusterStatus, ConfirmedStop, EnforcementPoints, OpenLease, Plans, Replication,
 };
 use althing_hosting::{Node, SentStatement};
 use althing_hosting::{NodeReport, StopState};
@@ -490,7 +489,7 @@ pub fn run(
     hint.inspect(|hint| output.note(hint));
     for id in member
         .into_iter()
-        .flat_map(|member| StopSigning::of(node).unsigned_stops(member))
+        .flat_map(|member| Plans::of(node).unsigned_stops(member))
     {
         let id = id.short();
         output.note(&format!(

@@ -1,18 +1,20 @@
 //! `althing stop`: stop a model or agent for the whole group.
 
 use clap::Args;
+use serde::Serialize;
 
-use super::preview;
+use super::planning;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, dim, escaped};
+use althing::SubjectName;
 use althing::ledger::signing::JournaledKey;
 use althing::values::label::Prose;
-use althing::{GrantKind, SubjectName};
-use althing_hosting::internal::{StopSigning, SyncOptions};
+use althing_hosting::internal::{Plans, SyncOptions};
 use althing_hosting::{StopOutcome, StopRequest};
+use althing_views::wording::plan::WordedPlan;
 
 /// Arguments of `stop`.
 #[derive(Debug, Args)]
@@ -32,35 +34,46 @@ pub struct StopArgs {
     /// Revoke all its grants, instead of freezing it for three days.
     #[arg(long)]
     revoke: bool,
+    /// Show what this would do, and sign nothing.
+    #[arg(long)]
+    dry_run: bool,
     /// The name of your key. [default: the only one]
     #[arg(long = "as", value_name = "NAME")]
     signer: Option<String>,
 }
 
-impl CommandReport for StopOutcome {
+#[derive(Serialize)]
+struct StopReport {
+    #[serde(flatten)]
+    outcome: StopOutcome,
+    plan: WordedPlan,
+}
+
+impl CommandReport for StopReport {
     const SCHEMA: &'static str = "althing.stop/1";
 
     fn text(&self) -> String {
-        let mut text = format!("{}\n", bold(&escaped(&self.to_string())));
-        if let Some(end) = self.frozen_until().map(althing_views::text::time) {
-            text += &if self.is_stopped() {
+        let outcome = &self.outcome;
+        let mut text = format!("{}\n", bold(&escaped(&outcome.to_string())));
+        if let Some(end) = outcome.frozen_until().map(althing_views::text::time) {
+            text += &if outcome.is_stopped() {
                 format!("It is frozen until {end} UTC; --revoke ends its grants.\n")
             } else {
                 format!("Meanwhile an earlier freeze denies it here, until {end} UTC.\n")
             };
         }
-        for (proposal, kind) in self.votes() {
+        for (proposal, kind) in outcome.votes() {
             text += &dim(&format!(
                 "{} {kind} of {}",
                 proposal.short(),
-                self.subject()
+                outcome.subject()
             ));
             text.push('\n');
         }
-        if !self.not_reached().is_empty() {
+        if !outcome.not_reached().is_empty() {
             text += &format!(
                 "It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block`.\n",
-                escaped(&self.not_reached().join(", "))
+                escaped(&outcome.not_reached().join(", "))
             );
         }
         text
@@ -74,7 +87,12 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     session.expect_online()?;
-    let mut key = session.signer(&session.key_name(stop.signer.as_deref())?)?;
+    let key_name = session.key_name(stop.signer.as_deref())?;
+    // Typing a passphrase takes time, so it comes before the news from the others.
+    let key = match stop.dry_run {
+        true => None,
+        false => Some(session.signer(&key_name)?),
+    };
     session.sync_once(SyncOptions {
         is_brief: true,
         asks_everyone: true,
@@ -83,77 +101,36 @@ pub fn run(
         true => StopRequest::revoke(stop.subject.clone(), stop.reason.clone()),
         false => StopRequest::freeze(stop.subject.clone(), stop.reason.clone()),
     };
-    confirm(stop, &request, &key, session)?;
-    let outcome = session.node()?.stop(&mut key, &request)?;
-    for warning in outcome.warnings() {
-        session.warn(&escaped(warning));
-    }
-    output.report(&outcome);
-    Ok(super::check::exit(outcome.is_stopped()))
-}
 
-/// Shows the member what the stop would decide, and asks.
-fn confirm(
-    stop: &StopArgs,
-    request: &StopRequest,
-    key: &JournaledKey,
-    session: &CliSession,
-) -> Result<(), CliError> {
-    let state = session.view()?.state;
-    let resolved = stop.subject.resolve(&state);
-    let (kind, subject) =
-        resolved.map_err(|error| CliError::usage(error.code(), error.to_string()))?;
-    // A mistyped name would pass and stop nothing.
-    let mut kinds = GrantKind::ALL.iter();
-    if kinds.all(|kind| state.grants.of(*kind, &subject).is_empty()) {
-        session.warn(&format!(
-            "no {kind} {subject} has ever had a grant; check the spelling"
-        ));
-    }
-    for action in session.node()?.stop_actions(request)? {
-        // Someone who can't sign need not read what there is to sign.
-        key.member(&state)?;
-        session.confirm(&match stop.revoke {
-            // The usual warning, that a grant of another kind survives, doesn't hold here.
-            true => preview::with_warning("You approve this:", &action, &state, None),
-            false => preview::text("You approve this:", &action, &state),
-        })?;
-    }
-    Ok(())
-}
+    let Some(mut key) = key else {
+        return planning::dry_run(&key_name, &request.into(), session, output);
+    };
 
-/// Extends the member's approval of a stop to identical ones, so that the approvals are not split between them.
-pub fn approve_identical(key: &mut JournaledKey, session: &CliSession) {
-    match session
-        .node()
-        .and_then(|node| Ok(StopSigning::of(node).sign_identical_stops(key)?))
-    {
-        Ok(signed) => {
-            for id in signed {
-                session.warn(&format!(
-                    "you also approved {}, which is identical to a stop that you approved",
-                    id.short()
-                ));
-            }
+    let plan = planning::agree(&key, &request.into(), session)?;
+    let mut is_stopped = false;
+    if let Some(outcome) = session.commit(&mut key, &plan.plan)?.stop {
+        for warning in outcome.warnings() {
+            session.warn(&escaped(warning));
         }
-        Err(error) => session.warn(&escaped(&format!(
-            "an identical stop was not approved: {}",
-            error.message
-        ))),
+        is_stopped = outcome.is_stopped();
+        output.report(&StopReport { outcome, plan });
     }
+    Ok(super::check::exit(is_stopped))
 }
 
-/// As [`approve_identical`], for every member whose voting key is here and needs no passphrase.
+/// Extends the approval of a stop to identical ones, for every member whose voting key is here and needs no passphrase.
 pub fn approve_identical_unasked(session: &CliSession) -> Result<(), CliError> {
     let (node, keys, state) = (session.node()?, session.keys(), session.view()?.state);
     for stored in keys.list().unwrap_or_default() {
         let member = state.members.with_key(&stored.export.key);
-        if member
-            .is_some_and(|(member, _)| !StopSigning::of(node).unsigned_stops(member).is_empty())
+        if member.is_some_and(|(member, _)| !Plans::of(node).unsigned_stops(member).is_empty())
             && let Ok(key) = keys.load(&stored.name, || Ok(None))
             && let Ok(journal) = keys.open_journal(key.public_key())
         {
-            approve_identical(&mut JournaledKey { key, journal }, session);
+            for twin in Plans::of(node).approve_identical_stops(&mut JournaledKey { key, journal })
+            {
+                session.warn(&escaped(&twin.to_string()));
+            }
         }
     }
     Ok(())

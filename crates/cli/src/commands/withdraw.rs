@@ -2,20 +2,20 @@
 
 use clap::Args;
 
-use super::preview;
-use super::signing::{SigningArgs, sign};
+use super::planning::sign;
+use super::signing::SigningArgs;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
-use althing::rules::Command;
+use althing::plan::Intent;
 
 /// Arguments of `withdraw`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!("  althing withdraw 3f2a91c0 --as clinic"))]
 pub struct WithdrawArgs {
-    /// The proposal's id or id prefix.
+    /// The proposal's id or id prefix, or the model or agent that it is about.
     proposal: String,
     #[command(flatten)]
     signing: SigningArgs,
@@ -27,12 +27,9 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    sign(&withdraw.signing, session, output, |signer, state, now| {
-        let proposal = resolve::proposal(state, &withdraw.proposal)?;
-        let action = &proposal.content.action;
-        let command = Command::Withdraw(signer.withdraw(proposal, state, now)?);
-        withdraw.signing.judge(&command, state, now)?;
-        session.confirm(&preview::text("You are withdrawing:", action, state))?;
-        Ok(command)
+    sign(&withdraw.signing, session, output, |state| {
+        Ok(Intent::withdraw(
+            resolve::proposal(state, &withdraw.proposal)?.id,
+        ))
     })
 }

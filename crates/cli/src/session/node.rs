@@ -1,17 +1,18 @@
 //! The command's one node: opened once, synced once, and verified against its pinned head.
 
-use std::io;
 use std::sync::Arc;
 
-use super::{Answer, CliSession, ask};
+use super::{Answer, CliSession, ask_terminal};
 use crate::error::CliError;
 use crate::style::escaped;
 use althing::authorization::Authorizer;
+use althing::ledger::signing::JournaledKey;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
+use althing::plan::Plan;
 use althing::replay::UncheckedSignatures;
 use althing::{Command, Entry, LedgerError, Timestamp};
-use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions};
-use althing_hosting::{Node, NodeBuilder, NodeError, SyncReport};
+use althing_hosting::internal::{EnforcementPoints, Plans, Replication, SyncOptions};
+use althing_hosting::{Committed, Node, NodeBuilder, NodeError, SyncReport};
 
 impl CliSession {
     /// A node with the global options.
@@ -128,6 +129,12 @@ impl CliSession {
         })
     }
 
+    /// Syncs once more, briefly, after the command has waited for its user.
+    pub fn sync_again(&self) -> Result<(), CliError> {
+        self.has_synced.set(false);
+        self.sync_briefly()
+    }
+
     /// Does the command's one sync, unless it has been done.
     pub fn sync_once(&self, options: SyncOptions) -> Result<(), CliError> {
         if !self.has_synced.replace(true) {
@@ -216,6 +223,14 @@ impl CliSession {
         submitted.map_err(|error| self.not_recorded(error, commands))
     }
 
+    /// Signs and submits a plan that has just been prepared.
+    pub fn commit(&self, key: &mut JournaledKey, plan: &Plan) -> Result<Committed, CliError> {
+        let node = self.node()?;
+        let committed = Plans::of(node).carry_out(key, plan, |_| Ok(()));
+        self.warn_unpinned(node.pin().err());
+        Ok(committed?)
+    }
+
     /// The error for statements that were not recorded, with what is true of a stop among them.
     pub fn not_recorded(&self, error: NodeError, commands: &[Command]) -> CliError {
         let node = self.node.get().filter(|_| error.is_kept());
@@ -234,5 +249,5 @@ fn is_time(head: Timestamp, now: Timestamp) -> bool {
     let question = format!(
         "The last entry is dated {head}.\nThis machine's clock says {now}.\nIs this clock correct?"
     );
-    ask(&question, Answer::No, io::stdin().lock(), io::stderr()).unwrap_or(false)
+    ask_terminal(&question, Answer::No)
 }

@@ -49,7 +49,7 @@ def stop_without_the_host(site):
     birch.click("tr:has-text('triage') a.stop")
     birch.fill("[name=rationale]", "Wrong dosages.")
     sign(birch)
-    missing = "Not stopped yet: 1 more approving vote needed, from "
+    missing = "Not stopped yet. Needs one more approval, from "
     says(birch, missing)
     check(answer("birch")["allowed"], "one of four stops nothing")
 

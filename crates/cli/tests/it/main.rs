@@ -22,6 +22,7 @@ mod harness;
 mod hostile;
 mod mistakes;
 mod operations;
+mod plans;
 mod receipts;
 mod records;
 mod released;

@@ -106,17 +106,3 @@ impl EnforcementPoints<'_> {
         self.node.begin_confirming();
     }
 }
-
-/// The steps of [`Node::stop`], for pages that show a stop before a passkey signs it.
-#[derive(Debug, Clone, Copy)]
-pub struct StopSigning<'a> {
-    pub(super) node: &'a Node,
-}
-
-impl<'a> StopSigning<'a> {
-    /// That of `node`.
-    #[must_use]
-    pub const fn of(node: &'a Node) -> Self {
-        Self { node }
-    }
-}

@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use super::{EnforcementPoints, Node, NodeError, SyncOptions};
 use crate::protocol::role::Reason;
-use crate::protocol::statements::is_stop;
 use crate::threads;
 use althing::receipts::confirmation::{Confirmation, Outcome};
 use althing::receipts::{ReceiptFile, ReceiptFileError, SelectError, VerifiedReceiptFile};
@@ -159,7 +158,7 @@ impl<'a> Receipts<'a> {
         };
         let vote = authorizer.view().state.proposals.get(proposal);
         let is_open = vote.is_some_and(|vote| {
-            vote.status == ProposalStatus::Open && is_stop(&vote.content.action)
+            vote.status == ProposalStatus::Open && vote.content.action.is_stop()
         });
         is_open
             || authorizer

@@ -16,7 +16,7 @@ use crate::store::place;
 use crate::store::queue;
 use crate::store::statements::{SentStatement, dropped_statements, sent};
 use crate::{history, lock};
-use althing::authorization::{Authorizer, DroppedDecision, Fault, RevokedAgents, Role};
+use althing::authorization::{Authorizer, DroppedDecision, Fault, Role};
 use althing::rules::grants::CheckReason;
 use althing::side_files::{LAST_SHARED, REPLICAS};
 use althing::{Checkpoint, Command, Digest, GrantId, GrantKind, Head, State, Subject};
@@ -238,26 +238,15 @@ impl Node {
 
 /// The grants by which this installation allows `subject` now, or will once they become valid.
 pub(super) fn remaining_grants(subject: &Subject, authorizer: &Authorizer) -> Vec<GrantId> {
-    let state = authorizer.state();
-    let now = authorizer.now().max(state.now);
-    let allows = |id: &GrantId| {
-        let is_live = state.grants.lineage(*id).all(|grant| {
-            matches!(
-                grant.state(now),
-                CheckReason::Granted | CheckReason::NotYetValid
-            ) && !state.grants.is_frozen(&grant.terms.subject, now)
-        });
-        let is_delegation = state
-            .grants
-            .get(*id)
-            .is_some_and(|grant| grant.parent.is_some());
-        is_live
-            && authorizer.local_denial(*id).is_none()
-            && !(is_delegation && RevokedAgents::of(state).ending(*id, state).is_some())
-    };
-    let kinds = GrantKind::ALL.iter();
-    let standing = kinds.flat_map(|kind| state.grants.standing(*kind, subject));
-    standing.filter(allows).collect()
+    let standings = authorizer.standings();
+    let kinds = [GrantKind::Model, GrantKind::Agent].into_iter();
+    let live = kinds.flat_map(|kind| standings.live_grants(kind, subject, authorizer.now()));
+    let remaining = live.filter(|grant| {
+        grant
+            .denials()
+            .all(|cause| cause.reason == CheckReason::NotYetValid)
+    });
+    remaining.map(|grant| grant.id).collect()
 }
 
 fn note_remaining_grants(progress: &mut StopProgress, authorizer: &Authorizer) {

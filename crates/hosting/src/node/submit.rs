@@ -9,7 +9,6 @@ use crate::lock;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
-use crate::protocol::statements::is_stop;
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::place;
 use crate::store::queue;
@@ -50,6 +49,7 @@ impl Node {
         &self,
         commands: &[Command],
     ) -> Result<Vec<Result<Vec<Entry>, NodeError>>, NodeError> {
+        self.check_given_time()?;
         self.await_date(commands);
         self.guard(commands)?;
         let mut admission = self.admission(commands)?;
@@ -94,6 +94,7 @@ impl Node {
     /// # Errors
     /// The reason for which [`submit`](Self::submit) would refuse any statement.
     pub fn check_writable(&self) -> Result<(), NodeError> {
+        self.check_given_time()?;
         let admission = self.admission(&[])?;
         let view = self.ledger.view()?;
         match admission {
@@ -117,6 +118,7 @@ impl Node {
     /// # Errors
     /// If the host may not write, or still has to wait for the ballots that replicas kept.
     pub fn record_deadlines(&self) -> Result<(), NodeError> {
+        self.check_given_time()?;
         match self.admission(&[])? {
             Admission::Record => {
                 let state = &self.ledger.view()?.state;
@@ -284,10 +286,10 @@ impl Node {
             return false;
         };
         let may_be_stop = |command: &Command| match command {
-            Command::Propose(signed) => is_stop(&signed.content().action),
+            Command::Propose(signed) => signed.content().action.is_stop(),
             Command::Vote(signed) => {
                 let vote = view.state.proposals.named(&signed.content().proposal);
-                vote.is_none_or(|vote| is_stop(&vote.content.action))
+                vote.is_none_or(|vote| vote.content.action.is_stop())
             }
             _ => false,
         };

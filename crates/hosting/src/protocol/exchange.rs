@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::facts::Facts;
-use super::statements::is_stop;
 use super::stops::{Obstacle, Pool};
 use althing::rules::state::ProposalState;
 use althing::rules::statement::StatementContent;
@@ -155,7 +154,7 @@ impl SharedStops {
         let mut stops = self.stops.clone();
         let recent = state.proposals.iter().rev();
         let recent = recent.take_while(|vote| state.now < vote.opened_at.saturating_add(RECENT));
-        for vote in recent.filter(|vote| is_stop(&vote.content.action) && is_after(vote, common)) {
+        for vote in recent.filter(|vote| vote.content.action.is_stop() && is_after(vote, common)) {
             let has_passed = vote.status == ProposalStatus::Passed;
             let is_pending = self.stops.iter().any(|stop| stop.hash == vote.hash);
             if !is_pending && (has_passed || vote.status == ProposalStatus::Open) {

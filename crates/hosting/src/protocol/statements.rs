@@ -165,20 +165,16 @@ pub(crate) fn is_replaced(earlier: &Command, later: &Command) -> bool {
     }
 }
 
-pub(crate) const fn is_stop(action: &Action) -> bool {
-    action.revokes().is_some() || matches!(action, Action::EmergencyFreeze { .. })
-}
-
 /// The freezes and revocations on which the ledger has a vote open.
 pub(crate) fn open_stops(state: &State) -> impl Iterator<Item = &ProposalState> {
     let open = state.proposals.open();
-    open.filter(|vote| is_stop(&vote.content.action))
+    open.filter(|vote| vote.content.action.is_stop())
 }
 
 /// Returns whether a statement is safe to send to a new host without asking its signer.
 pub(crate) const fn survives_failover(command: &Command) -> bool {
     match command {
-        Command::Propose(signed) => is_stop(&signed.content().action),
+        Command::Propose(signed) => signed.content().action.is_stop(),
         Command::Vote(_) | Command::Accuse(_) => true,
         _ => false,
     }
@@ -189,7 +185,7 @@ pub(crate) const fn survives_failover(command: &Command) -> bool {
 pub(crate) fn stops_first(queue: &mut [Command], state: &State) {
     let open = state.proposals.open();
     let others: BTreeSet<_> = open
-        .filter(|open| !is_stop(&open.content.action))
+        .filter(|open| !open.content.action.is_stop())
         .map(|open| open.hash)
         .collect();
     queue.sort_by_key(|command| match command {

@@ -14,13 +14,17 @@
 mod count;
 mod joining;
 mod judged;
+mod planning;
 mod pool;
 mod progress;
 mod stored;
 
 pub use joining::open_stop;
-pub(crate) use joining::{stop_to_join, stops_to_sign, unsigned_twins};
+#[cfg(test)]
+pub(crate) use joining::stop_to_join;
+pub(crate) use joining::{stops_to_sign, unsigned_twins};
 pub(crate) use judged::Obstacle;
+pub(crate) use planning::KnownStops;
 pub(crate) use pool::Pool;
 pub use progress::{StopProgress, StopState};
 pub(crate) use progress::{progress_of, progress_of_all};

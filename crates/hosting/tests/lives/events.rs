@@ -12,7 +12,7 @@ use crate::invariants::SKEW;
 use crate::life::{Life, Shape};
 use crate::network::{Omission, Usage};
 use crate::world::{DAY, STATUS, draft, seeded_key};
-use althing_hosting::internal::{Replication, StopSigning};
+use althing_hosting::internal::{Plans, Replication};
 
 /// Whose machine an event happens to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -470,16 +470,11 @@ impl Life {
         action: &Action,
     ) -> Result<(), NodeError> {
         let _ = Replication::of(node).sync_with(STATUS);
-        let now = StopSigning::of(node).stop_time()?;
-        let state = node.signing_state(now)?;
-        let mut key = self.world.key(member, &state);
-        let (_, commands) = StopSigning::of(node).sign_stop(
-            &mut key,
-            draft(action.clone()),
-            Default::default(),
-            &state,
-            now,
-        )?;
+        let mut key = self
+            .world
+            .key(member, &node.signing_state(node.ledger().now())?);
+        let plan = crate::stops::plan_stop(node, &key, action)?;
+        let commands = Plans::of(node).sign(&mut key, &plan)?;
         commands
             .iter()
             .for_each(|command| self.note_signed(command));
@@ -492,12 +487,13 @@ impl Life {
                 .iter()
                 .for_each(|command| self.note_taken(at, command));
         }
-        for twin in StopSigning::of(node).unsigned_stops(self.world.ids[member]) {
+        for twin in Plans::of(node).unsigned_stops(self.world.ids[member]) {
             self.note_approval(twin, member, key.key.public_key());
         }
-        if StopSigning::of(node)
-            .sign_identical_stops(&mut key)
-            .is_ok_and(|signed| !signed.is_empty())
+        if Plans::of(node)
+            .approve_identical_stops(&mut key)
+            .iter()
+            .any(|twin| twin.error.is_none())
         {
             self.mark("joined twins");
         }

@@ -6,9 +6,9 @@ use althing::{Command, Decision, Digest, ProposalStatus};
 use althing_hosting::Node;
 
 use crate::network::Usage;
+use crate::stops::sign_stop;
 use crate::stops::statuses;
 use crate::world::{DAY, World, draft};
-use althing_hosting::internal::StopSigning;
 
 fn anchor(world: &World, member: usize) -> Command {
     let view = world.view(0);
@@ -211,31 +211,14 @@ fn a_lone_server_keeps_a_stop_after_a_long_silence_and_records_it_once_its_clock
     world.stop(0);
     world.wait(91 * DAY);
     let node = world.open(0).unwrap();
-    let state = node.signing_state(world.clock(0)).unwrap();
-    let mut key = world.key(1, &state);
-    let signed = StopSigning::of(&node).sign_stop(
-        &mut key,
-        draft(revoke("x")),
-        Default::default(),
-        &state,
-        world.clock(0),
-    );
+    let signed = sign_stop(&world, &node, 1, &revoke("x"));
     node.ledger().close();
     world.start(0);
     let server = world.node(0).unwrap();
-    assert!(server.submit(&signed.unwrap().1).unwrap_err().is_kept());
+    assert!(server.submit(&signed.unwrap()).unwrap_err().is_kept());
     world.wait(1);
-    let now = StopSigning::of(&server).stop_time().unwrap();
-    let state = server.signing_state(now).unwrap();
-    let mut key = world.key(2, &state);
-    let signed = StopSigning::of(&server).sign_stop(
-        &mut key,
-        draft(revoke("x")),
-        Default::default(),
-        &state,
-        now,
-    );
-    assert!(server.submit(&signed.unwrap().1).unwrap_err().is_kept());
+    let signed = sign_stop(&world, &server, 2, &revoke("x"));
+    assert!(server.submit(&signed.unwrap()).unwrap_err().is_kept());
     assert_eq!(
         (world.answer(0, "x"), statuses(&world, 0, &revoke("x"))),
         ("revoked", vec![])

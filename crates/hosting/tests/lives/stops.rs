@@ -5,23 +5,17 @@ use althing::{Action, Command, Decision, ProposalStatus};
 use althing_hosting::{Node, dropped_statements, sent};
 
 use crate::world::{DAY, World, draft};
-use althing_hosting::internal::StopSigning;
+use althing::ledger::signing::JournaledKey;
+use althing::plan::{Plan, Wish};
+use althing_hosting::internal::Plans;
+use althing_hosting::{Node, NodeError};
 
 /// `althing stop`. Returns whether the statements were recorded.
 pub fn stop(world: &World, member: usize, action: Action) -> bool {
     world.wait(1);
     let submitted = world.cli(member, |node| {
         let _ = node.sync();
-        let now = node.signing_time()?;
-        let state = node.signing_state(now)?;
-        let mut key = world.key(member, &state);
-        let (_, commands) = StopSigning::of(node).sign_stop(
-            &mut key,
-            draft(action),
-            Default::default(),
-            &state,
-            now,
-        )?;
+        let commands = sign_stop(world, node, member, &action)?;
         node.submit(&commands)
     });
     submitted
@@ -121,7 +115,9 @@ fn split_identical_freezes_are_joined_by_the_next_command() {
         let mut key = world.key(member, &world.view(member).state);
         world
             .cli(member, |node| {
-                StopSigning::of(node).sign_identical_stops(&mut key)
+                let signed = Plans::of(node).approve_identical_stops(&mut key);
+                assert!(signed.iter().all(|twin| twin.error.is_none()));
+                Ok(signed)
             })
             .unwrap()
             .len()
@@ -292,4 +288,25 @@ fn a_flood_of_stops_crowds_out_no_other_members() {
         33
     );
     assert_eq!(plant(&world, &genuine[2..]), "revoked");
+}
+
+/// The plan with which a key's member joins or proposes a stop.
+pub fn plan_stop(node: &Node, key: &JournaledKey, action: &Action) -> Result<Plan, NodeError> {
+    let wish = Wish::JoinStop {
+        draft: draft(action.clone()),
+        reason: Default::default(),
+    };
+    node.prepare(Plans::of(node).member_of(key)?, &wish.into())
+}
+
+/// Signs that plan, and submits nothing.
+pub fn sign_stop(
+    world: &World,
+    node: &Node,
+    member: usize,
+    action: &Action,
+) -> Result<Vec<Command>, NodeError> {
+    let mut key = world.key(member, &node.signing_state(node.ledger().now())?);
+    let plan = plan_stop(node, &key, action)?;
+    Plans::of(node).sign(&mut key, &plan)
 }

@@ -7,9 +7,10 @@ use althing::{Action, Command, Decision, Event, ProposalStatus, State};
 use althing_hosting::dropped_statements;
 
 use crate::network::Omission;
+use crate::stops::{plan_stop, sign_stop};
 use crate::stops::{plant, signed, statuses, stop};
 use crate::world::{DAY, World, draft};
-use althing_hosting::internal::StopSigning;
+use althing_hosting::internal::Plans;
 
 /// A ballot that the rules are not asked about, dated `offset` seconds from now.
 fn ballot(world: &World, member: usize, on: &Command, decision: Decision, offset: i64) -> Command {
@@ -213,12 +214,8 @@ fn stop_at_two_replicas(world: &World, action: &Action) -> [&'static str; 2] {
     for member in [1, 2] {
         world.wait(1);
         let node = world.node(member).unwrap();
-        let now = StopSigning::of(&node).stop_time().unwrap();
-        let state = node.signing_state(now).unwrap();
-        let (mut key, draft) = (world.key(member, &state), draft(action.clone()));
-        let signed =
-            StopSigning::of(&node).sign_stop(&mut key, draft, Default::default(), &state, now);
-        let _ = node.submit(&signed.unwrap().1);
+        let signed = sign_stop(world, &node, member, action);
+        let _ = node.submit(&signed.unwrap());
         world.gossip(member);
     }
     [1, 2].map(|member| world.answer(member, "x"))
@@ -260,11 +257,8 @@ fn a_stop_from_a_clock_that_was_years_ahead_is_neither_joined_nor_listed() {
     world.skew(1, 0);
     let node = world.node(1).unwrap();
     let state = node.signing_state(world.clock(1)).unwrap();
-    assert!(
-        StopSigning::of(&node)
-            .stop_to_join(&state, &freeze("x", 3), None)
-            .is_none()
-    );
+    let plan = plan_stop(&node, &world.key(1, &state), &freeze("x", 3)).unwrap();
+    assert!(plan.steps[0].vote.is_none());
     assert!(node.report().unwrap().pending_stops.is_empty());
 }
 
@@ -315,7 +309,7 @@ fn an_approval_does_not_cover_a_twin_that_reaches_a_later_grant() {
         .submit(0, &world.proposal(2, 0, revoke("x")).unwrap())
         .unwrap();
     assert_eq!(
-        StopSigning::of(&world.node(0).unwrap()).unsigned_stops(world.ids[1]),
+        Plans::of(&world.node(0).unwrap()).unsigned_stops(world.ids[1]),
         []
     );
 }

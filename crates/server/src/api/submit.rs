@@ -10,18 +10,23 @@ use crate::api::group::{Answer, find_proposal};
 use crate::auth::signing_log;
 use crate::board::invitations::Invitations;
 use crate::error::HttpError;
+use crate::following::not_recorded;
 use crate::http::parameters::RequestBody;
 use crate::service::Asker;
 use althing::ledger::Moment;
-use althing::ledger::signing::{JournaledKey, ProposalDraft};
+use althing::ledger::signing::ProposalDraft;
+use althing::plan::Intent;
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
-use althing_hosting::Node;
-use althing_hosting::internal::{ClusterRole, StopSigning, sign_first_ballot};
+use althing_hosting::internal::{ClusterRole, Plans};
+use althing_hosting::{AlsoSigned, NodeError};
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
+use althing_views::wording::consequences;
+use althing_views::wording::names::Names;
+use althing_views::wording::plan::WordedPlan;
 use althing_views::{SettledState, View};
 
 /// The outcome of statements.
@@ -31,6 +36,13 @@ pub(crate) struct SubmitView {
     recorded: Vec<RecordedEntry>,
     /// The proposals that the statements are about, as they are now.
     proposals: Vec<ProposalView>,
+    /// If the server signed: what it worked out before, with its warnings.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")]
+    plan: Option<WordedPlan>,
+    /// What else the server signed so that the request does what it means, such as an abstention.
+    #[schemars(with = "Vec<serde_json::Map<String, serde_json::Value>>")]
+    also_signed: Vec<AlsoSigned>,
 }
 
 impl View for SubmitView {
@@ -58,12 +70,26 @@ impl RecordedEntry {
 }
 
 impl SubmitView {
+    /// The page of the proposal that the statements are about.
+    pub(crate) fn path(&self) -> String {
+        match self.proposals.first() {
+            Some(view) => format!("/proposals/{}", view.summary.proposal_id),
+            None => "/proposals".to_owned(),
+        }
+    }
+
+    pub(crate) const fn has_recorded(&self) -> bool {
+        !self.recorded.is_empty()
+    }
+
     fn of(state: &SettledState<'_>, recorded: &[Entry], about: &[ProposalId]) -> Self {
         let recorded = recorded.iter().map(|it| RecordedEntry::of(it, state));
         let about = about.iter().filter_map(|id| state.proposals.get(*id));
         Self {
             recorded: recorded.collect(),
             proposals: about.map(|it| ProposalView::of(state, it)).collect(),
+            plan: None,
+            also_signed: Vec::new(),
         }
     }
 }
@@ -128,12 +154,17 @@ pub(crate) async fn submit(asker: Asker, body: RequestBody) -> Answer {
 
 /// Answers with what an action would do, and what the vote on it needs.
 pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
-    let ProposalDraft { action, .. } = body.parse()?;
+    let draft: ProposalDraft = body.parse()?;
+    let action = draft.action.clone();
     let now = asker.service.now().await?;
     let state = now.settled();
     let rules = state.constitution.rules(&state.policy, &action);
     let needs: Vec<String> = rules.iter().map(ToString::to_string).collect();
     let mut preview = state.preview(&action);
+    let local = now.authorizer().map(|(authorizer, _)| authorizer);
+    preview.warnings.extend(block_in_place(|| {
+        consequences::of_draft(&state, &Names::of(&state), local, &draft, state.at)
+    }));
     let node = &asker.service.node;
     (preview.warnings).extend(block_in_place(|| {
         ClusterRole::of(node).cluster_warning(&state, &action)
@@ -147,86 +178,73 @@ pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
     })))
 }
 
-/// A statement that was just signed, or the proposal on which the member has said the same before.
-enum SignResult {
-    Signed(Vec<Command>),
-    Known(ProposalId),
-}
+/// Prepares and commits an intent for the service's member, one after the other: who asks twice gets one statement.
+pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, HttpError> {
+    let service = &asker.service;
+    let node = &service.node;
+    let mut key = service.signer()?.lock().await;
+    service.follow_rotation(&mut key).await?;
 
-/// Signs for the service's member, one after the other, and has it recorded: who asks twice gets one statement.
-async fn sign(
-    asker: &Asker,
-    clock: crate::following::Clock,
-    make: impl FnOnce(&mut JournaledKey, &SettledState<'_>) -> Result<SignResult, HttpError>,
-) -> Answer {
-    let mut key = asker.service.signer()?.lock().await;
-    let now = asker.service.prepare_signer(&mut key, clock).await?;
-    let with_pending = asker
-        .service
-        .on_node(move |node| node.signing_state(now))
-        .await?;
-    let view = asker.service.view().await?;
-    let state = SettledState::at_hand(&view.state, &with_pending, now);
-    let member = key.member(&state)?;
-    block_in_place(|| asker.require_member(member, &state))?;
-    // The journal waits for the disk.
-    match block_in_place(|| make(&mut key, &state))? {
-        SignResult::Known(id) => Ok(Json(SubmitView::of(&state, &[], &[id]).to_json())),
-        SignResult::Signed(commands) => {
-            for command in &commands {
-                let proposal = proposal_of(command);
-                block_in_place(|| signing_log::append(asker, member, proposal, command))?;
-                let proposal = proposal.map(|id| id.to_string());
-                tracing::info!(proposal, "signed for the service's member");
-            }
-            record(asker, commands).await
+    // The journal waits for the disk, and a replica for the host.
+    let (plan, committed) = block_in_place(|| {
+        let state = node.signing_state(service.ledger.now())?;
+        let member = key.member(&state)?;
+        asker.require_member(member, &state)?;
+
+        let plan = node.prepare(member, &intent.unless_repeated())?;
+        let invitations = Invitations::new(&service.dir, &state, plan.at);
+        invitations.check_plan(&plan).map_err(NodeError::from)?;
+        let committed = Plans::of(node).carry_out(&mut key, &plan, |command| {
+            let proposal = proposal_of(command);
+            signing_log::append(asker, member, proposal, command)?;
+            tracing::info!(
+                proposal = proposal.map(|id| id.to_string()),
+                "signed for the service's member"
+            );
+            Ok(())
+        });
+
+        let mut committed = committed.map_err(|error| not_recorded(node, error, &[]))?;
+        if let Some(error) = committed.kept.take() {
+            return Err(not_recorded(node, error, &committed.statements));
         }
-    }
-}
+        Ok((
+            WordedPlan::of(&plan, &state, &invitations.names()),
+            committed,
+        ))
+    })?;
 
-/// Signs a proposal and opens it.
-pub(crate) async fn propose(asker: Asker, body: RequestBody) -> Answer {
-    open(&asker, body.parse()?, None).await
+    let now = Moment::of(service.authorizer_or_last().await?);
+    let recorded = now.settled();
+    // A repeated ballot may be about a stop that only the peers know.
+    let is_pending = committed
+        .proposals
+        .iter()
+        .any(|id| recorded.proposals.get(*id).is_none());
+    let view = if is_pending {
+        let with_pending = block_in_place(|| node.signing_state(now.at))?;
+        SubmitView::of(
+            &SettledState::at_hand(&now.state, &with_pending, now.at),
+            &committed.entries,
+            &committed.proposals,
+        )
+    } else {
+        SubmitView::of(&recorded, &committed.entries, &committed.proposals)
+    };
+    Ok(SubmitView {
+        plan: Some(plan),
+        also_signed: committed.also_signed,
+        ..view
+    })
 }
 
 /// Signs a proposal and opens it, unless the same one is open.
-/// The vote is submitted together with it, so that a replica keeps both while the host is down.
-pub(crate) async fn open(asker: &Asker, draft: ProposalDraft, vote: Option<VoteRequest>) -> Answer {
-    sign(asker, Node::signing_time, |key, state| {
-        let node = key.member(state)?;
-        let mut open = state.proposals.open();
-        let same = open.find(|it| it.content.proposer == node && draft.is_said_by(&it.content));
-        if let Some(same) = same {
-            return Ok(SignResult::Known(same.id));
-        }
-        let signed = key.propose(draft, state, state.at)?;
-        let mut commands = vec![Command::Propose(signed.clone())];
-        if let Some(vote) = vote {
-            let choice = (vote.decision, vote.rationale);
-            commands.push(sign_first_ballot(key, choice, &signed, state, state.at)?);
-        }
-        Ok(SignResult::Signed(commands))
-    })
-    .await
-}
-
-/// Approves the open vote on a stop, or proposes the stop and approves it.
-pub(crate) async fn stop(asker: &Asker, draft: ProposalDraft, rationale: Prose) -> Answer {
-    sign(
-        asker,
-        |node| StopSigning::of(node).stop_time(),
-        |key, state| {
-            Ok(
-                match StopSigning::of(&asker.service.node)
-                    .sign_stop(key, draft, rationale, state, state.at)?
-                {
-                    (hash, commands) if commands.is_empty() => SignResult::Known(id_of(&hash)),
-                    (_, commands) => SignResult::Signed(commands),
-                },
-            )
-        },
-    )
-    .await
+pub(crate) async fn propose(asker: Asker, body: RequestBody) -> Answer {
+    Ok(Json(
+        sign(&asker, Intent::propose(body.parse()?))
+            .await?
+            .to_json(),
+    ))
 }
 
 /// A vote, and the reason for it.
@@ -240,12 +258,8 @@ pub(crate) struct VoteRequest {
 }
 
 impl VoteRequest {
-    /// An approval without a reason.
-    pub(crate) fn approval() -> Self {
-        Self {
-            decision: Decision::Approve,
-            rationale: Prose::default(),
-        }
+    pub(crate) fn on(self, proposal: ProposalId) -> Intent {
+        Intent::vote(proposal, self.decision, self.rationale)
     }
 
     /// The vote with line feeds alone: in forms, browsers end lines in a way of their own.
@@ -259,38 +273,25 @@ impl VoteRequest {
     }
 }
 
-/// Signs a ballot and casts it.
-pub(crate) async fn vote(asker: Asker, Path(id): Path<String>, body: RequestBody) -> Answer {
-    cast(&asker, &id, body.parse()?).await
+/// The proposal that a path names, which may be a stop that is not recorded yet.
+pub(crate) async fn named_proposal(asker: &Asker, id: &str) -> Result<ProposalId, HttpError> {
+    asker.service.signer()?;
+    let state = asker
+        .service
+        .on_node(|node| node.signing_state(node.ledger().now()))
+        .await?;
+    Ok(find_proposal(&SettledState::at_hand(&state, &state, state.now), id)?.id)
 }
 
 /// Signs a ballot and casts it, unless the member's last vote says the same and counts.
-pub(crate) async fn cast(asker: &Asker, id: &str, vote: VoteRequest) -> Answer {
-    let VoteRequest {
-        decision,
-        rationale,
-    } = vote;
-    sign(asker, Node::signing_time, |key, state| {
-        let (node, proposal) = (key.member(state)?, find_proposal(state, id)?);
-        let votes = ProposalView::of(state, proposal).votes;
-        let last = votes
-            .into_iter()
-            .find(|it| it.voter.id == node && !it.is_awaited);
-        let last = last.and_then(|it| Some((it.decision?, it.rationale?)));
-        if last == Some((decision, rationale.to_string())) {
-            return Ok(SignResult::Known(proposal.id));
-        }
-        let signed = key.vote((decision, rationale), proposal, state, state.at)?;
-        Ok(SignResult::Signed(vec![Command::Vote(signed)]))
-    })
-    .await
+pub(crate) async fn vote(asker: Asker, Path(id): Path<String>, body: RequestBody) -> Answer {
+    let vote: VoteRequest = body.parse()?;
+    let intent = vote.on(named_proposal(&asker, &id).await?);
+    Ok(Json(sign(&asker, intent).await?.to_json()))
 }
 
 /// Signs that the member takes its proposal back.
 pub(crate) async fn withdraw(asker: Asker, Path(id): Path<String>) -> Answer {
-    sign(&asker, Node::signing_time, |key, state| {
-        let signed = key.withdraw(find_proposal(state, &id)?, state, state.at)?;
-        Ok(SignResult::Signed(vec![Command::Withdraw(signed)]))
-    })
-    .await
+    let intent = Intent::withdraw(named_proposal(&asker, &id).await?);
+    Ok(Json(sign(&asker, intent).await?.to_json()))
 }

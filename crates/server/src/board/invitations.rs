@@ -12,6 +12,7 @@ use serde_json::json;
 use crate::board::side_file::SideFile;
 use althing::guards::Hazard;
 use althing::ledger::signing::ClaimedKey;
+use althing::plan::Plan;
 use althing::rules::statements::MemberKeys;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
@@ -272,6 +273,15 @@ impl<'a> Invitations<'a> {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Refuses a plan that proposes or approves a key whose invitation was cancelled.
+    pub fn check_plan(&self, plan: &Plan) -> Result<(), Hazard> {
+        let mut supported = plan
+            .steps
+            .iter()
+            .filter(|step| step.vote.is_none() || step.decision() == Some(Decision::Approve));
+        supported.try_for_each(|step| self.check_key(&step.action))
     }
 
     /// Refuses an action that admits a key whose invitation was cancelled.

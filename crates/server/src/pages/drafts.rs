@@ -7,7 +7,6 @@ use serde_json::json;
 
 use super::{Content, PageContent, PageSource, login, proposing};
 use crate::api::group::Answer;
-use crate::api::submit::VoteRequest;
 use crate::board::drafts::{Draft, Drafts};
 use crate::board::invitations::Invitations;
 use crate::error::HttpError;
@@ -225,7 +224,7 @@ pub(super) async fn sign(
     let member = asker.service.signer()?.lock().await.member(&view.state)?;
     let (ready, _) = ready(&asker, id, member).await?;
     for proposal in ready {
-        proposing::open(&asker, proposal, approves.then(VoteRequest::approval)).await?;
+        proposing::open(&asker, proposal, approves).await?;
     }
     Ok(login::see("/proposals"))
 }

@@ -6,7 +6,6 @@ use serde_json::json;
 
 use super::{Content, PageContent, PageSource, drafts, login, proposing, uploads};
 use crate::api::group::Answer;
-use crate::api::submit::VoteRequest;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
@@ -239,7 +238,7 @@ pub(super) async fn sign(
     let view = asker.service.view().await?;
     let member = asker.service.signer()?.lock().await.member(&view.state)?;
     for proposal in requested(&asker, &mut parameters, Some(member)).await? {
-        proposing::open(&asker, proposal, approves.then(VoteRequest::approval)).await?;
+        proposing::open(&asker, proposal, approves).await?;
     }
     Ok(login::see("/proposals"))
 }

@@ -14,6 +14,7 @@ mod join;
 mod key_login;
 mod login;
 mod members;
+mod planning;
 mod proposing;
 mod report;
 mod stop;
@@ -196,7 +197,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             read(post(drafts::discard)).merge(back("/")),
         )
         .route("/stop", page(stop::page).merge(sign(post(stop::sign))))
-        .route("/stop/vote", read(post(stop::current_vote)))
+        .route("/plan", read(post(planning::drafts)))
         .route("/stop/block", read(post(stop::block)).merge(back("/stop")))
         .route(
             "/stop/unblock",

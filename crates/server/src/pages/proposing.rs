@@ -1,17 +1,17 @@
 //! Drafting, previewing and opening a proposal.
 
-use axum::Json;
 use axum::extract::Path;
 use axum::response::Response;
 
 use super::{Content, PageContent, PageSource, login};
 use crate::api::group::find_proposal;
-use crate::api::submit::{self, VoteRequest};
+use crate::api::submit::{self};
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
 use althing::GrantId;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::Intent;
 use althing::values::label::Title;
 use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
@@ -108,11 +108,11 @@ pub(super) async fn sign(
     asker: Asker,
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
-    let approval = parameters.flag("approve").then(VoteRequest::approval);
+    let approves = parameters.flag("approve");
     let form = ProposalForm::from_pairs(parameters.require("kind")?, parameters.rest());
     let draft = form.draft_in(&asker.service.view().await?.state);
     let draft = draft.map_err(|problem| HttpError::bad_request("request.query", problem))?;
-    Ok(login::see(&open(&asker, draft, approval).await?))
+    Ok(login::see(&open(&asker, draft, approves).await?))
 }
 
 /// Has the server propose an outgrown vote again.
@@ -125,24 +125,18 @@ pub(super) async fn sign_again(
         &SettledState::new(&view.state, view.time()),
         &id,
     )?);
-    Ok(login::see(
-        &open(&asker, draft, Some(VoteRequest::approval())).await?,
-    ))
+    Ok(login::see(&open(&asker, draft, true).await?))
 }
 
 /// Opens a proposal for the server's member, and returns the path of its page.
 pub(super) async fn open(
     asker: &Asker,
     draft: ProposalDraft,
-    vote: Option<VoteRequest>,
+    approves: bool,
 ) -> Result<String, HttpError> {
-    let Json(opened) = submit::open(asker, draft, vote.clone()).await?;
-    let id = opened["proposals"][0]["proposal_id"]
-        .as_str()
-        .unwrap_or_default();
-    // The proposal may have been open already, without this vote.
-    if let Some(vote) = vote {
-        submit::cast(asker, id, vote).await.map(drop)?;
-    }
-    Ok(format!("/proposals/{id}"))
+    let intent = match approves {
+        true => Intent::propose_and_approve(draft, Default::default()),
+        false => Intent::propose(draft),
+    };
+    Ok(submit::sign(asker, intent).await?.path())
 }

@@ -8,26 +8,26 @@ use tokio::task::block_in_place;
 
 use super::{Content, PageContent, PageSource, login, wants_html};
 use crate::api::blocks;
-use crate::api::group::Answer;
 use crate::api::submit::{self, VoteRequest};
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use althing::ledger::signing::ProposalDraft;
-use althing::rules::state::ProposalState;
-use althing::{Action, Decision, NodeId, ProposalKind, State, Subject};
-use althing_hosting::Node;
-use althing_hosting::internal::{StopSigning, open_stop};
+use althing::plan::{Intent, Wish};
+use althing::values::label::Prose;
+use althing::{Decision, ProposalKind, State, Subject};
+use althing_hosting::internal::open_stop;
 use althing_hosting::{StopProgress, StopState};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::systems;
 use althing_views::pages::Markup;
+use althing_views::pages::board::plan::if_approved;
 use althing_views::pages::board::stop::{self as markup, link};
 use althing_views::pages::card::Card;
 use althing_views::pages::signing::Signing;
-use althing_views::pages::{NavItem, ballot, parts};
-use althing_views::proposals::ProposalView;
+use althing_views::pages::{NavItem, parts};
+use althing_views::wording::plan::WordedPlan;
 
 fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
     ProposalForm::freeze(subject)
@@ -80,46 +80,13 @@ pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
     ])
 }
 
-/// The open freeze that a member's Stop approves, and whether an earlier approval of an identical one covers it.
-fn to_join<'a>(
-    node: &Node,
-    state: &'a State,
-    action: &Action,
-    member: Option<NodeId>,
-) -> Option<(&'a ProposalState, bool)> {
-    let twins = member
-        .into_iter()
-        .flat_map(|member| StopSigning::of(node).unsigned_stops(member));
-    let twins = twins
-        .filter_map(|id| state.proposals.get(id))
-        .filter(|twin| twin.content.action == *action);
-    match twins.max_by_key(|twin| state.tally(twin).approve) {
-        Some(twin) => Some((twin, true)),
-        None => Some((
-            StopSigning::of(node).stop_to_join(state, action, member)?,
-            false,
-        )),
+/// The button freezes for three more days, even if the subject is frozen already.
+pub(super) fn intent(state: &State, subject: &Subject, reason: Prose) -> Result<Intent, HttpError> {
+    Ok(Wish::JoinStop {
+        draft: draft(state, subject)?,
+        reason,
     }
-}
-
-/// [`to_join`] as of now. In an incident, members open the page together, and none of them sees the others' freezes.
-pub(super) async fn current_vote(asker: Asker, mut parameters: Parameters) -> Answer {
-    let (subject, member): (Subject, NodeId) = (
-        parameters.require("subject")?,
-        parameters.require("member")?,
-    );
-    let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
-    let found = asker.read(move || {
-        let (node, now) = (&reader.service.node, authorizer.now());
-        let with_pending = node.signing_state(now)?;
-        let state = SettledState::at_hand(&authorizer.view().state, &with_pending, now);
-        let open = to_join(node, &state, &draft(&state, &subject)?.action, Some(member));
-        Ok(json!({
-            "ballot": open.map(|(open, _)| ballot::data(&ProposalView::of(&state, open))),
-            "is_covered": open.is_some_and(|(_, is_covered)| is_covered),
-        }))
-    });
-    Ok(Json(found.await?))
+    .into())
 }
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
@@ -135,7 +102,16 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let with_pending = node.signing_state(source.state.at)?;
     let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
     let draft = draft(state, &subject)?;
-    let open = to_join(node, state, &draft.action, source.member).map(|(open, _)| open);
+    let plan = source
+        .plan(intent(state, &subject, Prose::default())?)
+        .and_then(Result::ok);
+    let open = match plan.as_ref().and_then(|plan| plan.steps.first()) {
+        Some(step) => step
+            .vote
+            .as_ref()
+            .and_then(|vote| state.proposals.get(vote.proposal)),
+        None => open_stop(state, &draft.action, None),
+    };
     let card = open.map(|open| {
         let card = Card::of(state, &source.names, open).with_status(source.unrecorded(open.id));
         match source.state.proposals.get(open.id) {
@@ -152,15 +128,15 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
     let mut signing = Signing::new(state, source.signer).for_secretary(source.is_secretary());
     signing.block = can_block.then(|| subject.clone());
-    if open.is_none() {
-        signing.propose(&draft);
-    }
 
     let form = markup::StopForm {
         subject: &subject,
         action,
         open,
         card,
+        plan: plan
+            .map(|plan| if_approved(&WordedPlan::of(&plan, state, &source.names)))
+            .unwrap_or_default(),
         is_blocked: is_blocked(source, &subject),
         signing,
     };
@@ -208,8 +184,7 @@ pub(super) async fn sign(
     }
     .with_plain_lines();
     let authorizer = asker.service.authorizer().await?;
-    let state = authorizer.state();
-    let draft = draft(state, &subject)?;
+    let intent = intent(authorizer.state(), &subject, vote.rationale.clone())?;
     let blocked = block_in_place(|| {
         asker.operator().ok().map(|operator| {
             blocks::change(
@@ -221,23 +196,10 @@ pub(super) async fn sign(
             )
         })
     });
-    let (node, action) = (&asker.service.node, draft.action.clone());
-    let mut stopped = submit::stop(&asker, draft, vote.rationale.clone()).await;
-    let twin = block_in_place(|| {
-        let state = node.signing_state(authorizer.now()).ok()?;
-        let (open, is_covered) = to_join(node, &state, &action, asker.service.signs_for(&state))?;
-        is_covered.then_some(open.id)
-    });
-    if let Some(twin) = twin {
-        stopped = submit::cast(&asker, &twin.to_string(), vote).await;
-    }
-    let path = match stopped {
-        Ok(Json(done)) => Ok(match done["proposals"][0]["proposal_id"].as_str() {
-            Some(id) if !done["recorded"].as_array().is_some_and(Vec::is_empty) => {
-                format!("/proposals/{id}")
-            }
-            _ => link("/stop", &subject),
-        }),
+
+    let path = match submit::sign(&asker, intent).await {
+        Ok(done) if done.has_recorded() => Ok(done.path()),
+        Ok(_) => Ok(link("/stop", &subject)),
         // The page says how far the stop has come.
         Err(error) if error.code == "host.kept" => Ok(link("/stop", &subject)),
         Err(error) => Err(error),

@@ -9,7 +9,7 @@ use serde_json::json;
 
 use super::{Content, PageContent, PageSource, login, stop};
 use crate::api::group::{Answer, find_proposal};
-use crate::api::submit::{VoteRequest, cast};
+use crate::api::submit::{VoteRequest, named_proposal, sign};
 use crate::auth::signing_log;
 use crate::board::invitations::Invitations;
 use crate::error::HttpError;
@@ -33,7 +33,7 @@ use althing_views::wording::progress;
 /// Entries that are searched for replaced ballots. The timeline has any beyond them.
 const SEARCHED: u64 = 10_000;
 /// Proposals on one review page.
-const REVIEWED: usize = 40;
+pub(super) const REVIEWED: usize = 40;
 /// The bytes that they may take, which keeps the page under 100 KB.
 const REVIEWED_BYTES: usize = 90_000;
 
@@ -103,7 +103,16 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
         },
         is_blocked: system_of(action).is_some_and(|subject| stop::is_blocked(source, subject)),
     };
-    markup::notices(&source.state, &source.names, proposal, local, with_status)
+    let notices = markup::notices(&source.state, &source.names, proposal, local, with_status);
+
+    // A list plans only the votes that can cross a revocation, because a plan for each of them takes too long.
+    let may_cross = action
+        .subject()
+        .is_some_and(|subject| source.state.proposals.has_revocation_proposal(&subject));
+    if with_status || may_cross {
+        return parts::join([notices, source.if_approved(proposal)]);
+    }
+    notices
 }
 
 /// The state keeps only each member's last ballot, so earlier ones come from the entries.
@@ -192,7 +201,8 @@ pub(super) async fn sign_one(
     Path(id): Path<String>,
     Form(vote): Form<VoteRequest>,
 ) -> Result<Response, HttpError> {
-    cast(&asker, &id, vote.with_plain_lines()).await.map(drop)?;
+    let id = named_proposal(&asker, &id).await?;
+    sign(&asker, vote.with_plain_lines().on(id)).await?;
     Ok(login::see(&format!("/proposals/{id}")))
 }
 
@@ -211,18 +221,18 @@ pub(super) async fn sign_several(
         let rationale = parameters
             .take(&format!("rationale.{id}"))?
             .unwrap_or_default();
-        votes.push((
-            id.to_string(),
+        votes.push(
             VoteRequest {
                 decision,
                 rationale,
             }
-            .with_plain_lines(),
-        ));
+            .with_plain_lines()
+            .on(id),
+        );
     }
     let mut outcome = Ok(());
-    for (id, vote) in votes {
-        let cast = cast(&asker, &id, vote).await;
+    for vote in votes {
+        let cast = sign(&asker, vote).await;
         outcome = outcome.and(cast.map(drop));
     }
     outcome

@@ -190,8 +190,8 @@ impl Notice {
             Some(proposal) if is_about_vote => {
                 let effect = words::headline(state, names, proposal, &self.headline);
                 worded.headline = format!("Proposed: {effect}");
-                for warning in consequences::of_passing(state, &proposal.content.action, now) {
-                    worded.detail += &format!(" {}", names.plain(&warning));
+                for warning in consequences::of_passing(state, names, None, proposal, now) {
+                    worded.detail += &format!(" {warning}");
                 }
             }
             _ => worded.headline = names.plain(&self.headline),

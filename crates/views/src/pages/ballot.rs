@@ -1,9 +1,6 @@
 //! Voting in a browser.
 
-use std::collections::BTreeMap;
-
 use maud::{Markup, html};
-use serde_json::json;
 
 use super::parts;
 use super::signing::{ServerSigner, Signing};
@@ -11,7 +8,7 @@ use crate::SettledState;
 use crate::proposals::ProposalView;
 use crate::wording::consequences;
 use crate::wording::names::Names;
-use althing::{Decision, NodeId, ProposalStatus, Timestamp};
+use althing::{Decision, NodeId, ProposalStatus};
 
 /// Everything that a ballot on one proposal is made of.
 #[derive(Debug)]
@@ -40,11 +37,12 @@ impl<'a> BallotForm<'a> {
             proposal,
             signing: Signing::new(state, signer),
             voter: signer.map(|signer| signer.node),
-            if_rejected: Names::of(state).plain(&consequences::of_rejecting(
+            if_rejected: consequences::of_rejecting(
                 state,
+                &Names::of(state),
                 &proposal.action,
                 state.at,
-            )),
+            ),
         })
     }
 
@@ -81,17 +79,6 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
     }
 }
 
-/// The `data-ballot` attribute: the proposal's hash, and the time of each voter's last ballot.
-#[doc(hidden)]
-pub fn data(proposal: &ProposalView) -> String {
-    let voters = proposal
-        .votes
-        .iter()
-        .map(|vote| (vote.voter.id, vote.cast_at.map_or(0, Timestamp::as_micros)));
-    json!({"proposal": proposal.proposal_hash, "voters": voters.collect::<BTreeMap<_, _>>()})
-        .to_string()
-}
-
 /// The fields of one ballot. As one of several, it can be skipped, and its fields end in the proposal's id.
 #[doc(hidden)]
 pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: bool) -> Markup {
@@ -101,7 +88,7 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
         String::new()
     };
     html! {
-        div data-ballot=(data(proposal)) {
+        div data-ballot=(proposal.proposal_hash) {
             fieldset.choice {
                 legend.unseen { "Your vote" }
                 @for (decision, word) in [(Decision::Approve, "Approve"), (Decision::Reject, "Reject"), (Decision::Abstain, "Abstain")] {

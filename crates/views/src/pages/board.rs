@@ -12,6 +12,7 @@ pub mod import;
 pub mod inventory;
 pub mod join;
 pub mod members;
+pub mod plan;
 pub mod report;
 pub mod stop;
 pub mod system;

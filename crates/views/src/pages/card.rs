@@ -108,12 +108,15 @@ impl Card {
         }
         names.reword(&mut view.summary.preview);
         view.summary.title = names.plain(&view.summary.title);
-        let mut consequences = Vec::from_iter(consequences::of_failure(state, proposal, state.at));
+        let mut consequences =
+            Vec::from_iter(consequences::of_failure(state, names, proposal, state.at));
         let mut if_rejected = None;
         let mut outlook = None;
         if proposal.ended.is_none() {
-            consequences = consequences::of_passing(state, action, state.at);
-            if_rejected = Some(names.plain(&consequences::of_rejecting(state, action, state.at)));
+            consequences =
+                consequences::of_passing(state, names, state.denials.as_ref(), proposal, state.at);
+            consequences.extend(consequences::of_the_past(state, names, action));
+            if_rejected = Some(consequences::of_rejecting(state, names, action, state.at));
             outlook = Some(progress::outlook(state, proposal));
         }
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
@@ -124,7 +127,7 @@ impl Card {
             heading: view.summary.title.clone(),
             effect: words::effect(state, names, proposal, &view.summary.preview.sentence),
             changes: changed_facts(state, proposal),
-            consequences: consequences.iter().map(|text| names.plain(text)).collect(),
+            consequences,
             if_rejected,
             outlook,
             needed,

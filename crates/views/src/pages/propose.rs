@@ -9,8 +9,8 @@ use crate::SettledState;
 use crate::forms::{ProposalForm, invitation};
 use crate::model::facts::SystemFacts;
 use crate::model::register::approved_facts;
+use crate::wording::consequences;
 use crate::wording::names::Names;
-use crate::wording::progress;
 use crate::wording::words;
 use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
@@ -129,9 +129,7 @@ pub fn describe(
     draft: &ProposalDraft,
 ) -> (Preview, Markup) {
     let mut preview = state.preview(&draft.action);
-    preview
-        .warnings
-        .extend(progress::warning(state, &draft.action, state.at));
+
     let mut names = Names::of(state).with_people(known.people());
     let facts = SystemFacts::of(&draft.parameters);
     let changes = draft.action.grants().map(|(kind, terms)| {
@@ -141,6 +139,13 @@ pub fn describe(
     let terms = std::mem::take(&mut preview.sentence);
     preview.sentence = words::drafted(state, &names, draft, &terms);
     names.reword(&mut preview);
+    preview.warnings.extend(consequences::of_draft(
+        state,
+        &names,
+        state.denials.as_ref(),
+        draft,
+        state.at,
+    ));
     let case = html! {
         (decision::fact_changes(&changes.unwrap_or_default()))
         (decision::case(draft.description.as_str(), &draft.parameters, LinkStyle::Anchors))

@@ -8,7 +8,9 @@ use super::approve;
 use crate::forms::ProposalForm;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System, csv};
-use crate::wording::progress::{freeze_status, thresholds, warning};
+use crate::wording::consequences::of_draft;
+use crate::wording::progress::{freeze_status, thresholds};
+use crate::wording::warnings::of_terms;
 
 fn form(kind: ProposalKind, fields: &[(&str, &str)]) -> ProposalForm {
     let fields = fields.iter().chain(&[("title", "A title")]);
@@ -38,7 +40,7 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
     );
     approve(&mut group, &[1], freeze);
     assert_eq!(status(&group), None);
-    let rule = warning(&group.state, &actions::freeze("third", 1), group.now).unwrap();
+    let rule = of_terms(&group.state, &actions::freeze("third", 1), group.now).concat();
     assert!(
         rule.contains("used by member-0 (until") && !rule.contains("member-2"),
         "{rule}"
@@ -141,11 +143,12 @@ fn revoking_an_agent_as_a_model_warns_that_it_keeps_its_grant() {
     group.pass(&[0, 1], actions::authorize_agent("porter"));
     let warned = |kind| {
         let draft = form(kind, &[("subject", "urn:agent:porter")]).draft();
-        warning(&group.state, &draft.unwrap().action, group.now)
+        let names = crate::wording::names::Names::of(&group.state);
+        of_draft(&group.state, &names, None, &draft.unwrap(), group.now).pop()
     };
     assert_eq!(
         warned(ProposalKind::RevokeModel).unwrap(),
-        "This does not end the agent grant of urn:agent:porter. To end that, propose to revoke the agent."
+        "This does not end the agent approval of porter. To end that, propose to revoke the agent."
     );
     assert_eq!(warned(ProposalKind::RevokeAgent), None);
 }

@@ -227,7 +227,7 @@ fn ballots_tell_of_a_failed_review_until_another_passes() {
     let grant = group.pass(&[0, 1], actions::authorize("sepsis"));
     let again = same_again(grant, group.state.grants.get(grant).unwrap());
     let is_told = |group: &TestGroup| {
-        let told = consequences::of_passing(&group.state, &actions::authorize("sepsis"), group.now);
+        let told = told_of(&group, actions::authorize("sepsis"));
         told.iter()
             .any(|text| text.contains("failed its review on"))
     };
@@ -477,7 +477,7 @@ fn voters_hear_of_weights_that_stop_or_were_revoked() {
             replaces: replaces.iter().copied().collect(),
             ..scoped("sepsis", weights)
         };
-        consequences::of_passing(&group.state, &Action::AuthorizeModel(terms), group.now).join(" ")
+        told_of(&group, Action::AuthorizeModel(terms)).join(" ")
     };
     let (one, two) = (("artifact", "one"), ("artifact", "two"));
     for weights in [&[two][..], &[]] {
@@ -490,12 +490,9 @@ fn voters_hear_of_weights_that_stop_or_were_revoked() {
     assert_eq!(told(&[two], &[]), "");
     assert_eq!(told(&[one, two], &[running]), "");
     for digest in ["bad", "BAD"] {
-        assert!(
-            told(&[("artifact", digest)], &[]).contains("under another name: urn:model:unsafe")
-        );
+        assert!(told(&[("artifact", digest)], &[]).contains("under another name: unsafe"));
     }
-    let any_weights =
-        consequences::of_passing(&group.state, &actions::authorize("unsafe"), group.now);
+    let any_weights = told_of(&group, actions::authorize("unsafe"));
     assert!(
         any_weights[0].contains("names no model files"),
         "{any_weights:?}"
@@ -688,4 +685,16 @@ proptest! {
             }
         }
     }
+}
+
+fn told_of(group: &TestGroup, action: Action) -> Vec<String> {
+    let mut group = group.clone();
+    let id = group.propose(0, action);
+    consequences::of_passing(
+        &group.state,
+        &Names::of(&group.state),
+        None,
+        group.proposal(id),
+        group.now,
+    )
 }

@@ -1,15 +1,18 @@
 //! What a vote does beyond what its terms say: what stops if it passes, and what stays if it does not.
 
-use std::collections::BTreeSet;
-
+use super::names::Names;
 use super::words::{self, ARTIFACT, moment};
+use super::{changes, warnings};
 use crate::model::outcome::Outcome;
-use crate::model::register::current_grant;
-use crate::model::review;
+use althing::authorization::{Authorizer, Standings, VoteBrief};
+use althing::ledger::signing::ProposalDraft;
+use althing::plan::{Consequences, past_of};
 use althing::rules::action::FreezeTarget;
-use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, Grant, GrantTerms, Scope, State, Timestamp};
+use althing::{Action, Decision, Grant, ProposalKind, ProposalStatus, Scope, State, Timestamp};
+
+/// How much of a past decision's reason is repeated. Its own page has all of it.
+const REASON_CHARS: usize = 280;
 
 /// Whether `wide` allows everything that `narrow` does. A scope without weights denies a check that names any.
 pub(crate) fn covers(wide: &Scope, narrow: &Scope) -> bool {
@@ -17,184 +20,193 @@ pub(crate) fn covers(wide: &Scope, narrow: &Scope) -> bool {
     narrow.is_within(wide) && names_weights(wide) == names_weights(narrow)
 }
 
-/// Everything that this module has to say about a proposal, open or not.
-pub fn all(state: &State, proposal: &ProposalState, now: Timestamp) -> Vec<String> {
+/// Everything that there is to say about one proposal, open or not.
+pub fn all(
+    state: &State,
+    names: &Names<'_>,
+    local: Option<&Authorizer>,
+    proposal: &ProposalState,
+    now: Timestamp,
+) -> Vec<String> {
     if proposal.ended.is_some() {
-        return Vec::from_iter(of_failure(state, proposal, now));
+        return Vec::from_iter(of_failure(state, names, proposal, now));
     }
     let action = &proposal.content.action;
-    let mut sentences = of_passing(state, action, now);
-    sentences.push(of_rejecting(state, action, now));
+    let found = Consequences::of_vote(state, proposal, local, now);
+    let mut sentences = worded(state, names, action, &found, now);
+    sentences.extend(of_the_past(state, names, action));
+    sentences.push(of_rejecting(state, names, action, now));
     sentences
 }
 
-/// What voters must know before they approve an action.
-pub fn of_passing(state: &State, action: &Action, now: Timestamp) -> Vec<String> {
-    let Some((_, terms)) = action.grants() else {
-        return Vec::new();
-    };
-    let mut found = revoked_weights(state, terms);
-    if let Some(review) = review::last_failure(state, &terms.subject)
-        && let Some(end) = &review.ended
-        && approval(state, action, now).is_some()
-    {
-        found.push(format!(
-            "{} failed its review on {}, in decision {}. A new review date or new terms end the warning about that.",
-            terms.subject,
-            words::day(end.at),
-            review.id.short()
-        ));
-    }
-    let replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
-    for old in replaced.filter(|old| old.state(now) == CheckReason::Granted) {
-        found.extend(stopped_by_replacement(old, terms, now));
-    }
-    found.dedup();
-    found
-}
-
-fn stopped_by_replacement(old: &Grant, new: &GrantTerms, now: Timestamp) -> Option<String> {
-    let subject = &old.terms.subject;
-    let kept = words::weights(&new.scope);
-    let dropped = Vec::from_iter(words::weights(&old.terms.scope).difference(&kept).copied());
-    if !dropped.is_empty() {
-        return Some(format!(
-            "The running version of {subject} stops at the deciding vote, because its model files {} are no longer approved. To overlap the two versions, propose the new files without replacing the old approval \
-             (no --replaces), and revoke only the old one once the new version runs.",
-            words::short_digests(dropped)
-        ));
-    }
-    if new.subject != *subject {
-        return Some(format!(
-            "{subject} loses the replaced approval at the deciding vote, and stops where it relies on it."
-        ));
-    }
-    if let Some(start) = new.not_before.filter(|start| *start > now) {
-        return Some(format!(
-            "If this is decided before {}, {subject} stops at the deciding vote until then. To avoid the gap, do not replace the old approval.",
-            moment(start)
-        ));
-    }
-    if covers(&new.scope, &old.terms.scope) {
-        return None;
-    }
-    Some(format!(
-        "Today {subject} may run {}. At the deciding vote, it stops wherever the new limits are not met, \
-         and in programs that do not state them in their checks.",
-        words::limits(&old.terms.scope)
-    ))
-}
-
-fn revoked_weights(state: &State, terms: &GrantTerms) -> Vec<String> {
-    let proposed = words::weights(&terms.scope);
-    if proposed.is_empty()
-        && !state
-            .proposals
-            .has_revocation_proposal(terms.subject.as_str())
-    {
+/// What voters must know before they approve an open vote, as a list shows it.
+pub fn of_passing(
+    state: &State,
+    names: &Names<'_>,
+    local: Option<&Authorizer>,
+    vote: &ProposalState,
+    now: Timestamp,
+) -> Vec<String> {
+    if vote.ended.is_some() {
         return Vec::new();
     }
-    let grants = &state.grants;
-    let mut earlier: Vec<_> = if proposed.is_empty() {
-        let kinds = althing::GrantKind::ALL.iter();
-        let own = kinds.flat_map(|kind| grants.of(*kind, &terms.subject));
-        own.filter_map(|id| grants.get(*id)).collect()
-    } else {
-        grants.iter().map(|(_, grant)| grant).collect()
+    let found = Consequences::direct(state, vote, local, now);
+    worded(state, names, &vote.content.action, &found, now)
+}
+
+/// What a proposer must know before signing a draft.
+pub fn of_draft(
+    state: &State,
+    names: &Names<'_>,
+    local: Option<&Authorizer>,
+    draft: &ProposalDraft,
+    now: Timestamp,
+) -> Vec<String> {
+    let mut sentences = match Consequences::of_draft(state, draft, local, now) {
+        Some(found) => worded(state, names, &draft.action, &found, now),
+        None => Vec::new(),
     };
-    earlier.sort_by_key(|grant| grant.granted_at);
-    let mut told = BTreeSet::new();
-    let mut found = Vec::new();
-    for grant in earlier.into_iter().rev() {
-        let Some((by, at)) = grant.ended else {
-            continue;
-        };
-        let was_replaced = state.grants.get(by).is_some();
-        let revoked = words::weights(&grant.terms.scope);
-        if was_replaced || revoked.is_empty() {
-            continue;
-        }
-        let subject = &grant.terms.subject;
-        let is_proposed = |digest: &&str| {
-            proposed
-                .iter()
-                .any(|other| other.eq_ignore_ascii_case(digest))
-        };
-        if proposed.is_empty() && *subject == terms.subject && told.insert(subject) {
-            found.push(format!(
-                "The group revoked model files of {subject} on {}, in decision {}. This proposal names no model files, so it does not keep those from running again.",
-                words::day(at),
-                by.short()
-            ));
-        } else if revoked.iter().any(is_proposed) && told.insert(subject) {
-            let name = if *subject == terms.subject {
-                "the same name"
-            } else {
-                "another name"
-            };
-            found.push(format!(
-                "The group revoked these same model files on {} under {name}: {subject}. That was decision {}.",
-                words::day(at),
-                by.short()
-            ));
+    sentences.extend(warnings::of_terms(state, &draft.action, now));
+    sentences.extend(of_the_past(state, names, &draft.action));
+    sentences
+}
+
+/// The warnings that follow from an action's consequences, and from what the group has decided before.
+pub(super) fn worded(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    found: &Consequences,
+    now: Timestamp,
+) -> Vec<String> {
+    let mut sentences = changes::warnings(state, names, action, found);
+    if let Some((_, terms)) = action.grants() {
+        sentences.extend(warnings::revoked_weights(state, names, terms));
+        if !approvals(state, action, now).is_empty() {
+            sentences.extend(warnings::failed_review(state, names, terms));
         }
     }
-    found
+    sentences
+}
+
+/// What the group has held against an action's subject.
+pub fn of_the_past(state: &State, names: &Names<'_>, action: &Action) -> Vec<String> {
+    let past = past_of(state, action);
+    past.iter()
+        .map(|vote| past_decision(names, action, vote))
+        .collect()
+}
+
+/// "The group froze triage on 3 April 2027 (3f2a91c0): …", with the reason of those who prevailed.
+pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
+    let (verb, side) = match (vote.status, vote.kind) {
+        (ProposalStatus::Rejected, _) => ("rejected a proposal for", Decision::Reject),
+        (_, ProposalKind::EmergencyFreeze) => ("froze", Decision::Approve),
+        _ => ("revoked an approval of", Decision::Approve),
+    };
+    let comments = vote
+        .comments
+        .iter()
+        .filter(|comment| comment.decision == side);
+    let mut reasons = Vec::from_iter(comments.map(|comment| comment.reason.as_str()));
+    if side == Decision::Approve {
+        reasons.insert(0, vote.description.as_str());
+        reasons.push(vote.title.as_str());
+    }
+
+    let system = match action.subject().unwrap_or_default().as_str() {
+        "*" => "everything".to_owned(),
+        subject => names.system(subject),
+    };
+    let decision = format!(
+        "The group {verb} {system} on {} ({})",
+        words::day(vote.ends_at),
+        vote.proposal.short()
+    );
+    match reasons.into_iter().find(|reason| !reason.trim().is_empty()) {
+        Some(reason) => format!("{decision}: \"{}\"", words::shortened(reason, REASON_CHARS)),
+        None => decision + ".",
+    }
 }
 
 /// What Reject will do, for the ballot of an open vote.
-pub fn of_rejecting(state: &State, action: &Action, now: Timestamp) -> String {
-    let unchanged = unchanged(state, action, now);
-    match action.grants() {
-        Some(_) if approval(state, action, now).is_some() => {
-            format!("Reject does not stop it: {unchanged} To stop it now, propose to revoke it.")
-        }
-        _ => format!("If it is rejected, {unchanged}"),
+pub fn of_rejecting(state: &State, names: &Names<'_>, action: &Action, now: Timestamp) -> String {
+    let unchanged = unchanged(state, names, action, now);
+    if action.grants().is_some() && !approvals(state, action, now).is_empty() {
+        return format!(
+            "Reject does not stop it: {unchanged} To stop it now, propose to revoke it."
+        );
     }
+    format!("If it is rejected, {unchanged}")
 }
 
 /// For a vote on a system that did not pass: that the system is approved all the same, if it is.
-pub fn of_failure(state: &State, proposal: &ProposalState, now: Timestamp) -> Option<String> {
+pub fn of_failure(
+    state: &State,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+    now: Timestamp,
+) -> Option<String> {
     let action = &proposal.content.action;
     if !matches!(Outcome::of(proposal), Outcome::Rejected | Outcome::Lapsed) {
         return None;
     }
-    let grant = approval(state, action, now)?;
     let ended_at = proposal.ended.as_ref()?.at;
-    (grant.granted_at <= ended_at).then(|| {
+    let has_outlived_it = approvals(state, action, now)
+        .iter()
+        .any(|grant| grant.granted_at <= ended_at);
+    has_outlived_it.then(|| {
         format!(
             "This vote stopped nothing: {}",
-            unchanged(state, action, now)
+            unchanged(state, names, action, now)
         )
     })
 }
 
-/// The current grant of the system that an action grants or revokes.
-fn approval<'a>(state: &'a State, action: &Action, now: Timestamp) -> Option<&'a Grant> {
+/// The live grants of the system that an action grants or revokes, the newest first.
+fn approvals<'a>(state: &'a State, action: &Action, now: Timestamp) -> Vec<&'a Grant> {
     let (kind, subject) = match (action.grants(), action.revokes()) {
         (Some((kind, terms)), _) => (kind, &terms.subject),
         (_, Some((kind, terms))) => (kind, &terms.subject),
-        _ => return None,
+        _ => return Vec::new(),
     };
-    current_grant(state, kind, subject, now).map(|(_, grant)| grant)
+    let standings = Standings::of(state);
+    let live = standings.live_grants(kind, subject, now.max(state.now));
+    live.rev()
+        .filter_map(|grant| state.grants.get(grant.id))
+        .collect()
 }
 
 /// How things stay without the action.
-fn unchanged(state: &State, action: &Action, now: Timestamp) -> String {
-    if let Some(grant) = approval(state, action, now) {
-        let end = match grant.expires_at {
+fn unchanged(state: &State, names: &Names<'_>, action: &Action, now: Timestamp) -> String {
+    if let Some((newest, older)) = approvals(state, action, now).split_first() {
+        let end = match newest.expires_at {
             Some(end) => format!("until {}", moment(end)),
             None => "with no end date".to_owned(),
         };
-        let limits = words::limits(&grant.terms.scope);
-        return format!("{} stays approved {limits}, {end}.", grant.terms.subject);
+        let others = match older.len() {
+            0 => String::new(),
+            count => format!(
+                ", and keeps {}",
+                crate::text::plural(count, "other approval")
+            ),
+        };
+        let system = names.system(newest.terms.subject.as_str());
+        return format!(
+            "{system} stays approved {}, {end}{others}.",
+            words::limits(&newest.terms.scope)
+        );
     }
     if let Some((_, terms)) = action.grants() {
-        return format!("{} gets no approval from this vote.", terms.subject);
+        return format!(
+            "{} gets no approval from this vote.",
+            names.system(terms.subject.as_str())
+        );
     }
+
     let name = |target: &FreezeTarget| match target {
         FreezeTarget::Everything => "everything".to_owned(),
-        FreezeTarget::Subject(subject) => subject.to_string(),
+        FreezeTarget::Subject(subject) => names.system(subject.as_str()),
     };
     match action {
         Action::EmergencyFreeze { .. } => {

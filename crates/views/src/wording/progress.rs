@@ -3,23 +3,21 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use super::consequences;
+use super::names::Names;
+use super::words;
 use crate::SettledState;
 use crate::model::outcome::Outcome;
 use crate::proposals::ProposalView;
 use crate::text::plural;
-use crate::uses::date;
-use althing::guards::{Hazard, has_own_server};
+use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
-use althing::rules::grants::CheckReason;
-use althing::rules::preview::percent;
 use althing::rules::state::ProposalState;
 use althing::rules::tally::{OtherVotes, Shortfall};
 use althing::values::share::Share;
 use althing::{
-    Action, Decision, GrantKind, Member, NodeId, ProposalKind, ProposalStatus, PublicKey, State,
-    Timestamp,
+    Action, Decision, Member, NodeId, ProposalKind, ProposalStatus, PublicKey, State, Timestamp,
 };
 
 /// The least weight up to `total` that is enough.
@@ -357,104 +355,39 @@ pub(crate) fn caveat(state: &State, proposal: &ProposalState) -> Option<String> 
         .action
         .grants()
         .filter(|_| proposal.ended.is_none());
-    refusal(state, proposal).or_else(|| crate::overlap::revived(state, terms?.1))
+    refusal(state, proposal).or_else(|| super::warnings::revived(state, terms?.1))
 }
 
-/// What to know before signing, beyond the preview of the action itself.
-pub fn warning(state: &State, action: &Action, at: Timestamp) -> Option<String> {
-    let mut sentences = consequences::of_passing(state, action, at);
-    sentences.extend(caution(state, action, at));
-    (!sentences.is_empty()).then(|| sentences.join(" "))
-}
-
-/// The part of [`warning`] that a card does not show by itself.
-pub fn caution(state: &State, action: &Action, at: Timestamp) -> Option<String> {
-    match action {
-        Action::EmergencyFreeze { .. } => Some(freeze_rule(state, at)),
-        _ => replica_warning(state, action)
-            .or_else(|| surviving_grant(state, action, at))
-            .or_else(|| crate::overlap::warning(state, action, at)),
-    }
-}
-
-/// A revocation ends grants of one kind only, although its sentence reads as if the subject stopped.
-fn surviving_grant(state: &State, action: &Action, at: Timestamp) -> Option<String> {
-    let (kind, terms) = action.revokes()?;
-    if terms.grant_id.is_some() {
-        return None;
-    }
-    let subject = &terms.subject;
-    let survives = |other: &GrantKind| {
-        let standing = state.grants.standing(*other, subject);
-        let mut grants = standing.filter_map(|id| state.grants.get(id));
-        *other != kind && grants.any(|grant| grant.state(at) != CheckReason::Expired)
-    };
-    let other = GrantKind::ALL.iter().copied().find(survives)?;
-    if (kind, other) == (GrantKind::Agent, GrantKind::Delegation) {
-        return Some(format!(
-            "This also stops {subject} from acting under its delegations, and those who act under them in turn."
-        ));
-    }
-    Some(format!(
-        "This does not end the {other} grant of {subject}. To end that, propose to revoke the {other}."
-    ))
-}
-
-fn freeze_rule(state: &State, at: Timestamp) -> String {
-    let rule = "A freeze needs more than a third of the votes. If it passes without a majority, everyone who approved \
-        has used their one such freeze in 30 days. A majority can always freeze.";
-    let resting = state.members.iter().filter_map(|(_, member)| {
-        Some(format!(
-            "{} (until {})",
-            member.name,
-            date(rests_until(member, at)?)
-        ))
-    });
-    match resting.collect::<Vec<_>>().join(", ").as_str() {
-        "" => rule.to_owned(),
-        names => format!("{rule} Already used by {names}."),
-    }
-}
-
-/// Passkey members have no machine key, so no replica signs for them.
-fn replica_warning(state: &State, action: &Action) -> Option<String> {
-    let present = |node| state.members.present(node);
-    let (node, weight, has_server) = match action {
-        Action::AddNode(new) => (
-            new.keys.node,
-            new.weight.get(),
-            new.keys.machine_key.is_some(),
-        ),
-        Action::ReplaceKey { keys } => (
-            keys.node,
-            present(keys.node)?.weight.get(),
-            keys.machine_key.is_some(),
-        ),
-        Action::ChangeNode(change) => (
-            change.node,
-            change.weight?.get(),
-            has_own_server(state, change.node),
-        ),
-        Action::RemoveNode { node } => (*node, 0, false),
-        _ => return None,
-    };
-    let others = state.members.iter().filter(|(other, _)| *other != node);
-    let after = others.map(|(other, member)| (member.weight.get(), has_own_server(state, other)));
-    let (mut without, mut total) = (0, 0);
-    for (weight, has_server) in after.chain([(weight, has_server)]) {
-        total += weight;
-        without += if has_server { 0 } else { weight };
-    }
-    let consequence = match without {
-        _ if without * 3 <= total => return None,
-        _ if without * 2 < total => {
-            "more than a third. If a few other members' servers fail, the rest can't"
+/// What a vote still needs, or what became of it.
+pub fn prospect(prospect: &Prospect, names: &Names<'_>) -> String {
+    match prospect {
+        Prospect::DecidesNow => "It has enough approvals.".to_owned(),
+        Prospect::PassesAtDeadline { deadline } => {
+            format!(
+                "Passes on {} unless others object.",
+                words::moment(*deadline)
+            )
         }
-        _ => "half or more. The other members' servers alone can't",
-    };
-    Some(format!(
-        "Members without a server of their own would hold {} of the votes, which is {consequence} \
-         confirm the history, sign receipts or replace a failed host.",
-        percent(without, total)
-    ))
+        Prospect::NeedsMore { approvals, from } => {
+            let count = match approvals {
+                Some(1) => "one more approval".to_owned(),
+                Some(count) => format!("{count} more approvals"),
+                None => "more approvals".to_owned(),
+            };
+            let joint = if *approvals == Some(from.len()) {
+                "and"
+            } else {
+                "or"
+            };
+            let from = words::joined(from.iter().map(|member| names.person(*member)), joint);
+            format!("Needs {count}, from {}.", from.unwrap_or_default())
+        }
+        Prospect::CannotPass { is_opposed: true } => {
+            "It can't pass unless a member takes back a rejection.".to_owned()
+        }
+        Prospect::CannotPass { is_opposed: false } => {
+            "It can no longer pass, even if everyone approves.".to_owned()
+        }
+        _ => "This is already decided.".to_owned(),
+    }
 }

@@ -93,6 +93,11 @@ pub fn shortened(text: &str, most: usize) -> String {
 
 /// "a, b and c". Of more than twelve names, ten are followed by "and 4 others". `None` for nobody.
 pub fn listed(names: impl Iterator<Item = String>) -> Option<String> {
+    joined(names, "and")
+}
+
+/// As [`listed`], with another word before the last name.
+pub fn joined(names: impl Iterator<Item = String>, joint: &str) -> Option<String> {
     let mut names = Vec::from_iter(names);
     if names.len() > 12 {
         let others = names.split_off(10).len();
@@ -102,7 +107,7 @@ pub fn listed(names: impl Iterator<Item = String>) -> Option<String> {
     if names.is_empty() {
         return Some(last);
     }
-    Some(format!("{} and {last}", names.join(", ")))
+    Some(format!("{} {joint} {last}", names.join(", ")))
 }
 
 /// The effect of a proposal if it passes. `signed` is the library's sentence for it.

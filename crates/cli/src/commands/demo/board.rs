@@ -10,6 +10,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use crate::args::CliArgs;
+use crate::commands::planning::sign_unasked;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
@@ -17,9 +18,10 @@ use crate::session::CliSession;
 use crate::style::bold;
 use althing::Decision::{self, Approve, Reject};
 use althing::ProposalKind::{self, AuthorizeAgent, AuthorizeModel, RevokeModel};
+use althing::plan::Intent;
 use althing::records::{EventKind, RecordEvent};
 use althing::values::time::Seconds;
-use althing::{Command, Digest, Timestamp};
+use althing::{Digest, Timestamp};
 use althing_server::tokens::{TokenBinding, TokenFile};
 use althing_server::{ServerConfig, TokenScope};
 use althing_views::forms::ProposalForm;
@@ -188,19 +190,12 @@ impl Board<'_> {
             kind,
             fields.map(|(name, value)| (name.to_owned(), value.to_owned())),
         );
-        let signed = session.signer("medicine")?.propose(
-            form.draft().map_err(failed)?,
-            &session.view()?.state,
-            now,
-        )?;
-        session.submit(&[Command::Propose(signed)])?;
-        for (member, decision, reason) in votes {
-            let state = &session.view()?.state;
-            let latest = state.proposals.iter().next_back();
-            if let Some(proposal) = latest {
-                let vote = (*decision, reason.parse().map_err(failed)?);
-                let signed = session.signer(member)?.vote(vote, proposal, state, now)?;
-                session.submit(&[Command::Vote(signed)])?;
+        let intent = Intent::propose(form.draft().map_err(failed)?);
+        let opened = sign_unasked(&mut session.signer("medicine")?, &intent, &session)?;
+        for proposal in opened.proposals {
+            for (member, decision, reason) in votes {
+                let intent = Intent::vote(proposal, *decision, reason.parse().map_err(failed)?);
+                sign_unasked(&mut session.signer(member)?, &intent, &session)?;
             }
         }
         Ok(())

@@ -6,8 +6,6 @@ use crate::exit::ExitReason;
 pub(super) enum DemoScene {
     /// The narrator speaks.
     Says(&'static str),
-    /// A command that must succeed, shown without its output.
-    Quietly(&'static str),
     /// A process starts in the background.
     Starts(&'static str),
     /// That process must now be stopped by the group's decision.
@@ -26,9 +24,7 @@ pub(super) enum DemoScene {
     FlipsByte,
 }
 
-use DemoScene::{
-    Confirms, CopiesKeys, FlipsByte, Joins, MakesKey, Quietly, Runs, Says, Starts, Stops,
-};
+use DemoScene::{Confirms, CopiesKeys, FlipsByte, Joins, MakesKey, Runs, Says, Starts, Stops};
 use ExitReason::{ChainBroken, NoAuthority, Ok, Refused};
 
 /// Everything happens on a real ledger, with real keys.
@@ -38,8 +34,9 @@ pub(super) const STORY: &[DemoScene] = &[
     MakesKey("birch"),
     MakesKey("coast"),
     MakesKey("university"),
-    Quietly(
+    Runs(
         "init --name 'Hospital consortium' --founder aurora --founder birch --founder coast --founder university:2",
+        Ok,
     ),
     Says("2  They vote on a medical model. Until enough of them approve, it may not run."),
     Runs(
@@ -47,23 +44,29 @@ pub(super) const STORY: &[DemoScene] = &[
          --title 'Early warning 2.1' --approve --as aurora",
         Ok,
     ),
-    Quietly("vote LAST approve --as university"),
+    Runs("vote LAST approve --as university", Ok),
     Runs(
         "check did:example:sepsis-warning --kind model --context environment=prod",
         Refused,
     ),
-    Quietly("vote LAST approve --as birch"),
+    Runs("vote LAST approve --as birch", Ok),
     Runs(
         "check did:example:sepsis-warning --kind model --context environment=prod",
         Ok,
     ),
     Says("3  An outsider cannot vote, and conflicting ballots from a copied key become evidence."),
     MakesKey("mallory"),
-    Quietly("propose authorize-agent did:example:bed-scheduler --title 'Bed scheduler' --as coast"),
+    Runs(
+        "propose authorize-agent did:example:bed-scheduler --title 'Bed scheduler' --as coast",
+        Ok,
+    ),
     Runs("vote LAST approve --as mallory", NoAuthority),
     CopiesKeys,
-    Quietly("vote LAST reject --as coast --keys DIR/copied --out DIR/ballot.json"),
-    Quietly("vote LAST approve --as coast"),
+    Runs(
+        "vote LAST reject --as coast --keys DIR/copied --out DIR/ballot.json",
+        Ok,
+    ),
+    Runs("vote LAST approve --as coast", Ok),
     Runs("submit DIR/ballot.json", Refused),
     Says(
         "4  The others replicate Aurora's ledger, and Aurora starts the model. A shell stands in for it.",
@@ -73,10 +76,11 @@ pub(super) const STORY: &[DemoScene] = &[
         "run did:example:sepsis-warning --context environment=prod -- sh -c 'echo Serving as process $$; exec cat'",
     ),
     Says("5  It raises too many false alarms. A vote revokes it, and the running process stops."),
-    Quietly(
+    Runs(
         "propose revoke-model did:example:sepsis-warning --title 'Too many false alarms' --approve --as university",
+        Ok,
     ),
-    Quietly("vote LAST approve --as birch"),
+    Runs("vote LAST approve --as birch", Ok),
     Stops,
     Says("6  Anyone can verify every signature and decision."),
     Runs("verify", Ok),

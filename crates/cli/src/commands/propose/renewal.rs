@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use clap::Args;
 
 use super::terms::name_error;
-use crate::commands::signing::SigningArgs;
+use crate::commands::planning::PlanArgs;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::resolve;
@@ -41,7 +41,7 @@ pub struct RenewalArgs {
     #[arg(long, conflicts_with = "out")]
     pub approve: bool,
     #[command(flatten)]
-    pub signing: SigningArgs,
+    pub signing: PlanArgs,
 }
 
 impl RenewalArgs {

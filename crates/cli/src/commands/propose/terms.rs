@@ -40,7 +40,7 @@ pub struct GrantArgs {
     /// When the grant begins.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     not_before: Option<Timestamp>,
-    /// A grant that this one replaces: its id, or a prefix. Repeatable.
+    /// A grant that this one replaces: its id or id prefix, or the name that has only this grant. Repeatable.
     #[arg(long, value_name = "GRANT")]
     replaces: Vec<String>,
     /// Allow only on replicas that heard from the host within this time: 5m, 1h.
@@ -101,7 +101,7 @@ impl GrantArgs {
 pub struct DelegationArgs {
     #[command(flatten)]
     pub terms: GrantArgs,
-    /// The grant to delegate from: its id, or a prefix.
+    /// The grant to delegate from: its id or id prefix, or the agent that has only this grant.
     #[arg(long, value_name = "GRANT")]
     parent: String,
 }

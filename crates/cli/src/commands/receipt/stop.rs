@@ -66,10 +66,13 @@ pub fn create(
 ) -> Result<ReceiptFile, CliError> {
     let (node, authorizer) = (session.confirming_node()?, session.authorizer()?);
     // The proposal of a pending stop may not be in the ledger yet.
-    let mut pending = authorizer.pending().into_iter().map(|stop| stop.proposal);
-    let proposal = match pending.find(|id| id.to_string().starts_with(named)) {
-        Some(id) => id,
-        None => resolve::proposal(authorizer.state(), named)?.id,
+    let subjects = resolve::subjects(authorizer.state(), named);
+    let pending = authorizer.pending().into_iter().find(|stop| {
+        stop.proposal.to_string().starts_with(named) || subjects.contains(&stop.target.to_string())
+    });
+    let proposal = match pending {
+        Some(stop) => stop.proposal,
+        None => resolve::stop(authorizer.state(), named)?.id,
     };
     let stop = Receipts::of(node).await_stop(proposal)?;
     let checkpoint = checkpoint(super::ANY_AGE)?;

@@ -5,16 +5,15 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::MigrateArgs;
+use crate::commands::planning::sign_unasked;
 use crate::commands::preview;
 use crate::error::CliError;
+use crate::exit::ExitReason;
 use crate::session::CliSession;
 use crate::style::escaped;
 use althing::ledger::signing::JournaledKey;
-use althing::rules::decide;
-use althing::{
-    Action, Command, Decision, GrantId, MlDsaVerifier, ProposalId, Refusal, State, Subject,
-    Timestamp,
-};
+use althing::plan::Intent;
+use althing::{Action, Decision, GrantId, ProposalId, Refusal, State, Subject};
 use althing_legacy::{GrantStep, History};
 
 /// One old grant in the report.
@@ -103,9 +102,8 @@ fn round(
     key: &mut JournaledKey,
     session: &CliSession,
 ) -> Result<usize, CliError> {
-    let clock = |state: &State| Ok::<Timestamp, CliError>(session.signing_time()?.max(state.now));
     let recorded = session.view()?.state;
-    let now = clock(&recorded)?;
+    let now = session.signing_time()?.max(recorded.now);
     let state = recorded.settled(now);
     let member = key.member(&state)?;
     let (mut steps, mut shown) = (Vec::new(), String::new());
@@ -137,35 +135,20 @@ fn round(
     }
     let (mut signed, mut is_over_budget) = (0, false);
     for step in steps {
-        let recorded = session.view()?.state;
-        let now = clock(&recorded)?;
-        let state = recorded.settled(now);
-        let command = match step {
-            GrantStep::Propose(draft) if !is_over_budget => {
-                Command::Propose(key.propose(*draft, &state, now)?)
-            }
-            GrantStep::Vote(id) => {
-                let proposal = state.proposals.get(id).ok_or(Refusal::UnknownProposal)?;
-                Command::Vote(key.vote(
-                    (Decision::Approve, Default::default()),
-                    proposal,
-                    &state,
-                    now,
-                )?)
-            }
+        let intent = match step {
+            GrantStep::Propose(draft) if !is_over_budget => Intent::propose(*draft),
+            GrantStep::Vote(id) => Intent::vote(id, Decision::Approve, Default::default()),
             _ => continue,
         };
-        let verdict = decide(
-            &state,
-            &command,
-            command.dated().unwrap_or(now),
-            &MlDsaVerifier,
-        );
-        drop(state);
-        match verdict {
-            Ok(_) => signed += usize::from(!session.submit(&[command])?.is_empty()),
-            Err(Refusal::BudgetSpent { .. }) => is_over_budget = true,
-            Err(refusal) => session.warn(&escaped(&format!("a grant was skipped: {refusal}"))),
+        match sign_unasked(key, &intent, session) {
+            Ok(committed) => signed += usize::from(!committed.entries.is_empty()),
+            Err(error) if error.code == (Refusal::BudgetSpent { node: member }).code() => {
+                is_over_budget = true
+            }
+            Err(error) if error.exit == ExitReason::Refused => {
+                session.warn(&escaped(&format!("a grant was skipped: {}", error.message)))
+            }
+            Err(error) => return Err(error),
         }
     }
     if is_over_budget {

@@ -80,7 +80,7 @@ fn two_members_stop_a_process_at_a_third_while_the_host_is_killed_or_hung() {
         assert!(
             first
                 .stdout
-                .contains("Not stopped yet: 1 more approving vote needed"),
+                .contains("Not stopped yet. Needs one more approval"),
             "{}",
             first.stdout
         );

@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 
 use super::judged::grants_since;
-use crate::protocol::statements::is_stop;
 use althing::guards::is_leftover;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::state::ProposalState;
@@ -149,7 +148,7 @@ fn has_grant_since(revocation: &ProposalState, state: &State) -> bool {
 pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> Vec<&ProposalState> {
     let is_awaited = |vote: &ProposalState| {
         let elector = vote.electorate.get(&member);
-        is_stop(&vote.content.action)
+        vote.content.action.is_stop()
             && now < vote.deadline
             && !is_dated_ahead(vote, state, now)
             && elector.is_some_and(|elector| elector.vote.is_none())

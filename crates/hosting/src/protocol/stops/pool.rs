@@ -12,7 +12,7 @@ use super::stored::{
     replacements,
 };
 use crate::protocol::facts::Facts;
-use crate::protocol::statements::{is_recorded, is_stop, open_stops};
+use crate::protocol::statements::{is_recorded, open_stops};
 use althing::authorization::PendingDenial;
 use althing::guards::overtaken_revocations;
 use althing::rules::decide;
@@ -114,7 +114,7 @@ impl Pool {
             .stops
             .get(&hash)
             .is_some_and(|stop| stop.proposal.is_some());
-        if is_known || !is_stop(&proposal.action) || state.proposals.named(&hash).is_some() {
+        if is_known || !proposal.action.is_stop() || state.proposals.named(&hash).is_some() {
             return;
         }
         // It may have been here and been forgotten, and must not count a second time.
@@ -181,7 +181,7 @@ impl Pool {
             None => self.stops.get(&ballot.proposal)?.content(None)?,
         };
         let key = state.members.present(ballot.voter)?.voting_key()?;
-        let is_valid = is_stop(&proposal.action)
+        let is_valid = proposal.action.is_stop()
             && ballot.ledger == state.ledger
             && ballot.cast_at < deadline(proposal, recorded, state)
             && signed.is_signed_by(key, facts.verifier);

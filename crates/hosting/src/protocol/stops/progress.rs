@@ -9,7 +9,6 @@ use super::judged::Stop;
 use super::pool::{Pool, latest_date};
 use super::stored::{Keys, StoredStop, minority_freezes};
 use crate::protocol::facts::Facts;
-use crate::protocol::statements::is_stop;
 use althing::authorization::DroppedDecision;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
@@ -198,7 +197,7 @@ pub(crate) fn progress_of(pool: &Pool, hash: &Digest, facts: Facts<'_>) -> Optio
     {
         return StopProgress::of(stop, &Membership::of(state), facts);
     }
-    let vote = recorded.filter(|vote| is_stop(&vote.content.action))?;
+    let vote = recorded.filter(|vote| vote.content.action.is_stop())?;
     match vote.status {
         ProposalStatus::Passed => Some(StopProgress::new(hash, &vote.content, StopState::Recorded)),
         ProposalStatus::Open => {
@@ -221,12 +220,20 @@ impl StopProgress {
         }
     }
 
-    fn needed(&self) -> String {
-        let from = self.awaited.join(", ");
+    pub(crate) fn needed(&self) -> String {
+        let joint = if self.awaited.len() == self.approvals_needed {
+            "and"
+        } else {
+            "or"
+        };
+        let from = match self.awaited.split_last() {
+            Some((last, rest)) if !rest.is_empty() => format!("{} {joint} {last}", rest.join(", ")),
+            _ => self.awaited.concat(),
+        };
         match self.approvals_needed {
-            0 => format!("approving votes needed, from {from}"),
-            1 => format!("1 more approving vote needed, from {from}"),
-            count => format!("{count} more approving votes needed, from {from}"),
+            0 => format!("Needs approvals, from {from}"),
+            1 => format!("Needs one more approval, from {from}"),
+            count => format!("Needs at least {count} more approvals, from {from}"),
         }
     }
 }
@@ -255,7 +262,7 @@ impl fmt::Display for StopProgress {
         match self.state {
             StopState::Recorded => f.write_str("Stopped, and in the ledger."),
             StopState::Pending => f.write_str("Stopped; not in the ledger yet."),
-            StopState::Collecting => write!(f, "Not stopped yet: {}.", self.needed()),
+            StopState::Collecting => write!(f, "Not stopped yet. {}.", self.needed()),
             StopState::Unrecordable => {
                 let obstacle = self.obstacle.unwrap_or_default();
                 write!(

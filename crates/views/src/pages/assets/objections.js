@@ -12,7 +12,7 @@ async function refuseUnseenObjections(panel) {
   const { entries, objections } = await postJson(`/objections?after=${panel.getAttribute("data-entries")}`, "{}");
   panel.setAttribute("data-entries", String(entries));
   const disputed = [...panel.querySelectorAll("[data-ballot]")].filter((part) => {
-    const found = objections[JSON.parse(part.getAttribute("data-ballot") ?? "").proposal];
+    const found = objections[part.getAttribute("data-ballot") ?? ""];
     if (!found) return false;
     part.prepend(...found.map((text) => notice("bad", text)));
     part.closest("[data-bulk]")?.removeAttribute("data-bulk");

@@ -27,39 +27,58 @@
     return timestamp(at);
   }
 
-  /** @typedef {{proposal: string, voters: Record<string, number>, decision: string, rationale: string}} Ballot */
+  /** @typedef {{content?: {parameters: object}, approval?: string | null, hash: string, after: number, decision: string, rationale: string}} Draft */
+  /** @typedef {{drafts?: Draft[], extras?: Draft[], also_signs?: string[], detail?: string, hint?: string | null}} Plan */
 
-  /** @returns {Ballot[]} */
   const chosenBallots = () => [...form.querySelectorAll("[data-ballot]")].flatMap((part) => {
-    const decision = inputIn(part, "[name^=decision]:is(:checked, [type=hidden])")?.value;
+    const decision = inputIn(part, "[name^=decision]:checked")?.value;
     const rationale = inputIn(part, "[name^=rationale]")?.value ?? "";
-    return decision ? [{ ...JSON.parse(part.getAttribute("data-ballot") ?? ""), decision, rationale }] : [];
+    const proposal = part.getAttribute("data-ballot");
+    return decision ? [{ vote: { proposal, decision, rationale } }] : [];
   });
 
+  const frozenSubject = form.querySelector("[data-stop]")?.getAttribute("data-stop");
+
   /**
-   * On the Stop page, the approval of a freeze that is open by now, so that approvals don't split.
-   * @param {VotingKey} key
-   * @returns {Promise<{ballot: Ballot, isCovered: boolean} | undefined>}
+   * The server says what to sign, so that a passkey has the same safeguards as every other key.
+   * @param {string} member
+   * @param {unknown[]} intents
+   * @returns {Promise<Plan[]>}
    */
-  async function openFreeze(key) {
-    const [subject, member] = [form?.querySelector("[data-stop]")?.getAttribute("data-stop"), members[key.fingerprint]];
-    if (!subject || !member) return undefined;
-    const open = await postJson(`/stop/vote?${new URLSearchParams({ subject, member })}`, "{}");
-    const rationale = inputIn(document, "[name=rationale]")?.value;
-    return open.ballot ? { ballot: { ...JSON.parse(open.ballot), decision: "approve", rationale }, isCovered: open.is_covered } : undefined;
-  }
+  const plansFor = async (member, intents) => (await postJson("/plan", JSON.stringify({ member, intents }))).plans;
+
+  // A retry has to sign the same proposals, although the guards may refuse them once they are open.
+  /** @type {Map<string, Plan[]>} */
+  const proposalPlans = new Map();
+
+  /** @param {string} member */
+  const plansOfForm = async (member) => {
+    const fields = new FormData(form);
+    const rationale = String(fields.get("rationale") ?? "");
+    if (frozenSubject) return plansFor(member, [{ freeze: { subject: frozenSubject, rationale } }]);
+    if (!proposals.length) return plansFor(member, chosenBallots());
+
+    const approval = fields.has("approve") ? rationale : null;
+    const intents = proposals.map((draft) => ({ propose: { draft: { ...draft, ledger: undefined }, approval } }));
+    const slot = JSON.stringify([member, approval]);
+    const known = proposalPlans.get(slot);
+    if (known) return known;
+
+    const plans = [];
+    while (intents.length) plans.push(...await plansFor(member, intents.splice(0, PER_REQUEST)));
+    if (plans.every((plan) => plan.drafts)) proposalPlans.set(slot, plans);
+    return plans;
+  };
 
   // Fixed at the first attempt, so that a retry sends the same proposals and opens none twice.
   let createdAt = "";
 
   /**
    * @param {VotingKey} key
-   * @param {object[]} drafts
-   * @param {Ballot[]} ballots
+   * @param {Draft[]} drafts
    */
-  const signAll = async (key, drafts, ballots) => {
+  const signAll = async (key, drafts) => {
     const member = members[key.fingerprint];
-    if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
     /** @type {(domain: string, statement: object) => Promise<object>} */
     const signed = async (domain, statement) => ({ signature: await key.sign(domain, canonical(statement)), statement });
     /** @type {(proposal: string, decision: string, rationale: string, last: number) => Promise<object>} */
@@ -68,22 +87,43 @@
     });
 
     const commands = [];
-    const fields = new FormData(form);
     createdAt ||= timestamp(clock());
-    for (const draft of drafts) {
-      const proposal = { ...draft, created_at: createdAt, proposer: member };
+    for (const { content, approval, hash, after, decision, rationale } of drafts) {
+      if (!content) {
+        commands.push(await vote(hash, decision, rationale, after));
+        continue;
+      }
+      // The canonical form leaves empty parameters out.
+      const { parameters, ...terms } = content;
+      const proposal = { ...(Object.keys(parameters).length ? content : terms), created_at: createdAt, ledger, proposer: member };
       commands.push({ propose: await signed("proposal", proposal) });
-      const hash = toHex(noble.sha256(utf8(canonical(proposal))));
-      if (fields.has("approve")) commands.push(await vote(hash, "approve", String(fields.get("rationale") ?? ""), 0));
+      if (typeof approval === "string") commands.push(await vote(toHex(noble.sha256(utf8(canonical(proposal)))), "approve", approval, 0));
     }
-    for (const { proposal, voters, decision, rationale } of ballots) {
-      if (!(member in voters)) throw new Error("This vote opened before you joined, so you can't take part in it. Your key is fine.");
-      commands.push(await vote(proposal, decision, rationale, voters[member]));
-    }
+
     const bodies = [];
     while (commands.length) bodies.push(canonical(commands.splice(0, PER_REQUEST)));
     return bodies;
   };
+
+  /**
+   * Signs what the plans add, once the member's own statements are in. A failure here undoes nothing.
+   * @param {VotingKey} key
+   * @param {Plan[]} plans
+   */
+  async function signExtras(key, plans) {
+    const sentences = [];
+    try {
+      // A colleague may have proposed the same freeze in the same moment.
+      const current = frozenSubject ? await plansFor(members[key.fingerprint], ["identical_stops"]) : plans;
+      for (const plan of current) {
+        await submit(await signAll(key, plan.extras ?? []));
+        sentences.push(...plan.also_signs ?? []);
+      }
+    } catch (error) {
+      sessionStorage.setItem("failed", `Your vote counts, but what goes with it was not signed. Vote again to retry. ${error}`);
+    }
+    return sentences;
+  }
 
   /**
    * Returns the server's answers, with `undefined` for what it keeps until the host is back.
@@ -99,8 +139,12 @@
     return answers;
   }
 
-  /** @param {Awaited<ReturnType<typeof submit>>} answers */
-  function showResult(answers) {
+  /**
+   * @param {Awaited<ReturnType<typeof submit>>} answers
+   * @param {string[]} extras
+   */
+  function showResult(answers, extras = []) {
+    if (!answers.length) return location.reload();
     if (answers.includes(undefined)) {
       sessionStorage.setItem("kept", "The host can't add it now, so this server keeps what you signed and sends it on.");
       // The Stop page and Today say how far a stop has come.
@@ -110,7 +154,7 @@
     const operation = answers[0].recorded[0]?.operation;
     const what = { vote_cast: "your vote.", proposal_created: "your proposal." }[String(operation)] ?? "what you signed.";
     const text = operation ? what : "what you signed was there already.";
-    sessionStorage.setItem("recorded", ids.length > 1 ? `your signature on ${ids.length} proposals.` : text);
+    sessionStorage.setItem("recorded", [ids.length > 1 ? `your signature on ${ids.length} proposals.` : text, ...extras].join(" "));
     location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
   }
 
@@ -123,7 +167,7 @@
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     whileBusy(panel, async () => {
-      if (!source && !proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
+      if (!source && !frozenSubject && !proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
       // Neither the block nor the freeze waits for the other, or fails with it.
       const blocking = block && blockHere(block).catch((error) => {
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
@@ -139,13 +183,18 @@
         });
         await loggedIn(() => refuseUnseenObjections(panel));
         if (source && !proposals.length) proposals.push(...(await loggedIn(() => postJson(source, "{}"))).proposals);
-        const open = await loggedIn(() => openFreeze(key));
-        const bodies = await (open ? signAll(key, [], [open.ballot]) : signAll(key, proposals, chosenBallots()));
+        const member = members[key.fingerprint];
+        if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
+
+        const plans = await loggedIn(() => plansOfForm(member));
+        const refusals = plans.filter((plan) => !plan.drafts).map(({ detail, hint }) => `${detail}${hint ? `; ${hint}` : ""}.`);
+        if (refusals.length === plans.length) throw new Error(`Nothing was signed: ${refusals[0]}`);
+
+        const bodies = await signAll(key, plans.flatMap((plan) => plan.drafts ?? []));
         await blocking;
         const answers = await loggedIn(() => submit(bodies));
-        // A colleague may have proposed the same freeze in the same moment.
-        const twin = await openFreeze(key).catch(() => undefined);
-        showResult(twin?.isCovered ? await submit(await signAll(key, [], [twin.ballot])) : answers);
+        if (refusals.length) sessionStorage.setItem("failed", `${refusals.length} of ${plans.length} were not signed: ${refusals[0]}`);
+        showResult(answers, await signExtras(key, plans));
       });
     });
   });

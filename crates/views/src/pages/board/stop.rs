@@ -6,11 +6,11 @@ use crate::SettledState;
 use crate::model::inventory::System;
 use crate::pages::card::Card;
 use crate::pages::signing::Signing;
-use crate::pages::{LinkStyle, ballot, links, parts};
-use crate::proposals::ProposalView;
+use crate::pages::{LinkStyle, links, parts};
 use crate::text::escaped;
 use crate::wording::names::Names;
 use crate::wording::progress;
+use crate::wording::warnings;
 use althing::authorization::Block;
 use althing::rules::state::ProposalState;
 use althing::{Action, Subject};
@@ -74,11 +74,14 @@ pub struct StopForm<'a> {
     pub open: Option<&'a ProposalState>,
     pub card: Option<Card>,
     pub is_blocked: bool,
+    /// What the reader's signature would do.
+    pub plan: Markup,
     pub signing: Signing,
 }
 
 pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) -> Markup {
     let StopForm {
+        plan,
         subject,
         action,
         open,
@@ -88,8 +91,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
     } = form;
     let can_block = signing.block.is_some();
     let fields = html! {
-        div data-stop=(subject) data-ballot=[open.map(|open| ballot::data(&ProposalView::of(state, open)))] {
-            input type="hidden" name=(if open.is_some() { "decision" } else { "approve" }) value="approve";
+        div data-stop=(subject) {
             label.field { "What happened? (optional, stays in the ledger)" textarea name="rationale" rows="2" maxlength="4000" {} }
         }
     };
@@ -110,7 +112,8 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
                     @if can_block { " Because you operate this server, it is also blocked here at once." }
                 }
             }
-            @if let Some(rule) = progress::warning(state, action, state.at) { p.notice.open { (escaped(&names.explained(&rule))) } }
+            (plan)
+            @for rule in warnings::of_terms(state, action, state.at) { p.notice.open { (escaped(&rule)) } }
             (signing.form(&link("/stop", subject), &fields, "stop it"))
             @if can_block {
                 form method="post" action=(link("/stop/block", subject)) {

@@ -15,6 +15,7 @@ use crate::pages::{LinkStyle, links, parts};
 use crate::text::escaped;
 use crate::wording::names::Names;
 use crate::wording::progress;
+use crate::wording::warnings;
 use althing::Action;
 use althing::Timestamp;
 use althing::rules::state::ProposalState;
@@ -90,8 +91,10 @@ pub fn notices(
     with_status: bool,
 ) -> Markup {
     let action = &proposal.content.action;
-    let warning =
-        progress::caution(state, action, proposal.opened_at).filter(|_| proposal.ended.is_none());
+    let warnings = match proposal.ended {
+        None => warnings::of_terms(state, action, proposal.opened_at),
+        Some(_) => Vec::new(),
+    };
 
     html! {
         @if let Some(status) = local.unrecorded.as_ref().filter(|_| with_status) { p.notice.bad.lead { strong { (escaped(status)) } } }
@@ -109,7 +112,7 @@ pub fn notices(
             @if let Some(refusal) = progress::refusal(state, proposal) { p.notice.bad { (escaped(&refusal)) } }
             @for objection in card::earlier_objections(state, names, proposal) { p.notice.bad { (objection) } }
         }
-        @for warning in warning.into_iter().chain(local.cluster_warning) { p.notice.open { (escaped(&names.explained(&warning))) } }
+        @for warning in warnings.into_iter().chain(local.cluster_warning) { p.notice.open { (escaped(&warning)) } }
     }
 }
 

@@ -4,12 +4,11 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::parts::ClusterRole;
-use super::report::{NodeReport, remaining_grants};
-use super::stop::StopRequest;
-use super::{Node, NodeError};
-use crate::protocol::stops::{StopProgress, StopState};
-use althing::authorization::Authorizer;
+use super::AlsoSigned;
+use crate::node::report::{NodeReport, remaining_grants};
+use crate::node::{ClusterRole, Node, NodeError};
+use crate::protocol::stops::{StopProgress, StopState, stops_to_sign};
+use althing::authorization::{NextChange, Standing};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::{Action, GrantKind, ProposalId, ProposalKind, Seconds, Subject, Timestamp};
@@ -22,9 +21,11 @@ pub struct StopOutcome {
     sentence: String,
     frozen_until: Option<Timestamp>,
     stops: Vec<StopProgress>,
+    /// When a revoked subject is allowed again unless members act.
+    returns: Option<NextChange>,
+    also_signed: Vec<AlsoSigned>,
     #[serde(skip)]
     not_reached: Vec<String>,
-    #[serde(skip)]
     warnings: Vec<String>,
 }
 
@@ -75,15 +76,23 @@ impl Node {
     /// `stops` are the votes that the member has just approved.
     pub(super) fn stop_outcome(
         &self,
-        target: &(GrantKind, Subject),
-        request: &StopRequest,
+        kind: GrantKind,
+        subject: Subject,
+        revokes: bool,
         mut stops: Vec<StopProgress>,
-        mut warnings: Vec<String>,
+        also_signed: &[AlsoSigned],
     ) -> Result<StopOutcome, NodeError> {
         let report = self.report()?;
         let authorizer = self.authorizer()?;
-        let subject = target.1.clone();
-        let left = self.actions_to_stop(target, request)?;
+        let standing = authorizer.standing(kind, &subject);
+        let left = stops_to_sign(
+            kind,
+            &subject,
+            revokes,
+            &authorizer.view().state,
+            authorizer.now(),
+        );
+
         for stop in &mut stops {
             if stop.state == StopState::Collecting
                 && let Some(twin) = complete_twin(stop, &report, authorizer.now())
@@ -95,6 +104,7 @@ impl Node {
             stop.state == StopState::Recorded
                 || left.iter().any(|action| action.kind() == stop.kind)
         });
+
         let is_complete = |action: &Action| {
             let mut own = stops.iter().filter(|stop| stop.kind == action.kind());
             own.any(|stop| stop.state != StopState::Collecting)
@@ -107,21 +117,45 @@ impl Node {
                 "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.".to_owned()
             }
             _ if stopped && left.is_empty() => "Stopped, and in the ledger.".to_owned(),
+            Some(least) if revokes && least.state == StopState::Collecting && frozen_until(&standing).is_some() => {
+                format!("Frozen, but not revoked yet. {}.", least.needed())
+            }
             Some(least) if stopped || least.state == StopState::Collecting => least.to_string(),
             _ => "Not stopped: the vote has ended. Run this command again.".to_owned(),
         };
-        if !request.revokes && left.is_empty() && !has_own_freeze(&subject, &authorizer) {
+
+        let mut warnings = Vec::from_iter(also_signed.iter().map(ToString::to_string));
+        let mut returns = None;
+        if revokes && stopped {
+            returns = standing.next_change.filter(|change| change.allows);
+        }
+        if let Some(change) = returns {
+            let id = change.grant.short();
             warnings.push(format!(
-                "only the freeze of everything stops {subject}, so nothing was signed; to keep it frozen when that is \
+                "{subject} is allowed again at {} unless members act, because vote {id} has enough approvals. To prevent that: althing vote {id} reject",
+                change.at
+            ));
+        }
+        let has_own_freeze = standing
+            .freezes
+            .iter()
+            .any(|freeze| freeze.target != FreezeTarget::Everything);
+        if !revokes && left.is_empty() && !has_own_freeze {
+            warnings.push(format!(
+                "Only the freeze of everything stops {subject}, so nothing was signed; to keep it frozen when that is \
                  lifted, run `althing propose emergency-freeze {subject}`"
             ));
         }
+
         let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
         Ok(StopOutcome {
-            frozen_until: match request.revokes {
-                true => None,
-                false => frozen_until(&subject, &authorizer),
+            frozen_until: if revokes {
+                None
+            } else {
+                frozen_until(&standing)
             },
+            returns,
+            also_signed: also_signed.to_vec(),
             not_reached: self.not_reached(report, is_unrecorded),
             subject,
             stopped,
@@ -166,21 +200,13 @@ fn complete_twin<'a>(
     })
 }
 
-fn has_own_freeze(subject: &Subject, authorizer: &Authorizer) -> bool {
-    let state = authorizer.state();
-    let mut freezes = state.grants.freezes(authorizer.now().max(state.now));
-    freezes.any(|(target, _)| matches!(target, FreezeTarget::Subject(frozen) if frozen == subject))
-}
-
-fn frozen_until(subject: &Subject, authorizer: &Authorizer) -> Option<Timestamp> {
-    let state = authorizer.state();
-    let recorded = state.grants.freezes(authorizer.now().max(state.now));
-    let recorded = recorded
-        .filter(|(target, _)| target.covers(subject))
-        .map(|(_, freeze)| freeze.until);
-    let pending = authorizer.pending().into_iter();
-    let pending = pending
-        .filter(|stop| stop.reason == CheckReason::Frozen && stop.target.covers(subject))
-        .filter_map(|stop| stop.until);
-    recorded.chain(pending).max()
+fn frozen_until(standing: &Standing) -> Option<Timestamp> {
+    let recorded = standing.freezes.iter().map(|freeze| freeze.until);
+    let unrecorded = standing
+        .unrecorded_stops
+        .iter()
+        .filter(|stop| stop.reason == CheckReason::Frozen);
+    recorded
+        .chain(unrecorded.filter_map(|stop| stop.until))
+        .max()
 }

@@ -1,0 +1,206 @@
+//! The terminal's way through a plan: prepare it, show it, ask, and commit it.
+
+use clap::Args;
+use serde::Serialize;
+
+use super::preview;
+use super::signing::{SigningArgs, StatementReport};
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use crate::statement_file;
+use crate::style::escaped;
+use althing::ledger::signing::JournaledKey;
+use althing::plan::{Intent, Plan};
+use althing::{Command, State};
+use althing_hosting::Committed;
+use althing_hosting::internal::Plans;
+use althing_server::invitations::Invitations;
+use althing_views::wording::plan::WordedPlan;
+
+/// The options of a command that can show its plan without signing.
+#[derive(Debug, Args)]
+pub struct PlanArgs {
+    /// Show what this would do, and sign nothing.
+    #[arg(long, conflicts_with = "out")]
+    dry_run: bool,
+    #[command(flatten)]
+    signing: SigningArgs,
+}
+
+/// A plan as the member sees it.
+#[derive(Serialize)]
+struct ShownPlan {
+    plan: WordedPlan,
+    #[serde(skip)]
+    text: String,
+}
+
+impl CommandReport for ShownPlan {
+    const SCHEMA: &'static str = "althing.plan/1";
+
+    fn text(&self) -> String {
+        format!("{}Nothing was signed.\n", self.text)
+    }
+}
+
+impl ShownPlan {
+    /// Without `has_verdict`, the text leaves out what the command's result is about to say.
+    fn of(plan: &Plan, session: &CliSession, has_verdict: bool) -> Result<Self, CliError> {
+        let state = present_state(session)?;
+        let invitations = Invitations::new(session.ledger_dir(), &state, plan.at);
+        invitations.check_plan(plan)?;
+        let plan = WordedPlan::of(plan, &state, &invitations.names());
+        Ok(Self {
+            text: preview::plan(&plan, &state, has_verdict),
+            plan,
+        })
+    }
+}
+
+/// The state in which names are looked up.
+fn present_state(session: &CliSession) -> Result<State, CliError> {
+    let mut state = session.node()?.signing_state(session.now())?;
+    // Previews and renewals are about today, however long ago the last entry was.
+    state.now = state.now.max(session.now());
+    Ok(state)
+}
+
+impl PlanArgs {
+    /// As [`sign`], unless this is a dry run.
+    pub fn run(
+        &self,
+        session: &CliSession,
+        output: &CliOutput,
+        intent: impl FnOnce(&State) -> Result<Intent, CliError>,
+    ) -> Result<ExitReason, CliError> {
+        if self.dry_run {
+            let key_name = self.signing.key_name(session)?;
+            return dry_run(
+                &key_name,
+                &intent(&present_state(session)?)?,
+                session,
+                output,
+            );
+        }
+        sign(&self.signing, session, output, intent)
+    }
+}
+
+/// Shows a plan. It needs no passphrase.
+pub fn dry_run(
+    key_name: &str,
+    intent: &Intent,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    let node = session.node()?;
+    let public = session.keys().public(key_name)?;
+    let member = match present_state(session)?.members.with_key(&public.key) {
+        Some((member, _)) => member,
+        // This fails, and says why the key is no member's.
+        None => Plans::of(node).member_of(&session.signer(key_name)?)?,
+    };
+    output.show(&ShownPlan::of(
+        &node.prepare(member, intent)?,
+        session,
+        true,
+    )?)?;
+    Ok(ExitReason::Ok)
+}
+
+/// Shows the plan for an intent, and returns it once the member has agreed to what it does now.
+pub fn agree(
+    key: &JournaledKey,
+    intent: &Intent,
+    session: &CliSession,
+) -> Result<WordedPlan, CliError> {
+    let node = session.node()?;
+    let asks = session.may_ask() && session.has_shown();
+    loop {
+        let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
+        let mut shown = ShownPlan::of(&plan, session, asks)?;
+        let signs_something = plan.all_steps().any(|step| step.draft.is_some());
+        if !session.has_shown() || !signs_something {
+            for warning in shown.plan.warnings.iter().chain(&shown.plan.hints) {
+                session.warn(&escaped(warning));
+            }
+            return Ok(shown.plan);
+        }
+
+        session.confirm(&shown.text)?;
+        if !asks {
+            return Ok(shown.plan);
+        }
+        // Others may have voted while the member was reading. A stop does not wait to find out.
+        if !intent.is_stop() {
+            session.sync_again()?;
+        }
+        match Plans::of(node).renew(key, &plan) {
+            Err(error) if error.code() == "plan.changed" => session.warn(&error.to_string()),
+            current => {
+                shown.plan.plan = current?;
+                return Ok(shown.plan);
+            }
+        }
+    }
+}
+
+/// Shows an intent's plan, and commits it or writes its statement to a file.
+pub fn sign(
+    signing: &SigningArgs,
+    session: &CliSession,
+    output: &CliOutput,
+    intent: impl FnOnce(&State) -> Result<Intent, CliError>,
+) -> Result<ExitReason, CliError> {
+    let mut key = session.signer(&signing.key_name(session)?)?;
+    let node = signing.node(session)?;
+    let state = present_state(session)?;
+    // Someone who can't sign need not hear what else is wrong.
+    key.member(&state)?;
+
+    let mut intent = intent(&state)?;
+    intent.is_for_file = signing.out.is_some();
+    let agreed = agree(&key, &intent, session)?;
+    if let Some(path) = &signing.out {
+        if let Some(statement) = Plans::of(node).sign(&mut key, &agreed.plan)?.first() {
+            statement_file::write(path, statement, output)?;
+        }
+        return Ok(ExitReason::Ok);
+    }
+
+    let committed = recorded(session.commit(&mut key, &agreed.plan)?, session)?;
+    let ballot = committed
+        .statements
+        .iter()
+        .find(|command| matches!(command, Command::Vote(_)));
+    if let Some(statement) = ballot.or(committed.statements.first()) {
+        let report = StatementReport::of(&session.view()?.state, statement, &committed.entries)?;
+        output.report(&report.with_plan(agreed, committed.also_signed));
+    }
+    Ok(ExitReason::Ok)
+}
+
+/// Prepares and commits in one step, for a command that has shown a summary of its own.
+pub fn sign_unasked(
+    key: &mut JournaledKey,
+    intent: &Intent,
+    session: &CliSession,
+) -> Result<Committed, CliError> {
+    let node = session.node()?;
+    let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
+    recorded(session.commit(key, &plan)?, session)
+}
+
+/// Statements that are only kept for the host fail the command, so that a script does not take them for decided.
+fn recorded(mut committed: Committed, session: &CliSession) -> Result<Committed, CliError> {
+    let Some(error) = committed.kept.take() else {
+        return Ok(committed);
+    };
+    let mut failure = session.not_recorded(error, &committed.statements);
+    failure
+        .causes
+        .extend(committed.also_signed.iter().map(ToString::to_string));
+    Err(failure.detail("also_signed", serde_json::json!(committed.also_signed)))
+}

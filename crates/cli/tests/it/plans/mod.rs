@@ -1,0 +1,18 @@
+//! What was shown is what happens, through every interface.
+
+mod interfaces;
+mod properties;
+mod terminal;
+
+use althing::ledger::signing::{JournaledKey, ProposalDraft};
+use althing::{Action, KeyStore, Proposal};
+
+fn draft(action: Action) -> ProposalDraft {
+    Proposal::builder(action).title("Test").build().unwrap()
+}
+
+fn key(keys: &KeyStore, name: &str) -> JournaledKey {
+    let key = keys.load(name, || Ok(None)).unwrap();
+    let journal = keys.open_journal(key.public_key()).unwrap();
+    JournaledKey { key, journal }
+}

@@ -1,0 +1,128 @@
+//! What the command line shows, and the names and times that it takes.
+
+use std::fs;
+
+use crate::harness::Place;
+use crate::operations::{Server, recent_group, run_now, wait_until};
+use althing::Seconds;
+use althing::ledger::clock::system_time;
+
+#[test]
+fn the_deciding_voter_sees_the_objection_the_past_and_the_freeze_in_text_and_in_json() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud --version 1");
+    place.ok("stop fraud --reason 'Declines every card' --as dan");
+    place.propose("authorize-model fraud --version 2 --replaces fraud --approve");
+    place.ok("vote fraud reject --reason 'Not tested on refunds' --as cid");
+    let result = place.ok("vote fraud approve --as bea").stdout;
+    assert!(
+        result.contains("Needs one more approval, from dan."),
+        "{result}"
+    );
+
+    let ledger = fs::read(place.segment()).unwrap();
+    let text = place.ok("vote fraud approve --as dan --dry-run").stdout;
+    place.ok("stop fraud --revoke --reason Test --as dan --dry-run");
+    place.ok("propose renew fraud --as dan --dry-run");
+    assert_eq!(fs::read(place.segment()).unwrap(), ledger);
+
+    let json = place.json("vote fraud approve --as dan")["plan"].to_string();
+    for expected in [
+        "Not tested on refunds",
+        "Declines every card",
+        "Your vote decides it.",
+        "- fraud where version is 1: ends now",
+        "+ fraud where version is 2: allowed from 7 May 2020",
+        "fraud is frozen until 7 May 2020",
+    ] {
+        assert!(
+            text.contains(expected) && json.contains(expected),
+            "{expected}: {text}{json}"
+        );
+    }
+}
+
+#[test]
+fn a_stop_names_the_open_revocation_and_does_not_sign_it() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud");
+    let revocation = place.propose("revoke-model fraud --approve");
+    let shown = place.ok("stop fraud --reason Incident --as dan").stderr;
+    assert!(
+        shown.contains(&format!("althing vote {revocation:.8} approve")),
+        "{shown}"
+    );
+    assert_eq!(place.status(&revocation), "open");
+}
+
+#[test]
+fn a_stop_says_when_ballots_signed_elsewhere_would_bring_the_model_back() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud");
+    let revocation = place.propose("revoke-model fraud");
+    let renewal = place.propose("renew fraud --approve");
+    place.ok(&format!("vote {renewal} approve --as dan"));
+    // A file has no abstention beside it, like the ballot of an older release.
+    place.ok(&format!(
+        "vote {revocation} approve --as dan --out ballot.json"
+    ));
+    place.ok("submit ballot.json");
+
+    let stop = place.json("stop fraud --revoke --reason Harm --as bea");
+    assert_eq!(stop["returns"]["grant"], renewal.as_str());
+    assert!(
+        stop["warnings"].to_string().contains("is allowed again"),
+        "{stop}"
+    );
+}
+
+#[test]
+fn a_name_means_the_only_open_vote_or_else_the_latest_decision() {
+    let place = Place::founded();
+    let named = || place.json("proposal show fraud")["proposal_id"].clone();
+    let first = place.pass("authorize-model fraud --version 1");
+    assert_eq!(named(), first.as_str());
+    let second = place.pass("authorize-model fraud --version 2");
+    let refused = place
+        .run("propose authorize-model fraud --replaces fraud --title Test --as ada")
+        .exits(3)
+        .stderr;
+    assert!(
+        refused.contains(&first[..8]) && refused.contains(&second[..8]),
+        "{refused}"
+    );
+
+    let open = place.propose("authorize-model fraud --version 3");
+    assert_eq!(named(), open.as_str());
+    place.propose("revoke-model fraud");
+    let refused = place.run("vote fraud approve --as bea").exits(3).stderr;
+    assert!(
+        refused.contains("authorize-model") && refused.contains("revoke-model"),
+        "{refused}"
+    );
+    assert!(
+        place
+            .run("revoke fraud")
+            .exits(2)
+            .stderr
+            .contains("althing stop NAME --revoke")
+    );
+}
+
+#[test]
+fn a_time_ahead_of_the_clock_is_refused_on_a_served_ledger_and_warned_of_elsewhere() {
+    let place = recent_group();
+    let later = system_time().saturating_add(Seconds::days(21));
+    let line = format!("propose authorize-model fraud --title Test --as ada --now {later}");
+
+    let _server = Server::start(&place, "");
+    wait_until("the server is at work", || {
+        place.path("althing-ledger/attendant.lock").exists()
+    });
+    let refused = run_now(&place, &line).exits(3).stderr;
+    assert!(refused.contains("ahead of the clock"), "{refused}");
+    assert_eq!(run_now(&place, "proposal list").stdout, "no proposals\n");
+
+    let warned = run_now(&recent_group(), &line).exits(0).stderr;
+    assert!(warned.contains("ahead of the clock"), "{warned}");
+}

@@ -1,0 +1,117 @@
+//! The one way to sign a proposal, a ballot or a withdrawal: prepare a plan, then commit it.
+//!
+//! [`althing::plan`] decides what to sign. This folder gathers its facts, and signs and submits the drafts. The
+//! terminal, the server, passkeys and embedders all come through here, so they have the same safeguards.
+
+mod commit;
+mod committed;
+mod dating;
+mod prepare;
+mod stop;
+mod stop_outcome;
+
+use super::{Node, NodeError};
+use crate::protocol::role::Reason;
+use althing::ledger::signing::JournaledKey;
+use althing::plan::{Intent, Plan};
+use althing::values::label::Prose;
+use althing::{Decision, NodeId, ProposalBuilder, ProposalId};
+
+pub use committed::{AlsoSigned, Committed, Submission};
+pub use stop::StopRequest;
+pub use stop_outcome::StopOutcome;
+
+/// What Althing's own programs do with plans, besides [`Node::prepare`] and [`Node::commit`].
+#[derive(Debug, Clone, Copy)]
+pub struct Plans<'a> {
+    node: &'a Node,
+}
+
+impl<'a> Plans<'a> {
+    /// Those of `node`.
+    #[must_use]
+    pub const fn of(node: &'a Node) -> Self {
+        Self { node }
+    }
+}
+
+impl Node {
+    /// Works out what a member would sign and what follows from it. It signs nothing.
+    ///
+    /// # Errors
+    /// If the rules or the guards refuse it, or this machine's clock is known to be wrong.
+    pub fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
+        let now = self.time_for(intent)?;
+        self.with_planner(member, now, |planner| self.plan(planner, intent))?
+    }
+
+    /// Signs and submits a plan that the member has agreed to.
+    ///
+    /// # Errors
+    /// As [`prepare`](Self::prepare) and [`submit`](Self::submit). The code `plan.changed` means that the plan now has
+    /// other drafts, affects other grants or has a new objection: prepare it again, and show that. A stop is never
+    /// refused for this. Statements that are kept for the host are not an error: see [`Committed::kept`].
+    pub fn commit(&self, key: &mut JournaledKey, plan: &Plan) -> Result<Committed, NodeError> {
+        let current = Plans::of(self).renew(key, plan)?;
+        Plans::of(self).carry_out(key, &current, |_| Ok(()))
+    }
+
+    /// Prepares and commits a proposal in one step. Proposing does not count as approving.
+    ///
+    /// # Errors
+    /// If the proposal is invalid, the key is not a member's, this machine's clock is known to be wrong, or the rules
+    /// or the guards refuse it.
+    pub fn propose(
+        &self,
+        key: &JournaledKey,
+        proposal: ProposalBuilder,
+    ) -> Result<Submission, NodeError> {
+        let draft = proposal.build()?;
+        let plan = self.prepare_for(key, &Intent::propose(draft.clone()))?;
+        // This key can't write to its journal, which only ballots need. So there are no extras.
+        self.submit_proposal(key, &plan, draft)
+    }
+
+    /// Prepares and commits a ballot in one step. The proposal may be a stop that is not recorded yet. A member's
+    /// latest ballot before the decision counts.
+    ///
+    /// # Errors
+    /// As [`propose`](Self::propose), and if the proposal is unknown here or its vote is over.
+    pub fn vote(
+        &self,
+        key: &mut JournaledKey,
+        proposal: ProposalId,
+        decision: Decision,
+        rationale: Prose,
+    ) -> Result<Submission, NodeError> {
+        let plan = self.prepare_for(key, &Intent::vote(proposal, decision, rationale))?;
+        let committed = Plans::of(self).carry_out(key, &plan, |_| Ok(()))?;
+        Ok(committed.into_submission(proposal))
+    }
+
+    fn prepare_for(&self, key: &JournaledKey, intent: &Intent) -> Result<Plan, NodeError> {
+        self.prepare(Plans::of(self).member_of(key)?, intent)
+    }
+}
+
+impl Plans<'_> {
+    /// The member that votes with a key now.
+    pub fn member_of(self, key: &JournaledKey) -> Result<NodeId, NodeError> {
+        let view = self.node.latest_view()?;
+        Ok(key.member(&view.state.settled(self.node.ledger.now()))?)
+    }
+
+    /// Prepares a plan again after the member has read it. Fails with `plan.changed` if the member has to read it again.
+    pub fn renew(self, key: &JournaledKey, shown: &Plan) -> Result<Plan, NodeError> {
+        let current = self.node.prepare_for(key, &shown.intent)?;
+        if current.member == shown.member && current.is_covered_by(shown) {
+            return Ok(current);
+        }
+        let reason = Reason::Guarded {
+            code: "plan.changed",
+            hint: "prepare it again, and read the new plan",
+        };
+        Err(reason
+            .because("what this would do has changed since it was shown, so nothing was signed"))
+    }
+}

@@ -1,0 +1,274 @@
+//! Signing a plan's drafts, and submitting them.
+
+use std::io;
+
+use super::{AlsoSigned, Committed, Plans, Submission};
+use crate::node::{Node, NodeError};
+use althing::ledger::signing::{JournaledKey, ProposalDraft};
+use althing::plan::{Plan, PlanStep, Purpose, StatementDraft, Wish};
+use althing::rules::decide;
+use althing::rules::state::ProposalState;
+use althing::rules::statements::{hash_of, id_of};
+use althing::{Command, Decision, Digest, LedgerError, MlDsaVerifier, ProposalId, Refusal, State};
+
+/// Called with each statement before it leaves this process. An error keeps the statement from being submitted.
+pub(super) type Log<'a> = &'a mut dyn FnMut(&Command) -> io::Result<()>;
+
+/// The statements of one step.
+struct SignedStep {
+    /// The hash of the proposal that they are about.
+    vote: Digest,
+    commands: Vec<Command>,
+}
+
+impl Plans<'_> {
+    /// Commits a plan that has just been prepared. `log` sees each statement before it is submitted.
+    pub fn carry_out(
+        self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        mut log: impl FnMut(&Command) -> io::Result<()>,
+    ) -> Result<Committed, NodeError> {
+        let Wish::Stop {
+            subject, revokes, ..
+        } = &plan.intent.wish
+        else {
+            return Ok(self.node.submit_plan(key, plan, &mut log)?.0);
+        };
+        let (mut committed, outcome) = self
+            .node
+            .submit_stop(key, plan, subject, *revokes, &mut log)?;
+        committed.stop = Some(outcome);
+        Ok(committed)
+    }
+
+    /// Signs the steps of a plan that has just been prepared, and submits nothing.
+    pub fn sign(self, key: &mut JournaledKey, plan: &Plan) -> Result<Vec<Command>, NodeError> {
+        let mut commands = Vec::new();
+        for step in &plan.steps {
+            commands.extend(self.node.sign_step(key, plan, step)?.commands);
+        }
+        Ok(commands)
+    }
+
+    /// Extends the member's approval of a stop to identical ones, so that the approvals are not split between them.
+    pub fn approve_identical_stops(self, key: &mut JournaledKey) -> Vec<AlsoSigned> {
+        self.node.submit_twins(key, &mut |_| Ok(()))
+    }
+}
+
+impl Node {
+    /// Submits the steps first and alone, so that no extra can delay or fail a stop. Also returns their votes' hashes.
+    pub(super) fn submit_plan(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        log: Log<'_>,
+    ) -> Result<(Committed, Vec<Digest>), NodeError> {
+        let mut committed = Committed::default();
+        let mut votes = Vec::new();
+        for step in &plan.steps {
+            let signed = self.sign_step(key, plan, step)?;
+            votes.push(signed.vote);
+            self.submit_step(plan, signed, log, &mut committed)?;
+        }
+
+        for extra in &plan.extras {
+            // Submitting brings news from the peers, so identical stops are looked for afterwards.
+            if extra.purpose != Purpose::IdenticalStop && self.is_still_open(&extra.step) {
+                committed.also_signed.push(self.submit_extra(
+                    key,
+                    plan,
+                    extra.purpose,
+                    &extra.step,
+                    log,
+                ));
+            }
+        }
+        committed.also_signed.extend(self.submit_twins(key, log));
+        Ok((committed, votes))
+    }
+
+    pub(super) fn submit_proposal(
+        &self,
+        key: &JournaledKey,
+        plan: &Plan,
+        draft: ProposalDraft,
+    ) -> Result<Submission, NodeError> {
+        let signed = sign_proposal(key, plan, draft, &mut self.state_to_sign(plan)?)?;
+        let id = id_of(&signed.vote);
+        let mut committed = Committed::default();
+        self.submit_step(plan, signed, &mut |_| Ok(()), &mut committed)?;
+        Ok(committed.into_submission(id))
+    }
+
+    fn submit_step(
+        &self,
+        plan: &Plan,
+        signed: SignedStep,
+        log: Log<'_>,
+        committed: &mut Committed,
+    ) -> Result<(), NodeError> {
+        let id = id_of(&signed.vote);
+        committed.proposals.push(id);
+        if signed.commands.is_empty() {
+            return Ok(());
+        }
+
+        signed.commands.iter().try_for_each(log)?;
+        match self.submit(&signed.commands) {
+            Ok(entries) => committed.entries.extend(entries),
+            Err(error) => {
+                let is_on_its_way = match plan.intent.wish {
+                    // A stop travels to the peers, whatever the host says.
+                    Wish::Stop { .. } => {
+                        self.stop_progress(&signed.vote).is_some()
+                            && (error.is_kept() || self.is_pending(id))
+                    }
+                    _ => error.is_kept(),
+                };
+                if !is_on_its_way {
+                    return Err(error);
+                }
+                committed.kept = Some(error);
+            }
+        }
+        committed.statements.extend(signed.commands);
+        Ok(())
+    }
+
+    /// The steps may have ended the vote that an extra is about.
+    fn is_still_open(&self, step: &PlanStep) -> bool {
+        let (Some(vote), Ok(view)) = (&step.vote, self.latest_view()) else {
+            return true;
+        };
+        view.state
+            .proposals
+            .get(vote.proposal)
+            .is_none_or(|vote| vote.ended.is_none())
+    }
+
+    fn submit_extra(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        purpose: Purpose,
+        step: &PlanStep,
+        log: Log<'_>,
+    ) -> AlsoSigned {
+        let submitted = self.sign_step(key, plan, step).and_then(|signed| {
+            signed.commands.iter().try_for_each(log)?;
+            match self.submit(&signed.commands) {
+                Err(error) if !error.is_kept() => Err(error),
+                _ => Ok(id_of(&signed.vote)),
+            }
+        });
+        let planned = step.vote.as_ref().map(|vote| vote.proposal);
+        AlsoSigned {
+            purpose,
+            proposal: submitted.as_ref().ok().copied().or(planned),
+            error: submitted.err().map(|error| error.to_string()),
+        }
+    }
+
+    /// One at a time, because once one of them has passed, the others need no approval.
+    fn submit_twins(&self, key: &mut JournaledKey, log: Log<'_>) -> Vec<AlsoSigned> {
+        let mut done: Vec<AlsoSigned> = Vec::new();
+        // A key that has just been rotated or removed has nothing more to sign. What is left unsigned shows in status.
+        while let Ok(member) = Plans::of(self).member_of(key)
+            && !Plans::of(self).unsigned_stops(member).is_empty()
+            && let Ok(plan) = self.prepare(member, &Wish::IdenticalStops.into())
+        {
+            let untried = plan.all_steps().find(|step| {
+                let id = step.vote.as_ref().map(|vote| vote.proposal);
+                done.iter().all(|tried| tried.proposal != id)
+            });
+            let Some(step) = untried else { break };
+            done.push(self.submit_extra(key, &plan, Purpose::IdenticalStop, step, log));
+        }
+        done
+    }
+
+    fn state_to_sign(&self, plan: &Plan) -> Result<State, NodeError> {
+        self.with_planner(plan.member, plan.at, |planner| {
+            planner.signing_state().clone()
+        })
+    }
+
+    fn sign_step(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        step: &PlanStep,
+    ) -> Result<SignedStep, NodeError> {
+        let mut state = self.state_to_sign(plan)?;
+        if let Some(StatementDraft::Proposal { content, approval }) = &step.draft {
+            let mut signed = sign_proposal(key, plan, ProposalDraft::clone(content), &mut state)?;
+            if let Some(reason) = approval {
+                let vote = find(&state, Some(id_of(&signed.vote)))?;
+                let ballot = key.vote(
+                    (Decision::Approve, reason.clone()),
+                    vote,
+                    &state,
+                    plan.at.max(state.now),
+                )?;
+                signed.commands.push(Command::Vote(ballot));
+            }
+            return Ok(signed);
+        }
+
+        let vote = find(&state, step.vote.as_ref().map(|vote| vote.proposal))?;
+        let commands = match &step.draft {
+            Some(StatementDraft::Ballot {
+                decision,
+                rationale,
+                ..
+            }) => {
+                vec![Command::Vote(key.vote(
+                    (*decision, rationale.clone()),
+                    vote,
+                    &state,
+                    plan.at,
+                )?)]
+            }
+            Some(StatementDraft::Withdrawal { .. }) => {
+                vec![Command::Withdraw(key.withdraw(vote, &state, plan.at)?)]
+            }
+            _ => Vec::new(),
+        };
+        Ok(SignedStep {
+            vote: vote.hash,
+            commands,
+        })
+    }
+}
+
+/// Signs a proposal, and opens it in `state` so that a ballot on it can follow.
+fn sign_proposal(
+    key: &JournaledKey,
+    plan: &Plan,
+    draft: ProposalDraft,
+    state: &mut State,
+) -> Result<SignedStep, NodeError> {
+    let signed = key.propose(draft, state, plan.at)?;
+    let vote = hash_of(&signed.statement);
+    let command = Command::Propose(signed);
+
+    // The planner verifies no signature, so a newcomer's claim to its key is first checked here.
+    let at = plan.at.max(state.now);
+    if !plan.intent.is_for_file
+        && let Some(event) =
+            decide(state, &command, at, &MlDsaVerifier).map_err(LedgerError::from)?
+    {
+        state.apply(at, &event);
+    }
+    Ok(SignedStep {
+        vote,
+        commands: vec![command],
+    })
+}
+
+fn find(state: &State, id: Option<ProposalId>) -> Result<&ProposalState, LedgerError> {
+    let vote = id.and_then(|id| state.proposals.get(id));
+    vote.ok_or_else(|| Refusal::UnknownProposal.into())
+}

@@ -1,0 +1,107 @@
+//! Gathering the facts for a plan.
+
+use super::Plans;
+use crate::node::{ClusterRole, Node, NodeError};
+use crate::protocol::facts::Facts;
+use crate::protocol::stops::{KnownStops, unsigned_twins};
+use crate::store::queue;
+use crate::store::statements::sent;
+use althing::ledger::signing::SignError;
+use althing::plan::{Caution, Intent, Plan, PlanError, Planner};
+use althing::{LedgerError, NodeId, ProposalId, State, Timestamp};
+
+impl Node {
+    /// The state to sign against at `now`: with deadlines applied, and with the pending stops as open proposals.
+    ///
+    /// # Errors
+    /// If the ledger has never been read.
+    pub fn signing_state(&self, now: Timestamp) -> Result<State, NodeError> {
+        let view = self.latest_view()?;
+        let settled = view.state.settled(now);
+        Ok(queue::stops(self.dir()).overlay(Facts::new(&settled, now)))
+    }
+
+    pub(super) fn with_planner<T>(
+        &self,
+        member: NodeId,
+        now: Timestamp,
+        work: impl FnOnce(&mut Planner<'_>) -> T,
+    ) -> Result<T, NodeError> {
+        let view = self.latest_view()?;
+        let ledger = view.state.settled(now).into_owned();
+        let pool = queue::stops(self.dir());
+        let signed = pool.overlay(Facts::new(&ledger, now));
+        let stops = KnownStops {
+            pool: &pool,
+            facts: Facts::new(&view.state, self.ledger.now()),
+        };
+
+        // A stop must be possible even if the installation's other files can't be read.
+        let authorizer = self.authorizer().ok();
+        let outbox = sent(self.dir()).unwrap_or_default();
+
+        let mut planner = Planner::new(member, now, ledger, signed, &stops, authorizer.as_ref());
+        for kept in outbox {
+            planner.add_kept(&kept.command);
+        }
+        Ok(work(&mut planner))
+    }
+
+    pub(super) fn plan(
+        &self,
+        planner: &mut Planner<'_>,
+        intent: &Intent,
+    ) -> Result<Plan, NodeError> {
+        let mut plan = planner.plan(intent)?;
+        if self.is_dated_ahead() {
+            plan.cautions.push(Caution::DatedAhead);
+        }
+        for step in plan.steps.iter().filter(|step| step.consequences.is_some()) {
+            let warning =
+                ClusterRole::of(self).cluster_warning(planner.signing_state(), &step.action);
+            plan.cautions.extend(warning.map(Caution::Cluster));
+        }
+        Ok(plan)
+    }
+}
+
+impl Plans<'_> {
+    /// Plans several intents in order, each on top of the earlier ones. It contacts nobody, because it is for a page,
+    /// and a browser dates the drafts itself.
+    pub fn prepare_each(
+        self,
+        member: NodeId,
+        intents: &[Intent],
+    ) -> Result<Vec<Result<Plan, NodeError>>, NodeError> {
+        let node = self.node;
+        node.with_planner(member, node.ledger.now(), |planner| {
+            intents
+                .iter()
+                .map(|intent| node.plan(planner, intent))
+                .collect()
+        })
+    }
+
+    /// The open stops that `member`'s approval of an identical one covers, and that it has yet to sign.
+    #[must_use]
+    pub fn unsigned_stops(self, member: NodeId) -> Vec<ProposalId> {
+        let now = self.node.ledger.now();
+        let Ok(state) = self.node.signing_state(now) else {
+            return Vec::new();
+        };
+        let twins = unsigned_twins(&state, member, now);
+        twins.into_iter().map(|vote| vote.id).collect()
+    }
+}
+
+impl From<PlanError> for NodeError {
+    fn from(error: PlanError) -> Self {
+        match error {
+            PlanError::Refused(refusal) => LedgerError::from(refusal).into(),
+            PlanError::Guarded(hazard) => hazard.into(),
+            PlanError::Name(error) => error.into(),
+            PlanError::Unsignable(error) => SignError::from(error).into(),
+            PlanError::Draft(error) => error.into(),
+        }
+    }
+}

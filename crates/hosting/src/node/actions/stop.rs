@@ -1,0 +1,132 @@
+//! Stopping a model or agent.
+
+use super::commit::Log;
+use super::{Committed, StopOutcome};
+use crate::node::{Node, NodeError};
+use crate::protocol::statements::proposal_of;
+use crate::protocol::stops::{StopProgress, stops_to_sign};
+use althing::ledger::signing::JournaledKey;
+use althing::plan::{Intent, Plan, Wish};
+use althing::values::label::Prose;
+use althing::{Action, Command, ProposalId, SubjectName};
+
+/// What a member asks [`Node::stop`] for.
+#[derive(Debug, Clone)]
+pub struct StopRequest {
+    subject: SubjectName,
+    reason: Prose,
+    revokes: bool,
+}
+
+impl StopRequest {
+    /// Freezes a model or agent for three days. Everyone who can read the ledger sees `reason`.
+    #[must_use]
+    pub const fn freeze(subject: SubjectName, reason: Prose) -> Self {
+        Self {
+            subject,
+            reason,
+            revokes: false,
+        }
+    }
+
+    /// Revokes all of its grants instead.
+    #[must_use]
+    pub const fn revoke(subject: SubjectName, reason: Prose) -> Self {
+        Self {
+            subject,
+            reason,
+            revokes: true,
+        }
+    }
+}
+
+impl From<StopRequest> for Intent {
+    fn from(request: StopRequest) -> Self {
+        let StopRequest {
+            subject,
+            reason,
+            revokes,
+        } = request;
+        Wish::Stop {
+            subject,
+            reason,
+            revokes,
+        }
+        .into()
+    }
+}
+
+impl Node {
+    /// Prepares and commits a stop in one step: it approves the open vote on it, or proposes the stop and approves it.
+    /// Each member makes the same call, and the stop denies as soon as enough have, with or without the host.
+    /// [`sync`](Self::sync) first, to learn of the others'.
+    ///
+    /// # Errors
+    /// If the name is ambiguous, the key is not a member's, or the statements can be neither recorded nor passed on.
+    /// Needing more approvals is not an error: see [`StopOutcome::is_stopped`].
+    pub fn stop(
+        &self,
+        key: &mut JournaledKey,
+        request: &StopRequest,
+    ) -> Result<StopOutcome, NodeError> {
+        let plan = self.prepare_for(key, &request.clone().into())?;
+        let (_, outcome) =
+            self.submit_stop(key, &plan, &request.subject, request.revokes, &mut |_| {
+                Ok(())
+            })?;
+        Ok(outcome)
+    }
+
+    /// What [`stop`](Self::stop) would ask the group to decide. It is empty if the ledger has stopped the subject
+    /// already. [`prepare`](Self::prepare) also says what follows from it.
+    ///
+    /// # Errors
+    /// If the name is ambiguous, or the ledger can't be read.
+    pub fn stop_actions(&self, request: &StopRequest) -> Result<Vec<Action>, NodeError> {
+        let state = &self.ledger.view()?.state;
+        let (kind, subject) = request.subject.resolve(state)?;
+        Ok(stops_to_sign(
+            kind,
+            &subject,
+            request.revokes,
+            state,
+            self.ledger.now(),
+        ))
+    }
+
+    pub(super) fn submit_stop(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        name: &SubjectName,
+        revokes: bool,
+        log: Log<'_>,
+    ) -> Result<(Committed, StopOutcome), NodeError> {
+        let (kind, subject) = name.resolve(&self.ledger.view()?.state)?;
+        let (committed, votes) = self.submit_plan(key, plan, log)?;
+
+        // A vote has no progress if an identical stop has passed in its place, or if it has ended.
+        let stops = votes
+            .iter()
+            .filter_map(|hash| self.stop_progress(hash))
+            .collect();
+        let outcome = self.stop_outcome(kind, subject, revokes, stops, &committed.also_signed)?;
+        Ok((committed, outcome))
+    }
+
+    /// Returns whether a stop travels to the peers, whatever became of its way to the host.
+    pub(super) fn is_pending(&self, proposal: ProposalId) -> bool {
+        let Ok(report) = self.report() else {
+            return false;
+        };
+        let mut pending = report.pending_stops.iter();
+        pending.any(|stop| stop.proposal == proposal)
+    }
+
+    /// How far the stop has come that one of `commands` proposes or votes on, for a report after [`submit`](Self::submit).
+    #[must_use]
+    pub fn stop_progress_of(&self, commands: &[Command]) -> Option<StopProgress> {
+        let mut proposals = commands.iter().filter_map(proposal_of);
+        proposals.find_map(|hash| self.stop_progress(&hash))
+    }
+}

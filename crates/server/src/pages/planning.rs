@@ -1,0 +1,166 @@
+//! Plans for a browser, which dates and signs the drafts itself and posts them to `/v1/statements`.
+
+use axum::Json;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::{PageSource, stop};
+use crate::api::group::Answer;
+use crate::board::invitations::Invitations;
+use crate::error::HttpError;
+use crate::http::parameters::RequestBody;
+use crate::service::Asker;
+use althing::guards::Hazard;
+use althing::ledger::signing::ProposalDraft;
+use althing::plan::{Intent, Plan, PlanStep, StatementDraft, Wish};
+use althing::rules::state::ProposalState;
+use althing::rules::statements::id_of;
+use althing::values::label::Prose;
+use althing::{Decision, Digest, NodeId, State, Subject};
+use althing_hosting::NodeError;
+use althing_hosting::internal::Plans;
+use althing_views::pages::Markup;
+use althing_views::pages::board::plan as markup;
+use althing_views::wording::plan::WordedPlan;
+
+/// As many as a review page has.
+const MAX_INTENTS: usize = super::voting::REVIEWED;
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PlanRequest {
+    member: NodeId,
+    intents: Vec<PostedIntent>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "snake_case", deny_unknown_fields)]
+enum PostedIntent {
+    Propose {
+        draft: Box<ProposalDraft>,
+        approval: Option<Prose>,
+    },
+    Vote {
+        proposal: Digest,
+        decision: Decision,
+        rationale: Prose,
+    },
+    Freeze {
+        subject: Subject,
+        rationale: Prose,
+    },
+    IdenticalStops,
+}
+
+impl PostedIntent {
+    fn read(self, state: &State) -> Result<Intent, HttpError> {
+        Ok(match self {
+            Self::Propose { draft, approval } => Wish::Propose {
+                draft: *draft,
+                approval,
+            }
+            .into(),
+            Self::Vote {
+                proposal,
+                decision,
+                rationale,
+            } => Intent::vote(id_of(&proposal), decision, rationale),
+            Self::Freeze { subject, rationale } => stop::intent(state, &subject, rationale)?,
+            Self::IdenticalStops => Wish::IdenticalStops.into(),
+        })
+    }
+}
+
+/// A draft, with what a browser needs to turn it into a statement.
+#[derive(Serialize)]
+struct BrowserDraft<'a> {
+    #[serde(flatten)]
+    draft: &'a StatementDraft,
+    /// The hash of the proposal that a ballot is on.
+    hash: Option<Digest>,
+    /// The date of the member's last ballot on it, in microseconds.
+    after: u64,
+}
+
+impl<'a> BrowserDraft<'a> {
+    fn of(step: &'a PlanStep, member: NodeId, state: &State) -> Option<Self> {
+        let vote = step
+            .vote
+            .as_ref()
+            .and_then(|vote| state.proposals.get(vote.proposal));
+        // A proposal that this server only keeps for the host is on no page, so a browser does not vote on it.
+        if step.vote.is_some() && vote.is_none() {
+            return None;
+        }
+        let last = vote.and_then(|vote| vote.electorate.get(&member)?.last_vote());
+        Some(Self {
+            draft: step.draft.as_ref()?,
+            hash: vote.map(|vote| vote.hash),
+            after: last.map_or(0, |cast| cast.ballot.content().cast_at.as_micros()),
+        })
+    }
+}
+
+/// The drafts for each intent, or its refusal. One that is refused does not hold up the others.
+pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
+    let PlanRequest { member, intents } = body.parse()?;
+    if intents.len() > MAX_INTENTS {
+        return Err(HttpError::bad_request(
+            "body.malformed",
+            format!("expected at most {MAX_INTENTS} intents"),
+        ));
+    }
+
+    let service = asker.service.clone();
+    let found = asker.read(move || {
+        let node = &service.node;
+        let now = service.ledger.now();
+        let recorded = node.signing_state(now)?;
+        let intents = intents.into_iter().map(|intent| intent.read(&recorded));
+        let plans = Plans::of(node).prepare_each(member, &intents.collect::<Result<Vec<_>, _>>()?)?;
+
+        // Taken after planning, so that it has every vote which the plans name.
+        let state = node.signing_state(now)?;
+        let invitations = Invitations::new(&service.dir, &state, now);
+        let names = invitations.names();
+        let describe = |plan: Result<Plan, NodeError>| {
+            let plan = plan?;
+            invitations.check_plan(&plan)?;
+            let draft = |step| BrowserDraft::of(step, member, &state);
+            Ok(json!({
+                "drafts": Vec::from_iter(plan.steps.iter().filter_map(draft)),
+                "extras": Vec::from_iter(plan.extras.iter().filter_map(|extra| draft(&extra.step))),
+                "also_signs": WordedPlan::of(&plan, &state, &names).also_signs,
+            }))
+        };
+        let refusal = |error: NodeError| json!({"code": error.code(), "detail": error.to_string(), "hint": error.hint()});
+        let plans = plans.into_iter().map(|plan| describe(plan).unwrap_or_else(refusal));
+        Ok(json!({"plans": Vec::from_iter(plans)}))
+    });
+    Ok(Json(found.await?))
+}
+
+impl PageSource<'_> {
+    /// The plan for an intent of the member who is logged in; `None` for other readers.
+    pub(super) fn plan(&self, intent: Intent) -> Option<Result<Plan, NodeError>> {
+        match Plans::of(&self.asker.service.node).prepare_each(self.member?, &[intent]) {
+            Ok(mut plans) => plans.pop(),
+            Err(error) => Some(Err(error)),
+        }
+    }
+
+    /// What the reader's approval of an open vote would do, or why a guard refuses it.
+    pub(super) fn if_approved(&self, vote: &ProposalState) -> Markup {
+        // A refusal that holds for every voter is on the card.
+        if vote.ended.is_some() || Hazard::check_approval(&self.state, vote).is_err() {
+            return Markup::default();
+        }
+        match self.plan(Intent::vote(vote.id, Decision::Approve, Prose::default())) {
+            Some(Ok(plan)) => markup::if_approved(&WordedPlan::of(&plan, &self.state, &self.names)),
+            Some(Err(error @ NodeError::Declined(_))) => {
+                markup::refusal(&error.to_string(), error.hint().unwrap_or_default())
+            }
+            _ => Markup::default(),
+        }
+    }
+}

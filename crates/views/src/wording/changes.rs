@@ -1,0 +1,256 @@
+//! Words for the difference that a decision makes to each grant. Everything here is read from its [`Consequences`].
+
+use super::consequences::covers;
+use super::names::Names;
+use super::words::{self, listed, moment};
+use althing::authorization::{DenialCause, LocalDenial, Period};
+use althing::plan::{Consequences, GrantChange};
+use althing::rules::grants::CheckReason;
+use althing::rules::preview::duration;
+use althing::{Action, GrantKind, State, Timestamp};
+
+fn allows(periods: &[Period], at: Timestamp) -> bool {
+    periods.iter().any(|period| period.contains(at))
+}
+
+/// Whether a decision takes time away from a grant, rather than adding some.
+pub(super) fn is_loss(change: &GrantChange) -> bool {
+    let starts = change.before.iter().map(|period| period.from);
+    let mut instants = starts.chain(change.after.iter().filter_map(|period| period.until));
+    instants.any(|at| allows(&change.before, at) && !allows(&change.after, at))
+}
+
+fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
+    let system = names.system(change.terms.subject.as_str());
+    match change.terms.scope.is_unrestricted() {
+        true => system,
+        false => format!("{system} {}", words::limits(&change.terms.scope)),
+    }
+}
+
+/// "fraud where version is 2.0: ends now". Times that depend on the decision are dates only if `decides_now`.
+pub(super) fn summary(
+    names: &Names<'_>,
+    action: &Action,
+    change: &GrantChange,
+    decided_at: Timestamp,
+    decides_now: bool,
+) -> String {
+    let when = if decides_now {
+        "now"
+    } else {
+        "at the decision"
+    };
+    let end = match (
+        change.after.last().and_then(|last| last.until),
+        change.terms.duration_seconds,
+    ) {
+        (Some(end), Some(length)) if !decides_now && end == decided_at.saturating_add(length) => {
+            format!("until {} after the decision", duration(length))
+        }
+        (Some(end), _) => format!("until {}", moment(end)),
+        (None, _) => "with no end date".to_owned(),
+    };
+
+    let effect = match (change.after.first(), action) {
+        (None, _) if change.grant.is_none() => "allows nothing".to_owned(),
+        (None, _) => format!("ends {when}"),
+        (
+            Some(_),
+            Action::EmergencyFreeze {
+                duration_seconds, ..
+            },
+        ) if !decides_now => {
+            format!(
+                "frozen for {} from the decision",
+                duration(*duration_seconds)
+            )
+        }
+        (Some(first), Action::EmergencyFreeze { .. }) => {
+            format!("frozen until {}", moment(first.from))
+        }
+        (Some(first), _) if first.from > decided_at => {
+            format!("allowed from {}, {end}", moment(first.from))
+        }
+        (Some(_), _) => format!("allowed {end}"),
+    };
+    format!("{}: {effect}", grant_name(names, change))
+}
+
+/// Where the consequences are not what the terms suggest.
+pub(super) fn warnings(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    found: &Consequences,
+) -> Vec<String> {
+    if let Some(code) = &found.failure {
+        return vec![format!(
+            "Even if this passes, it can no longer be carried out ({code})."
+        )];
+    }
+
+    let mut sentences = Vec::new();
+    if let Some(new) = found.changes.iter().find(|change| change.grant.is_none()) {
+        sentences.extend(
+            new.denials
+                .iter()
+                .filter_map(|cause| obstacle(names, new, cause)),
+        );
+        if new.after.is_empty() && sentences.is_empty() {
+            sentences.push("This would end before it starts, and so allow nothing. A duration runs from the decision.".to_owned());
+        }
+        sentences.extend(
+            found
+                .changes
+                .iter()
+                .filter_map(|old| interruption(names, new, old, found)),
+        );
+        sentences.extend(overlap(state, new, found));
+    } else if action.revokes().is_some() {
+        sentences.extend(survivors(names, action, found));
+    } else if let Action::LiftFreeze { .. } = action {
+        for change in found.changes.iter().chain(&found.unchanged) {
+            sentences.extend(
+                change
+                    .denials
+                    .iter()
+                    .filter_map(|cause| obstacle(names, change, cause)),
+            );
+        }
+    }
+
+    sentences.extend(stopped_delegates(names, action, found));
+    if let Some(votes) = listed(found.superseded.iter().map(|id| id.short())) {
+        sentences.push(format!("This also ends the open vote on {votes}."));
+    }
+    sentences.dedup();
+    sentences
+}
+
+/// Why a grant that the decision is meant to allow is denied all the same.
+fn obstacle(names: &Names<'_>, change: &GrantChange, cause: &DenialCause) -> Option<String> {
+    let holder = names.system(cause.subject.as_str());
+    let until = cause.until.map(moment).unwrap_or_default();
+    Some(match (cause.local, cause.reason) {
+        (Some(LocalDenial::Blocked), _) => format!(
+            "{holder} is blocked at this installation, which denies it until the operator unblocks it."
+        ),
+        (_, CheckReason::Frozen) => {
+            format!(
+                "{holder} is frozen until {until}, so this allows nothing before then unless the group lifts that freeze."
+            )
+        }
+        (Some(_), _) => {
+            format!("A revocation of {holder} is not in the ledger yet, and denies this here.")
+        }
+        (None, CheckReason::Revoked | CheckReason::Expired)
+            if change.kind == GrantKind::Delegation =>
+        {
+            "The approval that this is delegated from has ended, so this allows nothing.".to_owned()
+        }
+        _ => return None,
+    })
+}
+
+/// What runs under a replaced grant, and is allowed by no other right after the decision.
+fn interruption(
+    names: &Names<'_>,
+    new: &GrantChange,
+    old: &GrantChange,
+    found: &Consequences,
+) -> Option<String> {
+    let at = found.decided_at;
+    if !new.terms.replaces.contains(&old.grant?) || !allows(&old.before, at) {
+        return None;
+    }
+    let takes_over = |other: &GrantChange| {
+        other.terms.subject == old.terms.subject
+            && allows(&other.after, at)
+            && covers(&other.terms.scope, &old.terms.scope)
+    };
+    if takes_over(new) || found.unchanged.iter().any(takes_over) {
+        return None;
+    }
+
+    let system = names.system(old.terms.subject.as_str());
+    let limits = words::limits(&old.terms.scope);
+    let keeps_files = words::weights(&old.terms.scope).is_subset(&words::weights(&new.terms.scope));
+    Some(if new.terms.subject != old.terms.subject {
+        format!(
+            "{system} loses the replaced approval at the deciding vote, and stops where it relies on it."
+        )
+    } else if !keeps_files || !new.terms.scope.overlaps(&old.terms.scope) {
+        format!(
+            "The running version of {system} stops at the deciding vote. To overlap the two, propose the new one without \
+             replacing the old approval, and revoke only the old one once the new one runs."
+        )
+    } else if let Some(first) = new.after.first().filter(|first| first.from > at) {
+        format!(
+            "If this is decided before {}, {system} stops at the deciding vote until then. To avoid the gap, do not replace the old approval.",
+            moment(first.from)
+        )
+    } else {
+        format!(
+            "Today {system} may run {limits}. At the deciding vote, it stops wherever the new limits are not met, \
+             and in programs that do not state them in their checks."
+        )
+    })
+}
+
+/// Grants add up, which surprises anyone who expects a narrower one to overwrite the old.
+fn overlap(state: &State, new: &GrantChange, found: &Consequences) -> Option<String> {
+    let scope = &new.terms.scope;
+    let old = found.unchanged.iter().rfind(|old| {
+        let is_narrower = old.terms.scope.is_within(scope) && old.terms.scope != *scope;
+        let is_issued = old.grant.is_some_and(|id| state.grants.stands(id));
+        is_issued && old.kind == new.kind && old.terms.scope.overlaps(scope) && !is_narrower
+    })?;
+    Some(format!(
+        "The approval {} stays in force unless this one replaces it. It holds {}.",
+        old.grant?.short(),
+        words::limits(&old.terms.scope)
+    ))
+}
+
+/// A revocation reads as if its subject stopped, but it ends only one grant, or those of one kind.
+fn survivors(names: &Names<'_>, action: &Action, found: &Consequences) -> Option<String> {
+    let (kind, terms) = action.revokes()?;
+    let system = names.system(terms.subject.as_str());
+    if let Some(other) = found
+        .unchanged
+        .iter()
+        .map(|grant| grant.kind)
+        .find(|other| *other != kind)
+    {
+        return Some(format!(
+            "This does not end the {other} approval of {system}. To end that, propose to revoke the {other}."
+        ));
+    }
+    let limits = listed(
+        found
+            .unchanged
+            .iter()
+            .map(|grant| words::limits(&grant.terms.scope)),
+    )?;
+    Some(format!("{system} stays approved {limits}."))
+}
+
+fn stopped_delegates(names: &Names<'_>, action: &Action, found: &Consequences) -> Option<String> {
+    let own = action.subject()?;
+    if own == "*" {
+        return None;
+    }
+    let stopped = found.changes.iter().filter(|change| {
+        change.kind == GrantKind::Delegation
+            && change.terms.subject.as_str() != own
+            && is_loss(change)
+    });
+    let delegates = listed(stopped.map(|change| names.system(change.terms.subject.as_str())))?;
+    Some(match action.grants() {
+        Some(_) => format!(
+            "Delegations from the replaced approval stop until they are renewed too: {delegates}."
+        ),
+        None => format!("This also stops those who act under its delegations: {delegates}."),
+    })
+}

@@ -1,0 +1,291 @@
+//! A plan in words. The terminal, the pages and JSON all show these lines.
+
+use serde::Serialize;
+
+use super::names::Names;
+use super::progress::{self, OUTGROWN};
+use super::{changes, consequences, warnings};
+use crate::pages::card::earlier_objections;
+use crate::text::plural;
+use althing::authorization::VoteBrief;
+use althing::plan::{Caution, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft};
+use althing::rules::action::FreezeTarget;
+use althing::{Action, Decision, ProposalId, ProposalStatus, State};
+
+/// Freezing everything changes every grant. The data lists them all.
+const SHOWN_CHANGES: usize = 12;
+
+/// A plan's data, with its sentences.
+#[derive(Debug, Clone, Serialize)]
+pub struct WordedPlan {
+    #[serde(flatten)]
+    pub plan: Plan,
+    /// Who proposed it, what the others said, and the subject's past.
+    pub background: Vec<String>,
+    /// What this signature does to the vote.
+    pub verdict: Vec<String>,
+    /// One line for each grant that gains (`+`) or loses (`-`) if the vote passes.
+    pub changes: Vec<String>,
+    /// What else is signed.
+    pub also_signs: Vec<String>,
+    pub warnings: Vec<String>,
+    /// Commands that deal with the warnings.
+    pub hints: Vec<String>,
+    /// The warnings that name other votes on the same subject. A page has the rest on its card.
+    #[serde(skip)]
+    pub other_votes: Vec<String>,
+}
+
+impl WordedPlan {
+    /// `state` has the pending stops as open votes.
+    pub fn of(plan: &Plan, state: &State, names: &Names<'_>) -> Self {
+        let mut worded = Self {
+            plan: plan.clone(),
+            background: Vec::new(),
+            verdict: Vec::new(),
+            changes: Vec::new(),
+            also_signs: Vec::new(),
+            warnings: Vec::new(),
+            hints: Vec::new(),
+            other_votes: Vec::new(),
+        };
+        for step in &plan.steps {
+            worded.add_background(step, state, names);
+            worded.verdict.extend(verdict(step, names));
+            worded.add_changes(step, names);
+            worded.add_warnings(step, state, names);
+        }
+        worded.verdict.dedup();
+
+        for extra in &plan.extras {
+            worded.add_extra(extra, state, names);
+        }
+        for caution in &plan.cautions {
+            worded.add_caution(caution, state, names);
+        }
+        worded
+    }
+
+    fn add_background(&mut self, step: &PlanStep, state: &State, names: &Names<'_>) {
+        if let Some(vote) = &step.vote {
+            self.background.push(introduction(vote, names));
+            for comment in &vote.comments {
+                let repeats_proposal =
+                    comment.member == vote.proposer && comment.reason == vote.description;
+                if repeats_proposal && comment.decision == Decision::Approve {
+                    continue;
+                }
+                let said = format!("{} {}s", names.person(comment.member), comment.decision);
+                self.background
+                    .push(with_reason(said, comment.reason.as_str()));
+            }
+            if let Some(vote) = state.proposals.get(vote.proposal) {
+                self.background
+                    .extend(earlier_objections(state, names, vote));
+            }
+        }
+        for earlier in &step.past {
+            let line = consequences::past_decision(names, &step.action, earlier);
+            if !self.background.contains(&line) {
+                self.background.push(line);
+            }
+        }
+    }
+
+    fn add_changes(&mut self, step: &PlanStep, names: &Names<'_>) {
+        let Some(found) = &step.consequences else {
+            return;
+        };
+        let decides_now = step.prospect == Prospect::DecidesNow;
+        for change in found.changes.iter().take(SHOWN_CHANGES) {
+            let sign = if changes::is_loss(change) { '-' } else { '+' };
+            let summary =
+                changes::summary(names, &step.action, change, found.decided_at, decides_now);
+            self.changes.push(format!("{sign} {summary}"));
+        }
+        if found.changes.len() > SHOWN_CHANGES {
+            self.changes.push(format!(
+                "and {}",
+                plural(found.changes.len() - SHOWN_CHANGES, "more approval")
+            ));
+        }
+    }
+
+    fn add_warnings(&mut self, step: &PlanStep, state: &State, names: &Names<'_>) {
+        let Some(mut found) = step.consequences.clone() else {
+            return;
+        };
+        let action = &step.action;
+        let now = self.plan.at;
+        // The other steps of a stop end the grants of the other kinds.
+        if self.plan.steps.len() > 1 {
+            found.unchanged.clear();
+        }
+
+        // The preview's only warning about a stop is the name of a subject without grants, which may be on purpose.
+        let is_proposed = action
+            .subject()
+            .is_some_and(|subject| state.proposals.has_grant_proposal(&subject));
+        if !(action.is_stop() && is_proposed) {
+            self.warnings.extend(state.preview(action).warnings);
+        }
+        self.warnings
+            .extend(consequences::worded(state, names, action, &found, now));
+        self.warnings.extend(warnings::of_terms(state, action, now));
+        if action.revokes().is_some()
+            && is_proposed
+            && self.plan.steps.len() == 1
+            && found.changes.is_empty()
+            && found.superseded.is_empty()
+        {
+            self.warnings
+                .push("This ends nothing that is allowed now or later.".to_owned());
+        }
+        if !is_proposed || action.grants().is_some() {
+            let subject = action.subject().and_then(|subject| subject.parse().ok());
+            if let Some(near) =
+                subject.and_then(|subject| althing::names::suggestion(state, &subject))
+            {
+                self.warnings.push(format!(
+                    "This name is new. The group already knows a similar one: {near}"
+                ));
+            }
+        }
+        if step.decision() == Some(Decision::Reject) {
+            self.warnings
+                .push(consequences::of_rejecting(state, names, action, now));
+        }
+
+        if let Some((_, terms)) = action.grants() {
+            let freezes = state.grants.freezes(found.decided_at);
+            for (target, _) in freezes.filter(|(target, _)| target.covers(&terms.subject)) {
+                self.hints.push(format!(
+                    "To end the freeze: althing propose lift-freeze {} --title TEXT --approve",
+                    shell_word(target)
+                ));
+            }
+        }
+    }
+
+    fn add_extra(&mut self, extra: &ExtraStep, state: &State, names: &Names<'_>) {
+        let step = &extra.step;
+        let id = step
+            .vote
+            .as_ref()
+            .map(|vote| vote.proposal.short())
+            .unwrap_or_default();
+        let sentence = match (extra.purpose, &step.action) {
+            (Purpose::KeepRevoked, _) => format!(
+                "You also abstain on {id}, which you had approved, because it would undo this revocation."
+            ),
+            (
+                Purpose::FreezeMeanwhile,
+                Action::EmergencyFreeze {
+                    duration_seconds, ..
+                },
+            ) => {
+                self.background
+                    .extend(step.vote.iter().map(|vote| introduction(vote, names)));
+                self.warnings
+                    .extend(warnings::of_terms(state, &step.action, self.plan.at));
+                let effect = match step.prospect {
+                    Prospect::DecidesNow => {
+                        format!(
+                            "That freezes it until {}.",
+                            super::words::moment(self.plan.at.saturating_add(*duration_seconds))
+                        )
+                    }
+                    _ => format!(
+                        "It would last {}.",
+                        althing::rules::preview::duration(*duration_seconds)
+                    ),
+                };
+                format!("You also approve the open freeze {id}. {effect}")
+            }
+            (Purpose::RepeatAdmission, _) => format!(
+                "{OUTGROWN} This ledger shows no objection, so you also propose the same admission to today's members, and approve it."
+            ),
+            _ => format!("You also approve {id}, which is identical to a stop that you approve."),
+        };
+        self.also_signs.push(sentence);
+    }
+
+    fn add_caution(&mut self, caution: &Caution, state: &State, names: &Names<'_>) {
+        let vote = |id: &ProposalId| match state.proposals.get(*id) {
+            Some(vote) => format!(
+                "{} (\"{}\", by {})",
+                id.short(),
+                vote.content.title,
+                names.person(vote.content.proposer)
+            ),
+            None => id.short(),
+        };
+        let warning = match caution {
+            Caution::Repeat(id) => format!("An identical proposal, {}, is already open.", id.short()),
+            Caution::RepeatedBallot(_) => "You have already cast this vote.".to_owned(),
+            Caution::ProposedAgain(id) => {
+                format!("It has been proposed again as {}. Vote there: this ballot does not carry over.", id.short())
+            }
+            Caution::AdmissionUnderWay(id) => {
+                format!("{OUTGROWN} Once the admission {} has ended, approve this again to propose it again.", id.short())
+            }
+            Caution::Restoring(id) => format!("Vote {} stays open. If it passes, it allows again what this revokes.", vote(id)),
+            Caution::OtherGrant(id) => format!("Vote {} stays open. It is about another version or use.", vote(id)),
+            Caution::OpenRevocation(id) => {
+                self.hints.push(format!("To approve the revocation too: althing vote {} approve", id.short()));
+                format!("Vote {} would revoke it. This does not approve that.", vote(id))
+            }
+            Caution::DatedAhead => {
+                "This is dated ahead of the clock. It closes the votes that end before then, and no later entry can have an earlier date.".to_owned()
+            }
+            Caution::Cluster(warning) => warning.clone(),
+            _ => return,
+        };
+        if matches!(
+            caution,
+            Caution::Restoring(_) | Caution::OtherGrant(_) | Caution::OpenRevocation(_)
+        ) {
+            self.other_votes.push(warning.clone());
+        }
+        self.warnings.push(warning);
+    }
+}
+
+fn introduction(vote: &VoteBrief, names: &Names<'_>) -> String {
+    let proposed = format!(
+        "\"{}\", proposed by {}",
+        vote.title,
+        names.person(vote.proposer)
+    );
+    with_reason(proposed, vote.description.as_str())
+}
+
+fn with_reason(said: String, reason: &str) -> String {
+    match reason.trim() {
+        "" => said,
+        reason => format!("{said}: \"{reason}\""),
+    }
+}
+
+fn verdict(step: &PlanStep, names: &Names<'_>) -> Option<String> {
+    Some(match (&step.draft, &step.prospect) {
+        (Some(StatementDraft::Withdrawal { .. }), _) => return None,
+        (Some(_), Prospect::Ended { status: ProposalStatus::Passed }) => {
+            "This is already decided: it passed. Your vote goes into the ledger but has no effect. To undo it, propose the opposite.".to_owned()
+        }
+        (_, Prospect::DecidesNow) if step.decision() == Some(Decision::Approve) => "Your vote decides it.".to_owned(),
+        (_, prospect) => progress::prospect(prospect, names),
+    })
+}
+
+/// A subject may contain any printable character, and people paste these commands.
+fn shell_word(target: &FreezeTarget) -> String {
+    let text = target.to_string();
+    if text
+        .chars()
+        .all(|c| c.is_ascii_alphanumeric() || ":/._-".contains(c))
+    {
+        return text;
+    }
+    format!("'{}'", text.replace('\'', "'\\''"))
+}

@@ -1,0 +1,236 @@
+//! What to know before signing that no comparison of futures finds, such as revoked files or a likely mistake.
+
+use std::collections::BTreeSet;
+
+use super::names::Names;
+use super::words::{self, ARTIFACT};
+use crate::model::review;
+use crate::uses::date;
+use althing::guards::has_own_server;
+use althing::rules::preview::percent;
+use althing::{Action, GrantId, GrantTerms, Policy, ProposalKind, Scope, State, Timestamp};
+
+/// The warnings about an action's own terms.
+pub fn of_terms(state: &State, action: &Action, at: Timestamp) -> Vec<String> {
+    if let Some((_, terms)) = action.grants() {
+        let found = [
+            revived(state, terms),
+            escaped_revocation(state, terms),
+            widened(state, action),
+        ];
+        return found.into_iter().flatten().collect();
+    }
+    match action {
+        Action::EmergencyFreeze { .. } => vec![freeze_rule(state, at)],
+        Action::UpdatePolicy { policy } => evasions(policy),
+        _ => Vec::from_iter(replica_warning(state, action)),
+    }
+}
+
+/// The requirements that a grant of another kind does not have to meet.
+pub fn evasions(policy: &Policy) -> Vec<String> {
+    let granting = [
+        ProposalKind::AuthorizeModel,
+        ProposalKind::AuthorizeAgent,
+        ProposalKind::Delegation,
+    ];
+    let mut found = Vec::new();
+    for requirement in &policy.requirements {
+        let missing = granting
+            .iter()
+            .filter(|kind| !requirement.kinds.contains(kind));
+        if let Some(kinds) = words::listed(missing.map(ToString::to_string)) {
+            found.push(format!(
+                "The requirement {} does not cover {kinds}. A subject whose name does not show its kind, such as a DID, \
+                 can be approved that way instead. To prevent that, list every kind.",
+                requirement.name
+            ));
+        }
+    }
+    found
+}
+
+/// Someone who means to renew a grant can easily leave out one of its limits.
+fn widened(state: &State, action: &Action) -> Option<String> {
+    let (kind, terms) = action.grants()?;
+    let standing = state.grants.standing(kind, &terms.subject);
+    let scopes = standing.filter_map(|id| Some((id, &state.grants.get(id)?.terms.scope)));
+    let narrower = scopes.filter(|(id, old)| {
+        let is_wider = !terms.scope.is_within(old) && !is_other_version(old, &terms.scope);
+        is_wider && (terms.replaces.contains(id) || old.is_within(&terms.scope))
+    });
+    let (id, old) = narrower.last()?;
+    Some(format!(
+        "This allows more than the approval {}, which holds only {}. To keep its limits, renew it instead.",
+        id.short(),
+        words::limits(old)
+    ))
+}
+
+/// Another version, or other files, under the same limits.
+fn is_other_version(old: &Scope, new: &Scope) -> bool {
+    let mut pairs = old.dimensions().zip(new.dimensions());
+    old.dimensions().count() == new.dimensions().count()
+        && words::weights(old).is_disjoint(&words::weights(new))
+        && pairs.all(|(old, new)| {
+            old == new || (old.0 == new.0 && [ARTIFACT, "version"].contains(&old.0.as_str()))
+        })
+}
+
+/// A renewal can be open while the grant that it names ends. It then allows again what the group has stopped.
+pub(crate) fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
+    let is_own = |by| state.grants.get(by).is_some_and(|by| by.terms == *terms);
+    let has_ended = |id: &&GrantId| {
+        let ended = state.grants.get(**id).and_then(|old| old.ended);
+        ended.is_some_and(|(by, _)| !is_own(by))
+    };
+    let short = terms.replaces.iter().find(has_ended)?.short();
+    Some(format!(
+        "The approval {short} has already been revoked or replaced. This brings back what it allowed."
+    ))
+}
+
+fn escaped_revocation(state: &State, terms: &GrantTerms) -> Option<String> {
+    let revocation = state.proposals.open().find(|open| {
+        let revoked = open
+            .content
+            .action
+            .revokes()
+            .and_then(|(_, revoked)| revoked.grant_id);
+        revoked.is_some_and(|id| terms.replaces.contains(&id))
+    })?;
+    let short = revocation.id.short();
+    Some(format!(
+        "Vote {short} revokes the approval that this replaces. If this passes first, that vote stops nothing."
+    ))
+}
+
+pub(super) fn failed_review(
+    state: &State,
+    names: &Names<'_>,
+    terms: &GrantTerms,
+) -> Option<String> {
+    let review = review::last_failure(state, &terms.subject)?;
+    Some(format!(
+        "{} failed its review on {}, in decision {}. A new review date or new terms end the warning about that.",
+        names.system(terms.subject.as_str()),
+        words::day(review.ended.as_ref()?.at),
+        review.id.short()
+    ))
+}
+
+pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Vec<String> {
+    let proposed = words::weights(&terms.scope);
+    if proposed.is_empty()
+        && !state
+            .proposals
+            .has_revocation_proposal(terms.subject.as_str())
+    {
+        return Vec::new();
+    }
+    let grants = &state.grants;
+    let mut earlier: Vec<_> = if proposed.is_empty() {
+        let kinds = althing::GrantKind::ALL.iter();
+        let own = kinds.flat_map(|kind| grants.of(*kind, &terms.subject));
+        own.filter_map(|id| grants.get(*id)).collect()
+    } else {
+        grants.iter().map(|(_, grant)| grant).collect()
+    };
+    earlier.sort_by_key(|grant| grant.granted_at);
+    let mut told = BTreeSet::new();
+    let mut found = Vec::new();
+    for grant in earlier.into_iter().rev() {
+        let Some((by, at)) = grant.ended else {
+            continue;
+        };
+        let was_replaced = state.grants.get(by).is_some();
+        let revoked = words::weights(&grant.terms.scope);
+        if was_replaced || revoked.is_empty() {
+            continue;
+        }
+        let subject = &grant.terms.subject;
+        let system = names.system(subject.as_str());
+        let is_proposed = |digest: &&str| {
+            proposed
+                .iter()
+                .any(|other| other.eq_ignore_ascii_case(digest))
+        };
+        if proposed.is_empty() && *subject == terms.subject && told.insert(subject) {
+            found.push(format!(
+                "The group revoked model files of {system} on {}, in decision {}. This proposal names no model files, so it does not keep those from running again.",
+                words::day(at),
+                by.short()
+            ));
+        } else if revoked.iter().any(is_proposed) && told.insert(subject) {
+            let name = if *subject == terms.subject {
+                "the same name"
+            } else {
+                "another name"
+            };
+            found.push(format!(
+                "The group revoked these same model files on {} under {name}: {system}. That was decision {}.",
+                words::day(at),
+                by.short()
+            ));
+        }
+    }
+    found
+}
+
+fn freeze_rule(state: &State, at: Timestamp) -> String {
+    let rule = "A freeze needs more than a third of the votes. If it passes without a majority, everyone who approved \
+        has used their one such freeze in 30 days. A majority can always freeze.";
+    let resting = state.members.iter().filter_map(|(_, member)| {
+        let end = member
+            .last_minority_freeze()?
+            .saturating_add(State::BRAKE_REST);
+        (at < end).then(|| format!("{} (until {})", member.name, date(end)))
+    });
+    match resting.collect::<Vec<_>>().join(", ").as_str() {
+        "" => rule.to_owned(),
+        names => format!("{rule} Already used by {names}."),
+    }
+}
+
+/// Passkey members have no machine key, so no replica signs for them.
+fn replica_warning(state: &State, action: &Action) -> Option<String> {
+    let present = |node| state.members.present(node);
+    let (node, weight, has_server) = match action {
+        Action::AddNode(new) => (
+            new.keys.node,
+            new.weight.get(),
+            new.keys.machine_key.is_some(),
+        ),
+        Action::ReplaceKey { keys } => (
+            keys.node,
+            present(keys.node)?.weight.get(),
+            keys.machine_key.is_some(),
+        ),
+        Action::ChangeNode(change) => (
+            change.node,
+            change.weight?.get(),
+            has_own_server(state, change.node),
+        ),
+        Action::RemoveNode { node } => (*node, 0, false),
+        _ => return None,
+    };
+    let others = state.members.iter().filter(|(other, _)| *other != node);
+    let after = others.map(|(other, member)| (member.weight.get(), has_own_server(state, other)));
+    let (mut without, mut total) = (0, 0);
+    for (weight, has_server) in after.chain([(weight, has_server)]) {
+        total += weight;
+        without += if has_server { 0 } else { weight };
+    }
+    let consequence = match without {
+        _ if without * 3 <= total => return None,
+        _ if without * 2 < total => {
+            "more than a third. If a few other members' servers fail, the rest can't"
+        }
+        _ => "half or more. The other members' servers alone can't",
+    };
+    Some(format!(
+        "Members without a server of their own would hold {} of the votes, which is {consequence} \
+         confirm the history, sign receipts or replace a failed host.",
+        percent(without, total)
+    ))
+}
