@@ -1,7 +1,7 @@
 //! The governance rules: who decides, when a vote ends, and what its result does.
 //!
-//! Only approvals can decide a vote early. Changes to the group during a vote can only make it harder to pass. Each
-//! member's latest ballot counts.
+//! Only approvals can decide a vote early. Changes to the group during a vote never make it easier to pass than it
+//! was at its opening. Each member's latest ballot counts.
 //!
 //! [`decide()`] turns a command into an event or refuses it, [`due()`] returns the events that follow from the state
 //! and the time, and [`State::apply`] applies an event. All three are pure: they use no clock, randomness, I/O, floats

@@ -319,8 +319,8 @@ impl State {
 }
 
 impl ProposalState {
-    /// A cheap bound that spares most ballots the full count: changes during a vote only make it
-    /// harder, so what falls short with the opening weights falls short today.
+    /// A cheap bound that spares most ballots the full count: a vote is never easier than at its
+    /// opening, so what falls short with the opening weights falls short today.
     fn might_pass_early(&self) -> bool {
         let (mut approve, mut total) = (0, 0);
         for elector in self.electorate.values() {
