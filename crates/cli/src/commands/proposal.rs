@@ -192,7 +192,9 @@ fn standing(view: &ProposalView) -> Vec<(&'static str, String)> {
             }
             let silent = view.votes.iter().filter(|vote| vote.is_awaited);
             let silent: Vec<&str> = silent.map(|vote| vote.voter.name.as_str()).collect();
-            lines.push(("waits for", escaped(&silent.join(", "))));
+            if !silent.is_empty() {
+                lines.push(("waits for", escaped(&silent.join(", "))));
+            }
         }
     }
     lines

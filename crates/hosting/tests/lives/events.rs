@@ -11,7 +11,7 @@ use althing_hosting::{Node, NodeError};
 use crate::invariants::SKEW;
 use crate::life::{Life, Shape};
 use crate::network::{Omission, Usage};
-use crate::world::{DAY, STATUS, draft, seeded_key};
+use crate::world::{DAY, STATUS, seeded_key};
 use althing_hosting::internal::{Plans, Replication};
 
 /// Whose machine an event happens to.

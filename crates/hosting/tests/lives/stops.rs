@@ -7,8 +7,8 @@ use althing_hosting::{Node, dropped_statements, sent};
 use crate::world::{DAY, World, draft};
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Plan, Wish};
+use althing_hosting::NodeError;
 use althing_hosting::internal::Plans;
-use althing_hosting::{Node, NodeError};
 
 /// `althing stop`. Returns whether the statements were recorded.
 pub fn stop(world: &World, member: usize, action: Action) -> bool {

@@ -9,7 +9,7 @@ use althing_hosting::dropped_statements;
 use crate::network::Omission;
 use crate::stops::{plan_stop, sign_stop};
 use crate::stops::{plant, signed, statuses, stop};
-use crate::world::{DAY, World, draft};
+use crate::world::{DAY, World};
 use althing_hosting::internal::Plans;
 
 /// A ballot that the rules are not asked about, dated `offset` seconds from now.
