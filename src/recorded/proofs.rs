@@ -25,7 +25,8 @@ pub fn leaves<S: Storage>(files: &LedgerFiles<S>, size: u64) -> io::Result<Vec<L
 fn leaves_in<S: Storage>(files: &LedgerFiles<S>, range: Range<u64>) -> io::Result<Vec<LeafHash>> {
     let leaves = files.range(range.start + 1, range.end)?.map(|raw| {
         let raw = raw?;
-        let line = Line::decode(&raw).ok().filter(Line::hash_matches);
+        // A leaf needs only the hash. That covers the data, which was checked when the entry was replayed.
+        let line = Line::decode_envelope(&raw).ok().filter(Line::hash_matches);
         let line = line.ok_or_else(|| io::Error::other("a line was changed"))?;
         Ok(LeafHash::of_entry(&line.entry_hash))
     });

@@ -313,14 +313,18 @@ impl<'a> Scanner<'a> {
 /// A signature is thousands of plain bytes, and the text of a log has an escaped quote every few: both are passed over in blocks.
 #[inline(always)]
 fn plain_run(text: &[u8]) -> usize {
+    const BACKSLASHES: u8x16 = u8x16::new([b'\\'; 16]);
+    const QUOTES: u8x16 = u8x16::new([b'"'; 16]);
+    const CONTROL_BITS: u8x16 = u8x16::new([0x1f; 16]);
+
     let (mut at, mut carried) = (0, 0);
     for block in text.as_chunks().0 {
         let block = u8x16::new(*block);
         // One bit for each byte.
         let equal = |other: u8x16| block.simd_eq(other).to_bitmask();
-        let escaped = equal(u8x16::splat(b'\\')) << 1 | carried;
-        let controls = equal(block & u8x16::splat(0x1f));
-        let end = ((equal(u8x16::splat(b'"')) ^ escaped) | controls).trailing_zeros();
+        let escaped = equal(BACKSLASHES) << 1 | carried;
+        let controls = equal(block & CONTROL_BITS);
+        let end = ((equal(QUOTES) ^ escaped) | controls).trailing_zeros();
         if end < 16 {
             // Any other escape is looked at from its backslash on.
             return at + end as usize - (escaped >> end & 1) as usize;

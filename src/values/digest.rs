@@ -52,12 +52,22 @@ impl Digest {
     /// included.
     pub fn from_hex(text: &[u8]) -> Result<Self, ParseDigestError> {
         let text: &[u8; 64] = text.try_into().map_err(|_| ParseDigestError)?;
-        // In two steps, each of which the compiler does for many digits at a time.
-        let values = text.map(value);
-        let all = values.iter().fold(0, |all, value| all | value);
+        // In two steps, each of which the compiler does for many digits at a time. The loops count by hand, because
+        // iterators make them several times slower in the unoptimized build that the tests run.
+        let mut values = [0; 64];
+        let mut all = 0;
+        let mut index = 0;
+        while index < 64 {
+            values[index] = value(text[index]);
+            all |= values[index];
+            index += 1;
+        }
+
         let mut bytes = [0; 32];
-        for (byte, pair) in bytes.iter_mut().zip(values.chunks_exact(2)) {
-            *byte = pair[0] << 4 | pair[1] & 0xf;
+        let mut index = 0;
+        while index < 32 {
+            bytes[index] = values[2 * index] << 4 | values[2 * index + 1] & 0xf;
+            index += 1;
         }
         (all < 16).then_some(Self(bytes)).ok_or(ParseDigestError)
     }
@@ -66,11 +76,21 @@ impl Digest {
     #[must_use]
     pub fn hex(&self) -> [u8; 64] {
         let mut text = [0; 64];
-        for (pair, byte) in text.chunks_exact_mut(2).zip(self.0) {
-            (pair[0], pair[1]) = (byte >> 4, byte & 0xf);
+        // No iterators, as in `from_hex`.
+        let mut index = 0;
+        while index < 32 {
+            text[2 * index] = self.0[index] >> 4;
+            text[2 * index + 1] = self.0[index] & 0xf;
+            index += 1;
         }
+
         // Without a table, the compiler does many digits at a time.
-        text.map(|it| it + if it < 10 { b'0' } else { b'a' - 10 })
+        let mut index = 0;
+        while index < 64 {
+            text[index] += if text[index] < 10 { b'0' } else { b'a' - 10 };
+            index += 1;
+        }
+        text
     }
 
     /// The first eight digits, for people.

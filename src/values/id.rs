@@ -3,8 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use aws_lc_rs::digest::{SHA3_256, digest};
 use serde::{Deserialize, Serialize};
-use sha3::{Digest as _, Sha3_256};
 use uuid::Uuid;
 
 use super::digest::Digest;
@@ -23,7 +23,9 @@ impl NodeId {
     /// The id of the node whose first key is `key`.
     #[must_use]
     pub fn of_first_key(key: &PublicKey) -> Self {
-        Self(Digest::from_bytes(Sha3_256::digest(key.as_bytes()).into()))
+        let mut hash = [0; 32];
+        hash.copy_from_slice(digest(&SHA3_256, key.as_bytes()).as_ref());
+        Self(Digest::from_bytes(hash))
     }
 
     /// The id of a hash.
