@@ -74,6 +74,9 @@ class Member:
     def named(cls, name: str) -> "Member":
         return cls(hashlib.sha256(name.encode()).digest())
 
+    def node_id(self) -> str:
+        return "did:pqaid:" + hashlib.sha3_256(self.key.public_key().public_bytes_raw()).hexdigest()
+
     def sign(self, domain: str, text: str) -> str:
         return b64(self.key.sign(f"althing/{domain}/v1\n{text}".encode()))
 

@@ -5,16 +5,35 @@ import json
 import shutil
 import subprocess
 import tempfile
+from functools import partial
 from pathlib import Path
 
+import backup_files
 import board_files
 import history_files
+import import_files
 import local_files
+import receipt_files
+import secretary_files
 import stop_files
 import surface
 import tour
+import verdict_files
 from database import database, tool
 from machine import RELEASES, RESUMED, WRITTEN, Machine, clock_at, free_port, restore, wait_for
+
+# The parts that need only the program, by the directory that they fill.
+SCENARIOS = {
+    "backups": [backup_files.archive, backup_files.unfinished_restore, backup_files.caches],
+    "board": [board_files.board, board_files.notifications],
+    "cluster-term": [stop_files.cluster_term],
+    "history": [history_files.tombstones, history_files.lifted_block],
+    "imports": [import_files.imports],
+    "receipts": [receipt_files.changed_group],
+    "secretary": [secretary_files.secretary],
+    "stops": [stop_files.pending, stop_files.omission, stop_files.leases],
+    "verdicts": [verdict_files.verdicts],
+}
 
 
 def is_prose(value):
@@ -55,27 +74,10 @@ def local(args: argparse.Namespace, work: Path, out: Path) -> None:
     shutil.copytree(work / "saved", out / "local")
 
 
-def stops(args: argparse.Namespace, work: Path, out: Path) -> None:
-    for scenario in (stop_files.pending, stop_files.omission, stop_files.leases):
+def scenarios(args: argparse.Namespace, work: Path, out: Path, part: str) -> None:
+    for scenario in SCENARIOS[part]:
         scenario(args.althing, work, work / "saved")
-    shutil.copytree(work / "saved", out / "stops")
-
-
-def board(args: argparse.Namespace, work: Path, out: Path) -> None:
-    for scenario in (board_files.board, board_files.notifications):
-        scenario(args.althing, work, work / "saved")
-    shutil.copytree(work / "saved", out / "board")
-
-
-def history(args: argparse.Namespace, work: Path, out: Path) -> None:
-    for scenario in (history_files.tombstones, history_files.lifted_block):
-        scenario(args.althing, work, work / "saved")
-    shutil.copytree(work / "saved", out / "history")
-
-
-def cluster_term(args: argparse.Namespace, work: Path, out: Path) -> None:
-    stop_files.cluster_term(args.althing, work, work / "saved")
-    shutil.copytree(work / "saved", out / "cluster-term")
+    shutil.copytree(work / "saved", out / part)
 
 
 def postgres(args, work, out):
@@ -116,10 +118,11 @@ def authorize_in_cluster(node, member, model):
 
 
 if __name__ == "__main__":
-    parts = {part.__name__: part for part in (files, local, stops, board, history, postgres, cluster, cluster_term)}
+    parts = {part.__name__: part for part in (files, local, postgres, cluster)}
+    parts |= {part: partial(scenarios, part=part) for part in SCENARIOS}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("commit")
-    parser.add_argument("parts", nargs="+", choices=parts)
+    parser.add_argument("--parts", nargs="+", choices=parts, default=list(parts), help="all by default")
     for option, meaning in [("source", "source tree"), ("althing", "program"), ("cluster", "althing-cluster")]:
         parser.add_argument(f"--{option}", type=lambda path: Path(path).absolute(), help=f"the release's {meaning}")
     arguments = parser.parse_args()

@@ -142,20 +142,27 @@ class Server:
             return False
 
     def attempt(self, path, body=None, headers=None):
-        headers = {"Content-Type": "application/json", **(headers or {})}
+        content = None if body is None else json.dumps(body, separators=(",", ":"))  # Statements must stay canonical.
+        return self._request(path, content, {"Content-Type": "application/json", **(headers or {})})
+
+    def _request(self, path, content, headers):
         if self.token:
             headers["Authorization"] = f"Bearer {self.token}"
         if self.cookie:
             headers |= {"Cookie": self.cookie, "Sec-Fetch-Site": "same-origin"}
         connection = HTTPConnection(self.url.removeprefix("http://"), timeout=TIMEOUT)
-        content = None if body is None else json.dumps(body, separators=(",", ":"))  # Statements must stay canonical.
-        connection.request("GET" if body is None else "POST", path, content, headers)
+        connection.request("GET" if content is None else "POST", path, content, headers)
         response = connection.getresponse()
         text = response.read().decode()
         connection.close()
         self.cookie = response.headers.get("Set-Cookie", "").partition(";")[0] or self.cookie
         is_json = response.headers.get_content_type() in ("application/json", "application/problem+json")
         return response.status, json.loads(text) if is_json else text
+
+    def post_form(self, path: str, form: str, status: int = 200):
+        found, answer = self._request(path, form, {"Content-Type": "application/x-www-form-urlencoded"})
+        assert found == status, f"{path}: {found} {answer}"
+        return answer
 
     def ask(self, path, body=None, status=200):
         found, answer = self.attempt(path, body)

@@ -98,6 +98,8 @@ def run(program, source, work):
         stops(host, server)
         replica.run("status")
         local_controls(host, server)
+        mappings(host, server)
+    backups(host)
     tools(host, source)
     failures(host)
 
@@ -240,6 +242,28 @@ def stops(host: Machine, server: Server) -> None:
         server.ask(path)
 
 
+def mappings(host: Machine, server: Server) -> None:
+    (host.home / "calls.jsonl").write_text(f'{{"model":"{MODEL}","env":"prod"}}\n{{"env":"prod"}}\n')
+    (host.home / "calls.toml").write_text('version = 1\nmodel = "model"\ncontext = { environment = "env" }\n')
+    host.run("record prediction calls.jsonl --mapping calls.toml --lenient --dry-run")
+    imported = host.run("record prediction calls.jsonl --mapping calls.toml --lenient")
+    host.run("status --as ada")
+    host.run(f"records retract {imported['first_record']}-{imported['last_record']} --reason Mistake")
+    host.run("records export")
+    server.ask("/v1/traces", {"resourceSpans": []})
+
+
+def backups(host: Machine) -> None:
+    elsewhere = "--ledger spare/ledger --keys spare/keys --state spare/state"
+    host.run("backup backup.tar.gz --with-keys")
+    host.run(f"restore backup.tar.gz {elsewhere}")
+    host.run(f"restore backup.tar.gz --if-missing {elsewhere}")
+    host.run(f"status --as ada {elsewhere}")
+    host.run(f"restore --discard-history {elsewhere}")
+    host.run(f"records verify {elsewhere}")
+    host.run(f"restore --in-place {elsewhere}")
+
+
 def tools(host, source):
     host.run(f"{RECORD} --dry-run", stdin='{"patient":"kept","input":1}\n')
     host.run(f"token revoke {host.run('token list')['tokens'][0]['id']}")
@@ -257,6 +281,9 @@ def tools(host, source):
         f"simulate run '{source}/examples/scenarios/one-liar.toml'",
         f"simulate sweep '{source}/examples/scenarios/one-liar.toml'",
         "simulate search --runs 1",
+        f"simulate search '{source}/examples/scenarios/one-liar.toml' --runs 1",
+        "receipt verify receipt.json --members members.json",
+        "copy-program copied",
         "demo",
     ]:
         host.run(line)
