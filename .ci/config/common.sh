@@ -16,6 +16,17 @@ fail() {
     exit 1
 }
 
+# Whether to leave nothing out, however long it takes. CONTRIBUTING.md lists the differences.
+is_full() {
+    [ "${ALTHING_CI_FULL:-}" = 1 ]
+}
+
+# limit_searches SECONDS
+# Gives each random search this long, unless the caller has set a budget or asked for the full size.
+limit_searches() {
+    is_full || export ALTHING_SEARCH_SECONDS=${ALTHING_SEARCH_SECONDS:-$1}
+}
+
 debian_packages() {
     local apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Acquire::Retries=3)
     [ "$(id -u)" = 0 ] || apt=(sudo "${apt[@]}")
@@ -78,6 +89,8 @@ in_other_tree() (
     mkdir -p "$cache/$1"
     export RUSTC_WORKSPACE_WRAPPER=$cache/$1/env
     ln -sf "$(command -v env)" "$RUSTC_WORKSPACE_WRAPPER"
+    # Nobody debugs these builds, and they are quicker without line tables.
+    export CARGO_PROFILE_DEV_DEBUG=false
     cd "$2" || exit
     "${@:3}"
 )

@@ -6,6 +6,7 @@ import resource
 import subprocess
 import sys
 import tempfile
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -87,12 +88,27 @@ def gallery():
         print(f"{scenario.stem}: {breach['found'] if breach else 'all invariants held'}")
 
 
+def search(mode):
+    """Tries seeds a few at a time, until all are done or the time is up."""
+    first = int(os.environ.get("ALTHING_SEED", "0"))
+    end = first + int(os.environ.get("ALTHING_SIMULATIONS", "1000"))
+    deadline = time.monotonic() + float(os.environ.get("ALTHING_SEARCH_SECONDS", "inf"))
+    seed = first
+    cpu_seconds = 0
+    while seed < end:
+        runs = min(5, end - seed)
+        _, seconds = timed("simulate", "search", "--mode", mode, "--from", seed, "--runs", runs)
+        cpu_seconds += seconds
+        seed += runs
+        if time.monotonic() >= deadline:
+            break
+    print(f"{mode}: seeds {first}..{seed} held, {(seed - first) / cpu_seconds:.1f} per CPU second", flush=True)
+
+
 def seeds():
     """Random scenarios hold every invariant."""
-    runs = int(os.environ.get("ALTHING_SIMULATIONS", "1000"))
     for mode in ("rules", "cluster", "host"):
-        _, seconds = timed("simulate", "search", "--mode", mode, "--runs", runs)
-        print(f"{mode}: {runs} seeds held, {runs / seconds:.1f} per CPU second")
+        search(mode)
 
 
 def scaling():

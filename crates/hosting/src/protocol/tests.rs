@@ -4,8 +4,10 @@
 //! statements and the ledger alone. `docs/stops.md` lists the invariants.
 //!
 //! `ALTHING_SCHEDULES` sets the number of random schedules, `ALTHING_FIRST_SEED` where they start, and
-//! `ALTHING_DEPTH` the length up to which all schedules are tried.
+//! `ALTHING_DEPTH` the length up to which all schedules are tried. `ALTHING_SEARCH_SECONDS` limits the random ones.
 
+#[path = "../../tests/lives/budget.rs"]
+mod budget;
 mod oracle;
 mod steps;
 mod world;
@@ -45,13 +47,16 @@ fn fail(weights: &[u64], mut schedule: Vec<Step>, mut violation: Violation) {
 #[test]
 fn random_schedules_keep_the_invariants() {
     let first = setting("ALTHING_FIRST_SEED", 0);
-    for seed in first..first + setting("ALTHING_SCHEDULES", 100) {
+    let mut next = first;
+    for seed in budget::within_budget(first..first + setting("ALTHING_SCHEDULES", 100)) {
         let (weights, schedule) = steps::random(seed);
         if let Err(violation) = run(weights, &schedule) {
             eprintln!("seed {seed}");
             fail(weights, schedule, violation);
         }
+        next = seed + 1;
     }
+    println!("the schedules of seeds {first}..{next} held");
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Hosts and replicas on a simulated network with injected clocks: scripted incidents, and random lives.
 //!
 //! ```sh
-//! .ci/lives                                               # 5,000 seeds and all pairs of events
+//! .ci/lives                                               # as many seeds and pairs of events as its time allows
 //! ALTHING_SEED=17 cargo test --test lives -- random_lives # one life, with its log if it fails
 //! ALTHING_PAIR=17 cargo test --test lives -- pairs
 //! ```
@@ -16,6 +16,7 @@
     reason = "tests read and write files and fail loudly"
 )]
 
+mod budget;
 mod elections;
 mod events;
 mod incidents;

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::{env, panic};
 
+use crate::budget::within_budget;
 use crate::elections::Chance;
 use crate::events::{At, Ending, Event};
 use crate::life::{Life, Shape};
@@ -89,14 +90,15 @@ fn number(variable: &str) -> Option<usize> {
     env::var(variable).ok().map(|text| text.parse().unwrap())
 }
 
-/// Lives all these lives. Returns in how many each thing happened.
+/// Lives these lives while time remains. Returns their number, and in how many each thing happened.
 fn live<F: FnOnce(&mut Life)>(
     variable: &str,
     numbers: impl Iterator<Item = usize>,
     make: fn(usize) -> (Life, F),
-) -> BTreeMap<String, usize> {
-    let (mut counts, mut failed, mut total) = (BTreeMap::new(), Vec::new(), 0);
-    for number in numbers {
+) -> (usize, BTreeMap<String, usize>) {
+    let (mut counts, mut failed) = (BTreeMap::new(), Vec::new());
+    let mut tried = Vec::new();
+    for number in within_budget(numbers) {
         let (mut life, events) = make(number);
         let outcome = panic::catch_unwind(panic::AssertUnwindSafe(|| {
             events(&mut life);
@@ -109,11 +111,13 @@ fn live<F: FnOnce(&mut Life)>(
         for name in life.happened {
             *counts.entry(name).or_default() += 1;
         }
-        total += 1;
+        tried.push(number);
     }
+    let total = tried.len();
+    println!("tried {variable} in {tried:?}");
     println!("{total} lives; those with each event: {counts:?}");
     assert!(failed.is_empty(), "failed with {variable} in {failed:?}");
-    counts
+    (total, counts)
 }
 
 /// `ALTHING_LIVES` seeds, from `ALTHING_SEED` on.
@@ -121,7 +125,7 @@ fn live<F: FnOnce(&mut Life)>(
 fn random_lives_keep_the_invariants() {
     let first = number("ALTHING_SEED");
     let lives = number("ALTHING_LIVES").unwrap_or(if first.is_some() { 1 } else { 2 });
-    let counts = live(
+    let (lived, counts) = live(
         "ALTHING_SEED",
         (first.unwrap_or(0)..).take(lives),
         random_life,
@@ -134,7 +138,7 @@ fn random_lives_keep_the_invariants() {
         "pending revoked",
     ] {
         let count = counts.get(outcome).copied().unwrap_or(0);
-        assert!(count >= lives / 50, "too few lives with: {outcome}");
+        assert!(count >= lived / 50, "too few lives with: {outcome}");
     }
 }
 
