@@ -606,7 +606,9 @@ fn the_command_line_tells_what_stops_and_what_reject_does() {
         "authorize-model scribe --scope artifact=two --replaces {old}"
     ));
     let shown = place.ok(&format!("proposal show {upgrade}")).stdout;
-    let ballot = place.ok(&format!("vote {upgrade} approve --as bea")).stderr;
+    let ballot = place
+        .ok(&format!("vote {upgrade} reject --dry-run --as bea"))
+        .stdout;
     for text in [shown, ballot] {
         assert!(
             text.contains("stops at the deciding vote") && text.contains("Reject does not stop it"),

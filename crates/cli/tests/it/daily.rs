@@ -125,7 +125,8 @@ fn voters_are_told_when_the_grant_that_a_vote_names_has_ended() {
         "authorize-model triage --scope ward=2 --replaces {old}"
     ));
     place.pass(&format!("revoke-model triage --grant {narrow}"));
-    let shown = place.ok(&format!("vote {renewal} approve --as bea")).stderr;
+    // Only cid has not approved the revocation.
+    let shown = place.ok(&format!("vote {renewal} approve --as cid")).stderr;
     assert!(
         shown.contains("already been revoked or replaced"),
         "{shown}"
@@ -147,7 +148,7 @@ fn revoking_a_name_without_a_grant_takes_a_vote_too() {
         ))
     };
     let first = stop("ada").exits(3);
-    assert!(first.stderr.contains("check the spelling"), "{first:?}");
+    assert!(first.stderr.contains("Check the spelling"), "{first:?}");
     stop("bea").exits(3);
     stop("cid").exits(0);
     stop("dan").exits(0);
@@ -166,7 +167,7 @@ fn a_delegation_is_renewed_after_its_parent() {
     let parent = place.pass("authorize-agent porter");
     place.pass(&format!("delegation helper --parent {parent}"));
     let shown = preview(&place, "renew porter --duration 20d");
-    assert!(shown.contains("renewed too: urn:agent:helper"), "{shown}");
+    assert!(shown.contains("renewed too: helper"), "{shown}");
     place.pass("renew porter");
     place.run("check helper --kind delegation").exits(3);
     place.pass("renew helper");

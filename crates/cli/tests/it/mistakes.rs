@@ -308,7 +308,7 @@ fn whoever_signs_sees_what_it_does() {
         ),
         (
             "revoke-model did:example:x",
-            "This subject has no such grant. Check the name.",
+            "This ends nothing that is allowed now",
         ),
         (
             "emergency-freeze * --duration 12h",

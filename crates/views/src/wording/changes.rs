@@ -122,7 +122,12 @@ pub(super) fn warnings(
 
     sentences.extend(stopped_delegates(names, action, found));
     if let Some(votes) = listed(found.superseded.iter().map(|id| id.short())) {
-        sentences.push(format!("This also ends the open vote on {votes}."));
+        let noun = if found.superseded.len() == 1 {
+            "vote"
+        } else {
+            "votes"
+        };
+        sentences.push(format!("This also ends the open {noun} {votes}."));
     }
     sentences.dedup();
     sentences

@@ -136,10 +136,9 @@ impl WordedPlan {
             && is_proposed
             && self.plan.steps.len() == 1
             && found.changes.is_empty()
-            && found.superseded.is_empty()
         {
             self.warnings
-                .push("This ends nothing that is allowed now or later.".to_owned());
+                .push("This ends nothing that is allowed now.".to_owned());
         }
         if !is_proposed || action.grants().is_some() {
             let subject = action.subject().and_then(|subject| subject.parse().ok());

@@ -154,7 +154,7 @@ fn the_command_line_has_the_safeguards() {
                     &site.place,
                     &format!("{line} --as {MEMBER} --json {PLACES}"),
                 )
-                .json(),
+                .json()["error"],
             )
         }
     });
