@@ -14,11 +14,13 @@ from typing import Any, Literal, ParamSpec, TypeVar, cast
 from uuid import uuid4
 
 from ._arrays import hash_arrays, summarize_array
+from ._inputs import Input
 from ._question import Question
 from ._server import NotAllowed, Rejected, Unreachable, use_ledger
 from ._spool import deliver, log, send, send_or_keep
 from ._streams import TOLERANCE, Transcript, Watch, guarded, is_stream
-from ._values import as_name, members
+from ._values import as_name, member, members
+from ._warnings import warn_of_readable_persons
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
 __all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
@@ -43,6 +45,7 @@ class Call:
     """A call that is allowed before and recorded after. Its `result` is what came of it."""
 
     def __init__(self, subject: str, kind: str, context: dict[str, object], on_failure: str, **about: object) -> None:
+        warn_of_readable_persons(context)
         about |= {"tool": context.get("tool"), "model_version": context.get("version")}
         about |= {name: as_name(about.get(name)) for name in ("person", "request")}
         about = {name: value for name, value in about.items() if value is not None}
@@ -55,7 +58,13 @@ class Call:
         self._record_as: Callable[[Any], object] | None = None
         self._is_pending = False
         # Written now, because the function may change its arguments.
-        arguments = members(input=about.pop("input")) if "input" in about else ""
+        arguments = ""
+        self._is_input_complete = True
+        if "input" in about:
+            given = about.pop("input")
+            snapshot = given if isinstance(given, Input) else Input(subject, given)
+            arguments = member("input", snapshot.json)
+            self._is_input_complete = snapshot.is_complete
         self._members = ", ".join(filter(None, [members(timestamp=time.time(), **about), arguments]))
         self._has_input = arguments.startswith('"input":')  # Of a long one, only the hash is sent.
         self._problem: Unreachable | None = None
@@ -118,6 +127,9 @@ class Call:
         target = f"/v1/records/{what}?{self._question.query}"
         if self._has_input:  # Naming a field that is missing would mark the record.
             target += "&input=input"
+        if not self._is_input_complete:
+            # No line has this field, so the server adds the mark `missing-field`. The hash and verdict stay the same.
+            target += "&input=unread_content"
         if isinstance(self.request, str):  # Otherwise, the server takes an id with spaces for a prompt.
             target += "&request=request"
         line = f"{{{self._members}, {outcome}}}"
@@ -172,6 +184,7 @@ def audited(
     A model that was last denied stays denied either way. Streams are cut with `NotAllowed` when the model is revoked.
     `record_as` turns a result, or each chunk of a stream, into what is recorded: for example `summarize_array`.
     `input_as` turns each argument into what is hashed: for example `hash_arrays`, which is much faster for large arrays.
+    If the content of an argument can't be hashed, a warning is logged once and the record is marked `missing-field`.
     """
     if record_as is not None and not callable(record_as):  # Any keyword can be a context key.
         context["record_as"], record_as = record_as, None
@@ -184,9 +197,8 @@ def audited(
         def call(*args: P.args, **kwargs: P.kwargs) -> Call:
             arguments = signature.bind(*args, **kwargs).arguments
             arguments.pop("self", None)
-            if input_as:
-                arguments.update({name: input_as(value) for name, value in arguments.items()})
-            about = {"request": request(*args, **kwargs), "person": person(*args, **kwargs), "input": arguments}
+            about = {"request": request(*args, **kwargs), "person": person(*args, **kwargs)}
+            about["input"] = Input(subject, arguments, input_as)
             audited_call = Call(subject, "model", context, "run" if on_failure == "spool" else "raise", **about)
             audited_call._record_as = record_as
             return audited_call
