@@ -318,7 +318,7 @@ fn the_command_line_and_the_server_open_and_write_only_through_a_node() {
         "set_followed_host",
         "submit_all",
     ];
-    for dir in ["crates/cli/src", "crates/server/src"] {
+    for dir in ["crates/app/src", "crates/cli/src", "crates/server/src"] {
         for (place, line) in code_below(dir) {
             let found = second_paths.iter().find(|path| names(&line, path));
             assert_eq!(found, None, "{place}: use althing_hosting::Node");
@@ -328,7 +328,12 @@ fn the_command_line_and_the_server_open_and_write_only_through_a_node() {
 
 #[test]
 fn html_is_written_only_among_the_pages_of_the_views() {
-    for dir in ["crates/cli/src", "crates/server/src", "crates/views/src"] {
+    for dir in [
+        "crates/app/src",
+        "crates/cli/src",
+        "crates/server/src",
+        "crates/views/src",
+    ] {
         for (place, line) in code_below(dir) {
             // The Atom feed is XML, and uses the same macro for its escaping.
             let is_allowed =
@@ -397,7 +402,7 @@ fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
         "server/src/http/tls.rs",
         "src/artifact.rs",
     ];
-    for dir in ["src", "crates/server/src"] {
+    for dir in ["src", "crates/app/src", "crates/server/src"] {
         for (place, line) in code_below(dir) {
             if !others.iter().any(|other| place.contains(other)) {
                 let found = UNGUARDED.iter().find(|function| names(&line, function));

@@ -1,4 +1,4 @@
-//! A board's unfinished business: its founding, invitations, drafts and handovers.
+//! A board's unfinished business: its founding, drafts and handovers.
 //!
 //! Members with only a browser have nowhere to keep these, so the server keeps them in side files. None of it changes
 //! the ledger until members have signed.
@@ -8,6 +8,3 @@ pub(crate) mod drafts;
 pub mod founding;
 pub(crate) mod handover;
 pub(crate) mod hosted_keys;
-#[doc(hidden)]
-pub mod invitations;
-pub(crate) mod side_file;

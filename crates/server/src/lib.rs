@@ -42,12 +42,12 @@ use althing_hosting::internal::BackgroundReplay;
 use althing_hosting::internal::Serving;
 use althing_hosting::{CopyError, HostError, MachineKey, Node};
 
+#[doc(hidden)]
+#[doc(hidden)]
+pub use althing_app::invitations;
 pub use auth::access::{AccessMode, ProxyLogin, ProxyRule, TokenScope};
 pub use auth::tokens;
 pub use board::founding;
-#[doc(hidden)]
-#[doc(hidden)]
-pub use board::invitations;
 pub use http::public_url::PublicUrl;
 pub use options::ServerOptions;
 pub use tasks::mail::{MailAddress, MailSettings};

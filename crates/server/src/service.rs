@@ -19,13 +19,14 @@ use crate::error::HttpError;
 use crate::http::shares::{FairShares, ShareGuard};
 use crate::pages::LoginCookies;
 use crate::{MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig, ServerOptions};
-use althing::authorization::{Authorizer, Block, Unavailable};
+use althing::authorization::{Authorizer, Unavailable};
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{LedgerObserver, LedgerView, Moment, WriteTrouble};
 use althing::records::{Records, UseCounts};
 use althing::storage::LedgerFiles;
 use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
+use althing_app::Access;
 use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::SettledState;
@@ -369,14 +370,12 @@ impl Asker {
         Ok(leases.transpose()?.unwrap_or_default())
     }
 
-    /// The operator's blocks. Who set them and why is not for other members to see.
-    pub(crate) fn visible_blocks(&self, authorizer: &Authorizer) -> Vec<Block> {
-        let mut blocks = authorizer.blocks().to_vec();
-        for block in blocks.iter_mut().filter(|_| !self.client.is_own) {
-            block.by.clear();
-            block.reason.clear();
+    pub(crate) const fn access(&self) -> Access {
+        if self.client.is_own {
+            Access::Own
+        } else {
+            Access::Foreign
         }
-        blocks
     }
 
     /// The replica behind this request, if the client is a member or has a token.

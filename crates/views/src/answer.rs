@@ -6,6 +6,8 @@ use serde::Serialize;
 
 use crate::authorizations::CheckView;
 use crate::why::WhyView;
+use crate::wording::answers;
+use crate::wording::vocabulary::Vocabulary;
 use crate::{SettledState, View};
 use althing::authorization::{Answer, Authorizer, LocalDenial, Question};
 use althing::names::is_stopped_without_grant;
@@ -57,16 +59,10 @@ impl AnswerView {
             SettledState::at_hand(&authorizer.view().state, authorizer.state(), answer.at());
         let mut view =
             CheckView::of_verdict(&state, kind, subject, context, answer.verdict().clone());
-        if let Some(denial) = answer.local_denial() {
-            view.sentence = format!(
-                "{subject} is denied here: {}.",
-                explain(denial, view.reason)
-            );
+        if answer.local_denial().is_some() || answer.is_overridden() {
+            view.sentence = answers::answer(&state, Vocabulary::Ledger, question, answer);
         }
-        if answer.is_overridden() {
-            view.sentence +=
-                " This rests on an operator's override, so recent decisions may be missing.";
-        }
+
         let mut blocks = authorizer.blocks().iter();
         let name_stopped = (kind, view.reason) == (GrantKind::Model, CheckReason::NoGrant)
             && (is_stopped_without_grant(authorizer.state(), subject)
@@ -102,31 +98,6 @@ impl AnswerView {
             local_denial: self.local_denial,
             overridden: self.overridden,
             name_stopped: self.name_stopped,
-        }
-    }
-}
-
-const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
-    match (denial, reason) {
-        (LocalDenial::Blocked, _) => "an operator blocked it, or the agent that delegated to it",
-        (LocalDenial::Pending, CheckReason::Frozen) => {
-            "enough members have signed a freeze, which is not in the ledger yet"
-        }
-        (LocalDenial::Pending, _) => {
-            "enough members have signed a revocation that ends its grant, which is not in the ledger yet"
-        }
-        (LocalDenial::Dropped, CheckReason::Frozen) => {
-            "the group froze it, and a failover dropped that decision from the history"
-        }
-        (LocalDenial::Dropped, _) => {
-            "the group revoked it, and a failover dropped that decision from the history"
-        }
-        (_, CheckReason::NoGrant) => "the result of the vote on it has not been confirmed yet",
-        (_, CheckReason::Frozen) => {
-            "it is frozen by one clock, and this machine's clock and the host's disagree"
-        }
-        _ => {
-            "its grant has not begun by one clock, and this machine's clock and the host's disagree"
         }
     }
 }

@@ -5,15 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use super::SettledState;
-use super::text::{csv_line, time, verdict};
-use althing::authorization::LocalDenial;
+use super::text::csv_line;
+use crate::wording::answers;
+use crate::wording::vocabulary::Vocabulary;
+use althing::authorization::{GrantStanding, LocalDenial, Question, Standings};
 use althing::rules::action::{FreezeTarget, GrantTerms};
 use althing::rules::grants::{CheckReason, Freeze};
-use althing::values::scope::{ScopeDimension, ScopeKey};
+use althing::values::scope::ScopeKey;
 use althing::values::time::Seconds;
-use althing::{
-    Context, Digest, Grant, GrantId, GrantKind, ProposalId, Subject, Timestamp, Verdict,
-};
+use althing::{Context, Grant, GrantId, GrantKind, ProposalId, Subject, Timestamp, Verdict};
 
 /// One grant.
 #[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
@@ -44,21 +44,7 @@ impl GrantView {
     /// One grant.
     #[must_use]
     pub fn of(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> Self {
-        let decision = state.proposals.get(id);
-        let sentence = decision.map(|it| state.preview_of(it).sentence);
-        Self {
-            id,
-            sentence: sentence.unwrap_or_default(),
-            kind: grant.kind,
-            status: local_denial(state, id)
-                .map_or_else(|| status(state, id, grant), |(reason, _)| reason),
-            parent: grant.parent,
-            terms: grant.terms.clone(),
-            granted_at: grant.granted_at,
-            expires_at: grant.expires_at,
-            ended_at: state.ending(id, grant).map(|(_, at)| at),
-            ended_by: state.ending(id, grant).map(|(by, _)| by),
-        }
+        ListedGrant::of(state, &state.standings(), id, grant).grant
     }
 
     /// How long a renewal lasts: as long as this grant does from its start, to the minute.
@@ -97,29 +83,6 @@ impl GrantView {
     }
 }
 
-/// The answer to a check that this grant would lead to wherever it holds.
-fn status(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> CheckReason {
-    let is_frozen = |it: &Grant| state.grants.is_frozen(&it.terms.subject, state.at);
-    let holds = |it: &Grant| it.state(state.at) == CheckReason::Granted && !is_frozen(it);
-    match grant.state(state.at) {
-        CheckReason::Granted if grant.ended.is_none() && state.ending(id, grant).is_some() => {
-            CheckReason::Revoked
-        }
-        CheckReason::Granted if is_frozen(grant) => CheckReason::Frozen,
-        CheckReason::Granted if !state.grants.lineage(id).all(holds) => CheckReason::ParentNotLive,
-        own => own,
-    }
-}
-
-/// The local fact that denies a grant which the group's history allows.
-fn local_denial(state: &SettledState<'_>, id: GrantId) -> Option<(CheckReason, LocalDenial)> {
-    let denial = state.denials.as_ref()?.local_denial(id)?;
-    if denial.1 == LocalDenial::Unconfirmed {
-        return None;
-    }
-    (status(state, id, state.grants.get(id)?) == CheckReason::Granted).then_some(denial)
-}
-
 /// An [`AuthorizationList`] that also says which grants only this installation denies.
 #[doc(hidden)]
 #[derive(Debug, Clone, Serialize)]
@@ -141,19 +104,48 @@ pub struct ListedGrant {
 impl GrantList {
     #[must_use]
     pub fn of(state: &SettledState<'_>) -> Self {
-        let listed = |grant: GrantView| ListedGrant {
-            local_denial: local_denial(state, grant.id).map(|(_, denial)| denial),
-            grant,
-        };
-        let AuthorizationList { at, authorizations } = AuthorizationList::of(state);
+        let standings = state.standings();
+        let grants = state.grants.iter();
         Self {
-            at,
-            authorizations: authorizations.into_iter().map(listed).collect(),
+            at: state.at,
+            authorizations: grants
+                .map(|(id, grant)| ListedGrant::of(state, &standings, id, grant))
+                .collect(),
         }
     }
 }
 
 impl ListedGrant {
+    fn of(state: &SettledState<'_>, standings: &Standings<'_>, id: GrantId, grant: &Grant) -> Self {
+        let standing = standings.grant(id, state.at);
+        let standing = standing.as_ref();
+        // A delegation also ends with the revocation of its holder, which the grant itself does not record.
+        let ending = grant.ended.or_else(|| {
+            let revocation = state.proposals.get(standing?.ended_by?)?;
+            Some((revocation.id, revocation.ended.as_ref()?.at))
+        });
+        let sentence = state
+            .proposals
+            .get(id)
+            .map(|decision| state.preview_of(decision).sentence);
+
+        Self {
+            local_denial: standing.and_then(|standing| standing.local_denial()?.local),
+            grant: GrantView {
+                id,
+                sentence: sentence.unwrap_or_default(),
+                kind: grant.kind,
+                status: standing.map_or(CheckReason::NotYetValid, GrantStanding::reason),
+                parent: grant.parent,
+                terms: grant.terms.clone(),
+                granted_at: grant.granted_at,
+                expires_at: grant.expires_at,
+                ended_at: ending.map(|(_, at)| at),
+                ended_by: ending.map(|(by, _)| by),
+            },
+        }
+    }
+
     /// The status in a word, for people.
     #[must_use]
     pub fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
@@ -177,12 +169,10 @@ impl AuthorizationList {
     /// Lists all grants that the group has ever issued.
     #[must_use]
     pub fn of(state: &SettledState<'_>) -> Self {
-        let grants = state.grants.iter();
+        let grants = GrantList::of(state).authorizations.into_iter();
         Self {
             at: state.at,
-            authorizations: grants
-                .map(|(id, it)| GrantView::of(state, id, it))
-                .collect(),
+            authorizations: grants.map(|listed| listed.grant).collect(),
         }
     }
 }
@@ -244,16 +234,12 @@ impl FreezeView {
     }
 
     fn of(target: &FreezeTarget, freeze: &Freeze) -> Self {
-        let whose = match target {
-            FreezeTarget::Everything => "Everything",
-            FreezeTarget::Subject(subject) => subject.as_str(),
-        };
         Self {
             target: target.clone(),
             from: freeze.from,
             until: freeze.until,
             by: freeze.by,
-            sentence: format!("{whose} is frozen until {} UTC.", time(freeze.until)),
+            sentence: answers::frozen_until(Vocabulary::Ledger, target, freeze.until),
         }
     }
 }
@@ -306,18 +292,14 @@ impl CheckView {
         context: &Context,
         found: Verdict,
     ) -> Self {
-        let answer = verdict(kind, subject, &found);
-        let advice = advice(state, subject, context, &found);
-        let is_frozen =
-            found.reason != CheckReason::Frozen && state.grants.is_frozen(subject, state.at);
-        let frozen = is_frozen.then(|| frozen(state, subject));
         Self {
             allowed: found.is_allowed(),
-            sentence: [Some(answer), advice, frozen]
-                .into_iter()
-                .flatten()
-                .collect::<Vec<_>>()
-                .join(" "),
+            sentence: answers::with_advice(
+                state,
+                Vocabulary::Ledger,
+                Question::new(kind, subject, context),
+                &found,
+            ),
             reason: found.reason,
             subject: subject.clone(),
             kind,
@@ -331,65 +313,6 @@ impl CheckView {
     }
 }
 
-/// The facts behind a no, and what changes it.
-fn advice(
-    state: &SettledState<'_>,
-    subject: &Subject,
-    context: &Context,
-    found: &Verdict,
-) -> Option<String> {
-    let grant = || state.grants.get(found.grant?);
-    let renew = |end| format!("That was at {} UTC. A new grant needs a vote.", time(end));
-    Some(match found.reason {
-        CheckReason::ParentNotLive => return None,
-        CheckReason::Granted => return unnamed(state, found.grant?, context),
-        CheckReason::NoGrant => ungranted(state, subject),
-        CheckReason::Revoked => renew(grant()?.ended?.1),
-        CheckReason::Expired => renew(grant()?.expires_at?),
-        CheckReason::NotYetValid => {
-            let start = grant()?.terms.not_before?;
-            format!("It begins {} UTC.", time(start))
-        }
-        CheckReason::OutOfScope => {
-            let keys = found.outside.iter();
-            let found = keys.filter_map(|key| mismatch(state, found.grant?, key, context));
-            found.collect::<Vec<_>>().join(" ")
-        }
-        CheckReason::Frozen => frozen(state, subject),
-    })
-}
-
-/// The circumstances that played no part in a yes: perhaps a key is misspelt.
-fn unnamed(state: &SettledState<'_>, grant: GrantId, context: &Context) -> Option<String> {
-    let is_named = |key: &ScopeKey| {
-        let mut scopes = state.grants.lineage(grant).map(|it| &it.terms.scope);
-        scopes.any(|scope| scope.dimensions().any(|(named, _)| named.covers(key)))
-    };
-    let unnamed = context.keys().filter(|key| !is_named(key));
-    let unnamed: Vec<&str> = unnamed.map(ScopeKey::as_str).collect();
-    let said = format!("Its grant says nothing about {}.", unnamed.join(" and "));
-    (!unnamed.is_empty()).then_some(said)
-}
-
-/// The way to a grant: asked as another kind, by a vote that is open, or by one that is yet to be opened.
-fn ungranted(state: &SettledState<'_>, subject: &Subject) -> String {
-    use GrantKind::{Agent, Delegation, Model};
-    let mut kinds = [Model, Agent, Delegation].into_iter();
-    if let Some(kind) = kinds.find(|kind| state.grants.standing(*kind, subject).next().is_some()) {
-        return format!(
-            "It has a grant of the kind {}: check that kind instead.",
-            kind.name()
-        );
-    }
-    match open_vote(state, subject) {
-        Some(vote) => format!("The vote on it, {}, is open.", vote.short()),
-        None => match althing::names::suggestion(state, subject) {
-            Some(near) => format!("Did you mean {near}?"),
-            None => "A vote can allow it.".to_owned(),
-        },
-    }
-}
-
 /// The open vote that would give a subject a grant.
 pub(super) fn open_vote(state: &SettledState<'_>, subject: &Subject) -> Option<ProposalId> {
     let mut open = state.proposals.open();
@@ -398,56 +321,4 @@ pub(super) fn open_vote(state: &SettledState<'_>, subject: &Subject) -> Option<P
         grants.is_some_and(|(_, terms)| terms.subject == *subject)
     });
     vote.map(|it| it.id)
-}
-
-fn frozen(state: &SettledState<'_>, subject: &Subject) -> String {
-    let freezes = FreezeView::all(state, Some(subject)).into_iter();
-    let ends = freezes.map(|freeze| freeze.sentence);
-    ends.collect::<Vec<_>>().join(" ")
-}
-
-/// The values that a grant, or one that it was passed on from, allows for a key, and the one that was found.
-fn mismatch(
-    state: &SettledState<'_>,
-    grant: GrantId,
-    key: &ScopeKey,
-    context: &Context,
-) -> Option<String> {
-    let mut scopes = state.grants.lineage(grant).map(|it| &it.terms.scope);
-    let scope = scopes.find(|scope| scope.keys_outside(context).any(|it| it == key))?;
-    let expected = match scope.dimensions().find(|(it, _)| *it == key) {
-        None => return Some(format!("Nobody has approved this or any other {key}.")),
-        Some((_, ScopeDimension::Limit(most))) => format!("at most {most}"),
-        Some((_, ScopeDimension::Values(values))) => {
-            let artifact = context.get(key).filter(|_| key.as_str() == "artifact");
-            if let Some(cause) = artifact.and_then(|found| artifact_mismatch(values, found)) {
-                return Some(cause.to_owned());
-            }
-            let values: Vec<&str> = values.iter().map(String::as_str).collect();
-            values.join(" or ")
-        }
-    };
-    Some(match context.about(key) {
-        Some(found) => format!("Expected {key} {expected}, found {found}."),
-        None => format!("Expected {key} {expected}, but the request has none."),
-    })
-}
-
-/// Explains the mismatches that a comparison of the digests would not.
-fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
-    let is_checksum_of = |checksum: &str, digest: &str| {
-        let checksum = checksum.parse::<Digest>();
-        checksum.is_ok_and(|checksum| Digest::of(checksum.as_bytes()).to_string() == digest)
-    };
-    if approved.contains(found) {
-        Some("The files have the approved contents, but under different names.")
-    } else if approved.iter().any(|value| is_checksum_of(found, value)) {
-        Some("That is the file's sha256sum. Use the digest that `althing artifact` prints.")
-    } else if approved.iter().any(|value| is_checksum_of(value, found)) {
-        Some(
-            "The grant lists the file's sha256sum, not its artifact digest. Propose it again with --artifact PATH.",
-        )
-    } else {
-        None
-    }
 }

@@ -34,6 +34,10 @@ impl EvidenceSummary {
     /// The summary of one piece of evidence.
     #[must_use]
     pub fn of(state: &SettledState<'_>, found: &FoundEvidence) -> Self {
+        Self::naming(state, found, &state.members.name_of(found.node))
+    }
+
+    pub(crate) fn naming(state: &SettledState<'_>, found: &FoundEvidence, person: &str) -> Self {
         let node = NodeName::of(state, found.node);
         let proposal_id = match &found.place {
             EvidencePlace::Ballot { proposal, .. } => Some(id_of(proposal)),
@@ -42,7 +46,7 @@ impl EvidenceSummary {
         Self {
             seq: found.entry,
             at: found.at,
-            sentence: format!("{} {}.", node.name, contradiction(&found.place)),
+            sentence: format!("{person} {}.", contradiction(&found.place)),
             node,
             proposal_id,
             is_judged: is_judged(state, found),

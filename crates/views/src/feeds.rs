@@ -2,6 +2,7 @@
 
 use maud::{PreEscaped, html};
 
+use crate::SettledState;
 use crate::model::timeline::{EventKind, Timeline};
 use crate::pages::LinkStyle;
 use crate::pages::story::caption;
@@ -13,13 +14,17 @@ use althing::{LedgerId, State, Timestamp};
 /// A feed with an entry for each item.
 #[must_use]
 pub fn atom(status: &StatusView, state: &State) -> String {
-    atom_of(status, state, &Names::of(state))
+    atom_of(
+        status,
+        &SettledState::at_hand(state, state, status.at),
+        &Names::of(state),
+    )
 }
 
 /// As [`atom`], with the names that an installation knows.
 #[doc(hidden)]
 #[must_use]
-pub fn atom_of(status: &StatusView, state: &State, names: &Names<'_>) -> String {
+pub fn atom_of(status: &StatusView, state: &SettledState<'_>, names: &Names<'_>) -> String {
     let sections = status.sections_in(state, names);
     let feed = html! {
         (PreEscaped("<?xml version=\"1.0\" encoding=\"utf-8\"?>"))
@@ -46,7 +51,10 @@ pub fn atom_of(status: &StatusView, state: &State, names: &Names<'_>) -> String 
 /// A calendar with every deadline, start, expiry, end of a freeze and review date that lies ahead.
 #[must_use]
 pub fn calendar(status: &StatusView, state: &State) -> String {
-    calendar_of(&Timeline::of(state, status.at), &Names::of(state))
+    calendar_of(
+        &Timeline::of(&SettledState::at_hand(state, state, status.at)),
+        &Names::of(state),
+    )
 }
 
 /// As [`calendar`], with the names that an installation knows.

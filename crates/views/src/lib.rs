@@ -40,13 +40,12 @@ mod tests;
 
 use std::borrow::Cow;
 use std::ops::Deref;
-use std::sync::OnceLock;
 
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use althing::authorization::{Authorizer, RevokedAgents};
-use althing::{GrantId, State, Timestamp};
+use althing::authorization::{Authorizer, Standings};
+use althing::{State, Timestamp};
 
 /// A view with a versioned JSON format.
 pub trait View: Serialize {
@@ -104,7 +103,6 @@ pub struct SettledState<'a> {
     settled: Cow<'a, State>,
     /// Knows the grants that this installation denies although the group's history doesn't.
     denials: Option<Authorizer>,
-    revoked_agents: OnceLock<RevokedAgents>,
 }
 
 impl<'a> SettledState<'a> {
@@ -122,23 +120,26 @@ impl<'a> SettledState<'a> {
             recorded,
             settled: recorded.settled(at.min(until)),
             denials: None,
-            revoked_agents: OnceLock::new(),
         }
     }
 
-    /// The decision that ended a grant, and when. For a delegation that can be the revocation of its holder.
+    /// The present that an installation answers for.
     #[doc(hidden)]
     #[must_use]
-    pub fn ending(
-        &self,
-        id: GrantId,
-        grant: &althing::Grant,
-    ) -> Option<(althing::ProposalId, Timestamp)> {
-        grant.ended.or_else(|| {
-            grant.parent?;
-            let revoked = self.revoked_agents.get_or_init(|| RevokedAgents::of(self));
-            revoked.ending(id, self).filter(|(_, at)| *at <= self.at)
-        })
+    pub fn of(authorizer: &'a Authorizer) -> Self {
+        Self::at_hand(
+            &authorizer.view().state,
+            authorizer.state(),
+            authorizer.now(),
+        )
+        .with_denials(authorizer)
+    }
+
+    /// What holds for each grant, including the installation's own denials if they are known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn standings(&self) -> Standings<'_> {
+        Standings::of(self).with_denials(self.denials.as_ref())
     }
 
     /// The group at `at`, from a state that already has its deadlines applied.
@@ -149,7 +150,6 @@ impl<'a> SettledState<'a> {
             recorded,
             settled: Cow::Borrowed(settled),
             denials: None,
-            revoked_agents: OnceLock::new(),
         }
     }
 

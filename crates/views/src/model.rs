@@ -12,5 +12,6 @@ pub mod notices;
 pub mod outcome;
 pub mod register;
 pub mod review;
+pub(crate) mod standing;
 pub(crate) mod subjects;
 pub mod timeline;

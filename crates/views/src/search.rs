@@ -85,11 +85,11 @@ pub fn search_with(
         .rev()
         .filter(|it| has_all(&words_of(it)));
     let decisions = decisions.map(|it| FoundItem {
-        title: names.plain(it.content.title.as_str()),
+        title: words::title_of(names, &it.content),
         ..found(
             "decision",
             links.proposal(it.id),
-            words::effect(state, names, it, &state.preview_of(it).sentence),
+            words::effect(state, names, it),
         )
     });
     let all = entry

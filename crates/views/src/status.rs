@@ -17,7 +17,9 @@ use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::timeline::Timeline;
 use crate::wording::names::{Names, spelled_out};
+use crate::wording::reasons;
 use crate::wording::words::{self, listed};
+use althing::authorization::VoteBrief;
 use althing::records::UseCounts;
 use althing::rules::state::VoteEnd;
 use althing::values::time::Seconds;
@@ -83,9 +85,23 @@ impl StatusView {
     /// The status for `node` or the whole group, with the decisions after an entry.
     #[must_use]
     pub fn of(state: &SettledState<'_>, node: Option<NodeId>, since: Option<u64>) -> Self {
+        let notices = Timeline::for_notices(state).notices(&Names::of(state));
+        Self::with_notices(state, node, since, &notices)
+    }
+
+    /// As [`of`](Self::of), for a caller who has the notices already.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_notices(
+        state: &SettledState<'_>,
+        node: Option<NodeId>,
+        since: Option<u64>,
+        notices: &[Notice],
+    ) -> Self {
         let evidence = EvidenceList::of(state).evidence.into_iter();
-        let notices = Timeline::for_notices(state, state.at).notices().into_iter();
-        let expiring = notices.filter(|notice| notice.topic == Topic::Expiring);
+        let expiring = notices
+            .iter()
+            .filter(|notice| notice.topic == Topic::Expiring);
         let ending = expiring.filter_map(|notice| {
             let id = notice.proposal_id;
             Some(GrantView::of(state, id, state.grants.get(id)?))
@@ -129,7 +145,8 @@ pub struct StatusSection {
 }
 
 impl StatusSection {
-    pub(crate) const DECIDED: &'static str = "Recently decided";
+    #[doc(hidden)]
+    pub const DECIDED: &'static str = "Recently decided";
 
     const CONFLICTS: &'static str = "Conflicting signatures";
 
@@ -269,16 +286,32 @@ impl StatusView {
         sections
     }
 
-    /// The timeline's notices, with the view's findings and decisions. `state` has its deadlines applied.
+    /// The timeline's notices, with the view's findings and decisions.
     #[doc(hidden)]
     #[must_use]
-    pub fn sections_in(&self, state: &State, names: &Names<'_>) -> Vec<StatusSection> {
+    pub fn sections_in(&self, state: &SettledState<'_>, names: &Names<'_>) -> Vec<StatusSection> {
+        let notices = Timeline::for_notices(state).notices(names);
+        let notices = notices
+            .iter()
+            .map(|notice| notice.with_warnings(state, names));
+        self.sections_with(state, names, notices.collect())
+    }
+
+    /// As [`sections_in`](Self::sections_in), for a caller who has the notices already.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn sections_with(
+        &self,
+        state: &State,
+        names: &Names<'_>,
+        mut notices: Vec<Notice>,
+    ) -> Vec<StatusSection> {
         let member = self.node.as_ref().map(|node| node.id);
-        let mut notices = Timeline::for_notices(state, self.at).notices();
         // A list that is always current needs no reminders, and shows an objection with its vote.
-        let objections =
-            Vec::from_iter(notices.extract_if(.., |notice| notice.topic == Topic::Objection));
-        notices.retain(|notice| notice.topic != Topic::Reminder);
+        notices.retain(|notice| {
+            !matches!(notice.topic, Topic::Reminder | Topic::Objection)
+                && notice.is_shown_to(member)
+        });
         let is_mine = |notice: &Notice| {
             notice.topic == Topic::Vote && member.is_some_and(|member| notice.concerns(member))
         };
@@ -286,14 +319,12 @@ impl StatusView {
         let has_own_votes = notices.iter().any(is_mine);
         let mut sections = Vec::<StatusSection>::new();
         for notice in &notices {
-            let mut item = notice.worded(state, names, self.at).item();
+            let mut item = notice.item();
             let mut title = notice.topic.heading();
             if notice.topic == Topic::Vote {
-                for objection in objections
-                    .iter()
-                    .filter(|objection| objection.proposal_id == notice.proposal_id)
-                {
-                    item.remark += &format!(" {}", names.plain(&objection.detail));
+                let vote = state.proposals.get(notice.proposal_id).map(VoteBrief::of);
+                for objection in vote.iter().flat_map(VoteBrief::objections) {
+                    item.remark += &format!(" {}", reasons::comment(names, objection));
                 }
                 if is_mine(notice) {
                     title = StatusSection::YOURS;
@@ -321,7 +352,7 @@ impl StatusView {
             let decisions = self.ended.iter().rev().map(|vote| {
                 let mut item = StatusItem::from(vote);
                 if let Some(proposal) = state.proposals.get(vote.proposal.proposal_id) {
-                    item.sentence = words::headline(state, names, proposal, &item.sentence);
+                    item.sentence = words::headline(state, names, proposal);
                 }
                 item
             });

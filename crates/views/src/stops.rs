@@ -5,7 +5,9 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::SettledState;
-use althing::authorization::Authorizer;
+use crate::authorizations::FreezeView;
+use crate::model::standing::KINDS;
+use althing::authorization::{Authorizer, DenialCause, LocalDenial};
 use althing::records::{Enforcement, EventKind, UseCounts};
 use althing::{GrantKind, Subject, Timestamp};
 
@@ -32,7 +34,7 @@ impl StopReport {
     #[must_use]
     pub fn of(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Option<Self> {
         let events = uses.enforcement(subject)?;
-        let (since, cause) = cause(state, uses, subject)?;
+        let (since, cause) = stopped_since(state, uses, subject)?;
         let last_stop = events.last(EventKind::Stopped);
         Some(Self {
             subject: subject.clone(),
@@ -76,37 +78,40 @@ impl StopReport {
 
 type Cause = (Timestamp, &'static str);
 
-/// A grant stops at the first cause along its chain of delegations, and a subject when its last grant does.
-fn cause(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Option<Cause> {
-    let suspension = |subject: &Subject| {
-        let freezes = state
-            .grants
-            .freezes(state.at)
-            .filter(|(target, _)| target.covers(subject));
-        let frozen = freezes.map(|(_, freeze)| (freeze.from, "frozen"));
-        frozen
-            .chain(uses.enforcement(subject).and_then(block))
-            .min()
-    };
-    let grants = GrantKind::ALL
-        .iter()
-        .flat_map(|kind| state.grants.of(*kind, subject));
+/// A grant stops with its first denial, and a subject when its last grant does.
+fn stopped_since(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Option<Cause> {
+    // A state that comes without its installation knows of blocks only from the records.
+    let recorded_block = |subject: &Subject| uses.enforcement(subject).and_then(block);
+    let standings = state.standings();
+    let grants = KINDS
+        .into_iter()
+        .flat_map(|kind| standings.grants(kind, subject, state.at));
+
     // Newest first, because the first grant that has not stopped ends the search.
-    let ends = grants.rev().map(|id| {
-        let causes = state.grants.lineage(*id).flat_map(|grant| {
-            let revoked = grant.ended.map(|(_, at)| (at, "revoked"));
-            let expired = grant.expires_at.map(|at| (at, "expired"));
-            [revoked, expired, suspension(&grant.terms.subject)]
-        });
-        let ending = state
-            .grants
-            .get(*id)
-            .and_then(|grant| state.ending(*id, grant));
-        let causes = causes.chain([ending.map(|(_, at)| (at, "revoked"))]);
-        causes.flatten().filter(|(at, _)| *at <= state.at).min()
-    });
-    let ends: Vec<Cause> = ends.collect::<Option<_>>()?;
-    ends.into_iter().max().or_else(|| suspension(subject))
+    let mut last = None;
+    for grant in grants.rev() {
+        let holders = state.grants.lineage(grant.id);
+        let blocks = holders.filter_map(|holder| recorded_block(&holder.terms.subject));
+        let first = grant.denials().filter_map(dated).chain(blocks).min()?;
+        last = last.max(Some(first));
+    }
+
+    // A name without any grant has no standing, but can still be frozen or blocked.
+    last.or_else(|| {
+        let freezes = FreezeView::all(state, Some(subject)).into_iter();
+        freezes
+            .map(|freeze| (freeze.from, "frozen"))
+            .chain(recorded_block(subject))
+            .min()
+    })
+}
+
+fn dated(denial: &DenialCause) -> Option<Cause> {
+    let name = match denial.local {
+        Some(LocalDenial::Blocked) => "blocked",
+        _ => denial.reason.name(),
+    };
+    Some((denial.since?, name))
 }
 
 fn block(events: &Enforcement) -> Option<Cause> {

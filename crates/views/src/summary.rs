@@ -2,8 +2,10 @@
 
 use std::fmt;
 
-use super::text::{contradiction, failure, plural, time};
+use super::text::{contradiction, escaped, failure, plural, time};
 use crate::model::outcome::Outcome;
+use crate::wording::vocabulary::Vocabulary;
+use crate::wording::words;
 use althing::{Decision, Event, NodeId, ProposalId, ProposalStatus, State};
 
 /// A piece of a summary.
@@ -33,27 +35,37 @@ impl fmt::Display for EventSummary {
 }
 
 /// A summary in the making, with the state that knows names and proposals.
-struct Draft<'a>(&'a State, Vec<SummaryPart>);
+struct Draft<'a> {
+    state: &'a State,
+    vocabulary: Vocabulary<'a>,
+    parts: Vec<SummaryPart>,
+}
 
 impl Draft<'_> {
     fn text(mut self, text: impl Into<String>) -> Self {
-        self.1.push(SummaryPart::Text(text.into()));
+        self.parts.push(SummaryPart::Text(text.into()));
         self
     }
 
     fn node(mut self, node: NodeId) -> Self {
-        let name = self.0.members.name_of(node);
-        self.1.push(SummaryPart::Node(node, name));
+        let name = match self.vocabulary {
+            Vocabulary::Ledger => self.state.members.name_of(node),
+            Vocabulary::Board(names) => names.person(node),
+        };
+        self.parts.push(SummaryPart::Node(node, name));
         self
     }
 
     /// The proposal that `event` is about, by the sentence that says what it does.
     fn proposal(mut self, event: &Event) -> Self {
         if let Some(id) = event.proposal() {
-            let known = self.0.proposals.get(id);
-            let sentence = known.map(|it| self.0.preview_of(it).sentence);
+            let known = self.state.proposals.get(id);
+            let sentence = known.map(|vote| match self.vocabulary {
+                Vocabulary::Ledger => self.state.preview_of(vote).sentence,
+                Vocabulary::Board(names) => escaped(&words::effect(self.state, names, vote)),
+            });
             let sentence = sentence.unwrap_or_else(|| id.short());
-            self.1.push(SummaryPart::Proposal(id, sentence));
+            self.parts.push(SummaryPart::Proposal(id, sentence));
         }
         self
     }
@@ -66,7 +78,11 @@ impl Draft<'_> {
         };
         match event {
             Event::ProposalCreated(signed) => {
-                let title = format!(" Its title: \"{}\"", signed.content().title);
+                let title = match says.vocabulary {
+                    Vocabulary::Ledger => signed.content().title.to_string(),
+                    Vocabulary::Board(names) => words::title_of(names, signed.content()),
+                };
+                let title = format!(" Its title: \"{title}\"");
                 says.text(" proposes: ").proposal(event).text(title)
             }
             Event::VoteCast(signed) => {
@@ -149,11 +165,19 @@ impl EventSummary {
     /// Summarizes an event. `state` may be from a later point in the history.
     #[must_use]
     pub fn of(event: &Event, state: &State) -> Self {
-        let says = Draft(state, Vec::new());
+        Self::worded(event, state, Vocabulary::Ledger)
+    }
+
+    pub(crate) fn worded(event: &Event, state: &State, vocabulary: Vocabulary<'_>) -> Self {
+        let says = Draft {
+            state,
+            vocabulary,
+            parts: Vec::new(),
+        };
         let says = match event.is_cause() {
             true => says.cause(event),
             false => says.consequence(event),
         };
-        Self(says.1)
+        Self(says.parts)
     }
 }

@@ -1,8 +1,8 @@
 //! Wording shared by the terminal and the pages, and escaping of untrusted text.
 
+use crate::wording::answers;
+use crate::wording::vocabulary::Vocabulary;
 use althing::rules::evidence::EvidencePlace;
-use althing::rules::grants::CheckReason;
-use althing::rules::preview::duration;
 use althing::values::display_text;
 use althing::{GrantKind, Subject, Timestamp, Verdict};
 
@@ -88,60 +88,36 @@ pub fn time(at: Timestamp) -> String {
 /// Otherwise it is rounded down, because a deadline should not seem much further away than it is.
 #[must_use]
 pub fn distance(now: Timestamp, then: Timestamp) -> String {
-    let seconds = now.as_micros().abs_diff(then.as_micros()) / 1_000_000;
-    if seconds < 60 {
-        return "now".to_owned();
+    if now.as_micros().abs_diff(then.as_micros()) < 60_000_000 {
+        "now".to_owned()
+    } else if then > now {
+        format!("in {}", time_between(now, then))
+    } else {
+        format!("{} ago", time_between(now, then))
     }
+}
+
+/// "4 days", rounded as for a [`distance`].
+pub(crate) fn time_between(now: Timestamp, then: Timestamp) -> String {
+    let seconds = now.as_micros().abs_diff(then.as_micros()) / 1_000_000;
     let is_ahead = then > now;
     let count = |unit: u64| {
         let slack = if is_ahead { unit / 4 } else { 0 };
         usize::try_from((seconds + slack) / unit).unwrap_or(usize::MAX)
     };
-    let length = if count(60) < 60 {
+    if count(60) < 60 {
         plural(count(60), "minute")
     } else if count(3_600) < 24 {
         plural(count(3_600), "hour")
     } else {
         plural(count(86_400), "day")
-    };
-    if is_ahead {
-        format!("in {length}")
-    } else {
-        format!("{length} ago")
     }
 }
 
 /// The answer to a check in a sentence, with the subject's obligations.
 #[must_use]
 pub fn verdict(kind: GrantKind, subject: &Subject, verdict: &Verdict) -> String {
-    let act = match kind {
-        GrantKind::Model => "run",
-        GrantKind::Agent => "act",
-        GrantKind::Delegation => "act for others",
-    };
-    let reason = match verdict.reason {
-        CheckReason::Granted => {
-            let limits = verdict.obligations.iter();
-            let limits = limits.map(|(key, limit)| format!(", with {key} at most {limit}"));
-            let age = verdict.fresh_within.map(duration);
-            let age = age.map(|age| format!(", if this answer is at most {age} old"));
-            let bounds: String = limits.chain(age).collect();
-            return format!("{subject} may {act}{bounds}.");
-        }
-        CheckReason::NoGrant => "the group never allowed it".to_owned(),
-        CheckReason::Revoked => "the group ended its grant".to_owned(),
-        CheckReason::Expired => "its grant has expired".to_owned(),
-        CheckReason::NotYetValid => "its grant has not started yet".to_owned(),
-        CheckReason::ParentNotLive => {
-            "the grant that it was delegated from is not valid".to_owned()
-        }
-        CheckReason::OutOfScope => {
-            let keys: Vec<&str> = verdict.outside.iter().map(|key| key.as_str()).collect();
-            format!("its grant is for another {}", keys.join(" and "))
-        }
-        CheckReason::Frozen => "it is frozen".to_owned(),
-    };
-    format!("{subject} may not {act}: {reason}.")
+    answers::verdict(Vocabulary::Ledger, kind, subject, verdict)
 }
 
 /// Describes a member's equivocation.

@@ -2,6 +2,7 @@
 
 use super::filter::EntryFilter;
 use super::summary::EventSummary;
+use crate::wording::vocabulary::Vocabulary;
 use althing::chain::line::{BatchPosition, Line};
 use althing::rules::evidence::Evidence;
 use althing::{Digest, Entry, Event, State, Timestamp};
@@ -64,6 +65,18 @@ impl TimelineReader<'_> {
     /// The row for line number `seq`, if it matches the filter. A corrupt line always gets a row.
     #[must_use]
     pub fn row(&self, seq: u64, raw: &[u8]) -> Option<TimelineRow> {
+        self.worded_row(Vocabulary::Ledger, seq, raw)
+    }
+
+    /// As [`row`](Self::row), in the reader's terms.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn worded_row(
+        &self,
+        vocabulary: Vocabulary<'_>,
+        seq: u64,
+        raw: &[u8],
+    ) -> Option<TimelineRow> {
         let damaged = |problem: String, hashes| {
             Some(TimelineRow::Damaged(DamagedLine {
                 seq,
@@ -95,7 +108,7 @@ impl TimelineReader<'_> {
             operation: entry.event.operation(),
             hash: line.entry_hash,
             prev_hash: line.prev_hash,
-            summary: EventSummary::of(&entry.event, self.state),
+            summary: EventSummary::worded(&entry.event, self.state, vocabulary),
             evidence: match entry.event {
                 Event::ByzantineDetected(found) => Some(found),
                 _ => None,

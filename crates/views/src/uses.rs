@@ -8,6 +8,8 @@ use serde::Serialize;
 use super::SettledState;
 use super::status::{StatusItem, StatusSection, StatusSubject};
 use super::text::{csv_line, plural, time};
+use crate::model::standing::charted;
+use crate::wording::vocabulary::Vocabulary;
 use althing::records::{DailyUses, USED_DAYS, UseCounts, UsedName, day_before};
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
@@ -50,6 +52,17 @@ impl UnauthorizedUse {
     /// those authorized since. Older uses count if they were recorded in the last 30 days.
     #[must_use]
     pub fn all(state: &SettledState<'_>, uses: &UseCounts) -> Vec<Self> {
+        Self::worded(state, Vocabulary::Ledger, uses)
+    }
+
+    /// As [`all`](Self::all), in the reader's terms.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn worded(
+        state: &SettledState<'_>,
+        vocabulary: Vocabulary<'_>,
+        uses: &UseCounts,
+    ) -> Vec<Self> {
         let since = day_before(state.at, 29);
         let mut recent: BTreeMap<_, _> = (uses.backfilled(since))
             .map(|(name, daily, recorded_at)| (name, (daily, Some(recorded_at))))
@@ -66,7 +79,7 @@ impl UnauthorizedUse {
             merged.last_denied = merged.last_denied.max(daily.last_denied);
         }
         let found = recent.into_iter().filter_map(|(name, (daily, recorded_at))| {
-            let mut found = Self::of(state, name, &daily, recorded_at)?;
+            let mut found = Self::of(state, vocabulary, name, &daily, recorded_at)?;
             if uses.last_local_denial(name) >= Some(since) {
                 found.sentence += " Uses during a local block, or while authorization was unavailable, count as frozen.";
             }
@@ -79,6 +92,7 @@ impl UnauthorizedUse {
 
     fn of(
         state: &SettledState<'_>,
+        vocabulary: Vocabulary<'_>,
         name: &UsedName,
         uses: &DailyUses,
         backfilled_at: Option<Timestamp>,
@@ -98,9 +112,9 @@ impl UnauthorizedUse {
             kind: name.kind,
             sentence: format!(
                 "{} made {} that the group had not allowed: {}.",
-                name.name,
+                vocabulary.system(&name.name),
                 plural_uses(name.kind, reasons.values().sum()),
-                in_words(&reasons)
+                by_reason(&reasons, vocabulary.grant())
             ),
             uses: reasons.values().sum(),
             last,
@@ -253,20 +267,22 @@ pub fn sum<'a>(days: impl Iterator<Item = &'a UsesByReason>) -> UsesByReason {
 /// Numbers of uses with the reasons for which they were not allowed.
 #[must_use]
 pub fn in_words(denied: &UsesByReason) -> String {
-    let words = denied.iter().map(|(why, uses)| {
-        let when = match why {
-            CheckReason::Granted => "with a grant",
-            CheckReason::NoGrant => "without any grant",
-            CheckReason::Revoked => "after its grant was revoked",
-            CheckReason::Expired => "after its grant had expired",
-            CheckReason::NotYetValid => "before its grant began",
-            CheckReason::ParentNotLive => "while its parent grant was not in force",
-            CheckReason::OutOfScope => "outside the limits of its grant",
-            CheckReason::Frozen => "while it was frozen",
-        };
-        format!("{uses} {when}")
+    by_reason(denied, "grant")
+}
+
+/// As [`in_words`], with the reader's word for a grant.
+pub(crate) fn by_reason(denied: &UsesByReason, grant: &str) -> String {
+    let words = denied.iter().map(|(why, uses)| match why {
+        CheckReason::Granted => format!("{uses} under its {grant}"),
+        CheckReason::NoGrant => format!("{uses} without any {grant}"),
+        CheckReason::Revoked => format!("{uses} after its {grant} was revoked"),
+        CheckReason::Expired => format!("{uses} after its {grant} had expired"),
+        CheckReason::NotYetValid => format!("{uses} before its {grant} began"),
+        CheckReason::ParentNotLive => format!("{uses} while its parent {grant} was not in force"),
+        CheckReason::OutOfScope => format!("{uses} outside the limits of its {grant}"),
+        CheckReason::Frozen => format!("{uses} while it was frozen"),
     });
-    words.collect::<Vec<_>>().join(", ")
+    Vec::from_iter(words).join(", ")
 }
 
 /// A number of predictions or actions.
@@ -303,31 +319,22 @@ pub enum DayStanding {
     None,
 }
 
-impl DayStanding {
-    fn of(state: &SettledState<'_>, name: &UsedName, day: Timestamp) -> Self {
-        let at = day.saturating_add(Seconds::DAY).min(state.at);
-        let is_frozen = |subject: Subject| state.grants.is_frozen(&subject, at);
-        if name.name.parse().is_ok_and(is_frozen) {
-            return Self::Frozen;
-        }
-        let holds = |it: &&Grant| it.granted_at <= at && it.state(at) == CheckReason::Granted;
-        match grants_of(state, name).iter().any(holds) {
-            true => Self::Authorized,
-            false => Self::None,
-        }
-    }
-}
-
 /// The last days of one model or agent, today included.
 #[must_use]
 pub fn chart_of(state: &SettledState<'_>, name: &UsedName, uses: &DailyUses) -> Vec<ChartDay> {
+    let standings = state.standings();
+    let subject = name.name.parse::<Subject>().ok();
     let mut days = last_days(state.at, USED_DAYS);
     for it in &mut days {
         if let Some(uses) = uses.days.get(&it.day) {
             it.denied = denied_of(uses).values().sum();
             it.allowed = uses.values().sum::<u64>() - it.denied;
         }
-        it.standing = Some(DayStanding::of(state, name, it.day));
+        let end = it.day.saturating_add(Seconds::DAY).min(state.at);
+        let grants = subject
+            .iter()
+            .flat_map(|subject| standings.live_grants(name.kind, subject, end));
+        it.standing = Some(charted(grants));
     }
     // Empty time before everything else tells nothing.
     let is_empty =

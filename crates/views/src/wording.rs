@@ -3,10 +3,16 @@
 //! They are plain text, which the terminal and the pages each escape. Keeping them here lets every interface say the
 //! same thing.
 
+pub(crate) mod answers;
 mod changes;
 pub mod consequences;
+pub mod members;
 pub mod names;
+mod notices;
 pub mod plan;
 pub mod progress;
+pub mod reasons;
+pub mod standing;
+pub mod vocabulary;
 pub mod warnings;
 pub mod words;

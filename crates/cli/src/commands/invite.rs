@@ -14,8 +14,8 @@ use althing::plan::Intent;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Timestamp, Weight};
+use althing_app::invitations::{InvitationError, Invitations};
 use althing_server::PublicUrl;
-use althing_server::invitations::{InvitationError, Invitations};
 use althing_views::wording::names::PersonName;
 use althing_views::{input, text};
 

@@ -12,10 +12,11 @@ use crate::session::CliSession;
 use crate::style::escaped;
 use althing::authorization::{DroppedDecision, Installation};
 use althing::ledger::LedgerView;
-use althing::records::{EventKind, RecordEvent};
+use althing::records::{EventKind, RecordEvent, RecordsError};
 use althing::storage::check_exists;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, SubjectName, Timestamp};
+use althing_app::blocks::{BlockChange, BlockOrder};
 use althing_views::text;
 
 /// Arguments of `block`.
@@ -75,16 +76,8 @@ pub struct OverrideArgs {
     end: bool,
 }
 
-#[derive(Serialize)]
-struct BlockReport {
-    subject: Subject,
-    blocked: bool,
-    changed: bool,
-    recorded: bool,
-}
-
-impl CommandReport for BlockReport {
-    const SCHEMA: &'static str = "althing.block/1";
+impl CommandReport for BlockChange {
+    const SCHEMA: &'static str = Self::SCHEMA;
 
     fn text(&self) -> String {
         let state = match (self.blocked, self.changed) {
@@ -182,19 +175,35 @@ impl<'a> Operator<'a> {
     }
 
     /// Records an action that has taken effect, and returns whether that worked. A full disk must not undo it.
-    fn record(&self, kind: EventKind, subject: Option<&Subject>, extra: &str) -> bool {
-        let mut event = RecordEvent::new(kind, self.now)
+    fn record(&self, kind: EventKind, extra: &str) -> bool {
+        let event = RecordEvent::new(kind, self.now)
             .with_detail(format!("{}{extra}: {}", self.name, self.reason));
-        if let Some(subject) = subject {
-            event = event.with_subject(subject.clone());
-        }
         let recorded = event.record(self.session.ledger_dir(), self.session.wait(), self.now);
         if let Err(error) = &recorded {
-            self.session.warn(&escaped(&format!(
-                "this is in force, but could not be recorded: {error}"
-            )));
+            self.warn_unrecorded(error);
         }
         recorded.is_ok()
+    }
+
+    fn warn_unrecorded(&self, error: &RecordsError) {
+        self.session.warn(&escaped(&format!(
+            "this is in force, but could not be recorded: {error}"
+        )));
+    }
+
+    fn set_block(&self, subject: &Subject, blocked: bool) -> Result<BlockChange, CliError> {
+        let order = BlockOrder {
+            subject,
+            blocked,
+            by: &self.name,
+            reason: self.reason,
+            at: self.now,
+        };
+        let change = self.saved(order.carry_out(self.session.ledger_dir(), self.session.wait()))?;
+        if let Some(error) = &change.record_error {
+            self.warn_unrecorded(error);
+        }
+        Ok(change)
     }
 
     fn dismiss(&self, proposal: &str) -> Result<DismissReport, CliError> {
@@ -216,7 +225,6 @@ impl<'a> Operator<'a> {
             .try_for_each(|dropped| node.dismiss(dropped))?;
         let recorded = self.record(
             EventKind::Unblocked,
-            None,
             &format!(", dismissing the dropped decision {id}"),
         );
         Ok(DismissReport {
@@ -234,13 +242,7 @@ pub fn block(
 ) -> Result<ExitReason, CliError> {
     let operator = Operator::new(session, args.reason.as_deref())?;
     let subject = operator.resolve(&args.subject)?;
-    let changed = operator.saved(operator.local.block(
-        &subject,
-        &operator.name,
-        operator.reason,
-        operator.now,
-    ))?;
-    let recorded = changed && operator.record(EventKind::Blocked, Some(&subject), "");
+    let change = operator.set_block(&subject, true)?;
     if std::env::var_os("ALTHING_URL").is_some_and(|url| !url.is_empty()) {
         session.warn(
             "programs that use ALTHING_URL obey that server's blocks; if it serves another directory, \
@@ -259,12 +261,7 @@ pub fn block(
             near.unwrap_or_default()
         ));
     }
-    output.report(&BlockReport {
-        subject,
-        blocked: true,
-        changed,
-        recorded,
-    });
+    output.report(&change);
     Ok(ExitReason::Ok)
 }
 
@@ -280,14 +277,7 @@ pub fn unblock(
     }
     if let Some(name) = &args.subject {
         let subject = operator.resolve(name)?;
-        let changed = operator.saved(operator.local.unblock_at(&subject, operator.now))?;
-        let recorded = changed && operator.record(EventKind::Unblocked, Some(&subject), "");
-        output.report(&BlockReport {
-            subject,
-            blocked: false,
-            changed,
-            recorded,
-        });
+        output.report(&operator.set_block(&subject, false)?);
     }
     Ok(ExitReason::Ok)
 }
@@ -301,7 +291,7 @@ pub fn set_override(
     let operator = Operator::new(session, args.reason.as_deref())?;
     let Some(duration) = args.duration else {
         let changed = operator.saved(operator.local.end_override())?;
-        let recorded = changed && operator.record(EventKind::OverrideEnded, None, "");
+        let recorded = changed && operator.record(EventKind::OverrideEnded, "");
         output.report(&OverrideReport {
             until: None,
             recorded,
@@ -318,11 +308,7 @@ pub fn set_override(
             }
             started => operator.saved(started)?,
         };
-    let recorded = operator.record(
-        EventKind::OverrideStarted,
-        None,
-        &format!(", until {until}"),
-    );
+    let recorded = operator.record(EventKind::OverrideStarted, &format!(", until {until}"));
     output.report(&OverrideReport {
         until: Some(until),
         recorded,

@@ -14,9 +14,9 @@ use crate::style::escaped;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan};
 use althing::{Command, State};
+use althing_app::invitations::Invitations;
 use althing_hosting::Committed;
 use althing_hosting::internal::Plans;
-use althing_server::invitations::Invitations;
 use althing_views::wording::plan::WordedPlan;
 
 /// The options of a command that can show its plan without signing.

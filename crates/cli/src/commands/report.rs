@@ -12,12 +12,9 @@ use crate::session::CliSession;
 use crate::statement_file::write_text;
 use crate::style::escaped;
 use althing::Timestamp;
-use althing::records::UseCounts;
-use althing_hosting::internal::EnforcementPoints;
-use althing_server::invitations::Invitations;
+use althing_app::{Access, report};
 use althing_views::input;
-use althing_views::model::integrity::Integrity;
-use althing_views::pages::report::{Period, Report};
+use althing_views::pages::report::Period;
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -48,24 +45,11 @@ pub fn run(
     let period = Period::new(arguments.since, arguments.until, authorizer.now());
     let period = period.map_err(|problem| CliError::usage("report.period", problem))?;
     let dir = session.dir()?;
-    let state = authorizer.state();
-    let integrity = Integrity::of(dir, state, node.own_member(state), period.first);
-    let count = || UseCounts::between(dir, period.first, period.last.next());
-    let uses = integrity.failure.is_none().then(count).transpose();
-    let uses = uses.map_err(|error| CliError::file(dir, &error))?;
-    let stops = EnforcementPoints::of(node).stops_where(&authorizer, |_, at| period.contains(at));
-    let report = Report {
-        authorizer: &authorizer,
-        names: &Invitations::new(dir, authorizer.state(), authorizer.now()).names(),
-        period,
-        uses: uses.as_ref(),
-        integrity: Some(&integrity),
-        outcomes: stops
-            .into_iter()
-            .map(|stop| (stop.proposal, stop.members))
-            .collect(),
-    };
+    let report = report::assemble(node, dir, &authorizer, period, Access::Own)
+        .map_err(|error| CliError::file(dir, &error))?;
     write_text(&arguments.out, &report.file(), output)?;
+
+    let integrity = report.integrity.unwrap_or_default();
     for warning in &integrity.warnings {
         // Even under --quiet, since the report would otherwise pass for complete.
         let _ = writeln!(io::stderr(), "warning: {}", escaped(warning));

@@ -12,7 +12,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
 use crate::style::plural;
-use althing_server::invitations::Invitations;
+use althing_app::invitations::Invitations;
 
 /// Arguments of `submit`.
 #[derive(Debug, Args)]

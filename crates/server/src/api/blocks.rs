@@ -12,19 +12,17 @@ use crate::auth::access::TokenScope::{Check, Read};
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::{Asker, Service};
-use althing::authorization::Installation;
 use althing::ledger::clock::system_time;
-use althing::records::{EventKind, RecordEvent};
 use althing::storage::LockTimeout;
 use althing::{LedgerError, Subject, SubjectName};
+use althing_app::blocks::{self, BlockChange, BlockOrder};
 
-const CHANGE: &str = "althing.block/1";
 const LIST: &str = "althing.blocks/1";
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let change = |endpoint: Endpoint| {
         endpoint.reads("subject:string reason:string?").gives(
-            CHANGE,
+            BlockChange::SCHEMA,
             "subject:string blocked:boolean changed:boolean recorded:boolean",
         )
     };
@@ -50,7 +48,7 @@ struct BlockRequest {
 async fn list(asker: Asker) -> Answer {
     let authorizer = asker.service.authorizer_or_last().await?;
     Ok(Json(
-        json!({"schema": LIST, "blocks": asker.visible_blocks(&authorizer)}),
+        json!({"schema": LIST, "blocks": blocks::visible(&authorizer, asker.access())}),
     ))
 }
 
@@ -89,25 +87,14 @@ pub(crate) fn change(
     by: &str,
     reason: &str,
 ) -> Answer {
-    let (local, now) = (Installation::at(&service.dir), system_time());
-    let (changed, kind) = if blocked {
-        (local.block(subject, by, reason, now)?, EventKind::Blocked)
-    } else {
-        (local.unblock(subject)?, EventKind::Unblocked)
+    let order = BlockOrder {
+        subject,
+        blocked,
+        by,
+        reason,
+        at: system_time(),
     };
-    tracing::warn!(%subject, blocked, changed, by, "an operator set or removed a block");
-    let event = RecordEvent::new(kind, now)
-        .with_subject(subject.clone())
-        .with_detail(format!("{by}: {reason}"));
-    let recorded = changed
-        && event
-            .record(&service.dir, LockTimeout::default(), now)
-            .is_ok();
-    Ok(Json(json!({
-        "schema": CHANGE,
-        "subject": subject,
-        "blocked": blocked,
-        "changed": changed,
-        "recorded": recorded,
-    })))
+    let change = order.carry_out(&service.dir, LockTimeout::default())?;
+    tracing::warn!(%subject, blocked, changed = change.changed, by, "an operator set or removed a block");
+    Ok(Json(althing_views::json(BlockChange::SCHEMA, &change)))
 }

@@ -49,7 +49,8 @@ fn questions() -> Vec<Endpoint> {
         "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean?";
     let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
                   outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean \
-        confirmations:array leases:array notices:array unjudged:array";
+        confirmations:array leases:array notices:array unjudged:array \
+        needs_attention:boolean kept:strings missing:strings stops:array";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
             .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")

@@ -4,10 +4,10 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
 use crate::api::group::take_moment;
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::http::parameters::Parameters;
 use crate::service::Asker;
+use althing_app::invitations::Invitations;
 use althing_views::model::inventory;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
@@ -33,7 +33,7 @@ pub(crate) async fn feed(asker: Asker) -> Result<Response, HttpError> {
 pub(crate) async fn calendar(asker: Asker) -> Result<Response, HttpError> {
     written(asker, CALENDAR, |it, state| {
         let names = Invitations::new(&it.service.dir, state, state.at).names();
-        feeds::calendar_of(&Timeline::of(state, state.at), &names)
+        feeds::calendar_of(&Timeline::of(state), &names)
     })
     .await
 }

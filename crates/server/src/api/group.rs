@@ -7,7 +7,6 @@ use axum::extract::Path;
 use serde_json::Value;
 
 use crate::api::history::entry;
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
@@ -18,15 +17,16 @@ use althing::ledger::past::AsOf;
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
-use althing_hosting::internal::EnforcementPoints;
+use althing_app::invitations::Invitations;
+use althing_app::status::{Inquiry, Status};
 use althing_legacy::with_old_fields;
 use althing_views::authorizations::GrantList;
 use althing_views::evidence::{EvidenceList, EvidenceView};
-use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::nodes::{NodeList, NodeView};
 use althing_views::overview::StateView;
 use althing_views::proposals::{ProposalList, ProposalView};
+use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::{SettledState, View, json};
 
 pub(crate) type Answer = Result<Json<Value>, HttpError>;
@@ -191,39 +191,27 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
     let after = parameters.number("after")?;
     let moment = take_moment_or_last(&asker, &mut parameters).await?;
     parameters.end()?;
+    let authorizer = asker.service.authorizer_or_last().await?;
+
     let reader = asker.clone();
     let view = move || {
         let state = moment.settled();
-        let node = node.map(|node| member(&state, &node)).transpose()?;
-        let mut status = with_old_fields(reader.status(&state, node, after).to_json());
-        let names = Invitations::new(&reader.service.dir, &state, state.at).names();
-        let notices = Timeline::of(&state, state.at).worded_notices(&names);
-        status["notices"] = serde_json::json!(notices);
-        if let (Some(status), Value::Object(local)) = (
-            status.as_object_mut(),
-            serde_json::json!(reader.service.node.report()?),
-        ) {
-            status.extend(local);
-        }
-        status["unjudged"] = serde_json::json!(crate::api::records::unjudged(&reader, state.at));
-        Ok(status)
-    };
-    let mut status = asker.read(view).await?;
-    let authorizer = asker.service.authorizer_or_last().await?;
-    let (reader, now) = (asker.clone(), authorizer.clone());
-    let enforcement = move || {
-        Ok((
-            EnforcementPoints::of(&reader.service.node).recent_stops(&now),
-            reader.leases()?,
+        let uses = reader.uses();
+        let inquiry = Inquiry {
+            state: &state,
+            names: &Invitations::new(&reader.service.dir, &state, state.at).names(),
+            vocabulary: Vocabulary::Ledger,
+            member: node.map(|node| member(&state, &node)).transpose()?,
+            access: reader.access(),
+            uses: uses.as_ref().map(Result::as_deref),
+            is_out_of_touch: false,
+        };
+        let status = Status::of(&reader.service.node, &authorizer, inquiry)?;
+        Ok(with_old_fields(
+            status.document(after, reader.leases()?).to_json(),
         ))
     };
-    let (confirmations, leases) = asker.read(enforcement).await?;
-    status["confirmations"] = serde_json::json!(confirmations);
-    status["leases"] = serde_json::json!(leases);
-    status["health"] = serde_json::json!(authorizer.health());
-    status["blocks"] = serde_json::json!(asker.visible_blocks(&authorizer));
-    status["dropped"] = serde_json::json!(authorizer.dropped());
-    Ok(Json(status))
+    Ok(Json(asker.read(view).await?))
 }
 
 /// The member with an id or a name. Where nobody has the name any more, it is the one who left with it.

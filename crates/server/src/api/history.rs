@@ -18,6 +18,7 @@ use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 use althing_views::filter::EntryFilter;
 use althing_views::timeline::{TimelineReader, TimelineRow};
+use althing_views::wording::vocabulary::Vocabulary;
 
 /// Entries that one request looks at.
 const LOOKED_AT: u64 = 5_000;
@@ -88,7 +89,12 @@ impl HistoryQuery {
     }
 
     /// Looks through the ledger as far as `view` knows it.
-    pub(crate) fn find(&self, files: &LedgerFiles, view: &LedgerView) -> HistoryPart {
+    pub(crate) fn find(
+        &self,
+        files: &LedgerFiles,
+        view: &LedgerView,
+        vocabulary: Vocabulary<'_>,
+    ) -> HistoryPart {
         let reader = TimelineReader {
             state: &view.state,
             filter: &self.filter,
@@ -99,7 +105,7 @@ impl HistoryQuery {
         for (seq, raw) in self.cursor.lines(files, view.head.seq) {
             let (first, last) = part.looked_at.unwrap_or((seq, seq));
             part.looked_at = Some((first.min(seq), last.max(seq)));
-            if let Some(row) = reader.row(seq, &raw) {
+            if let Some(row) = reader.worded_row(vocabulary, seq, &raw) {
                 part.rows.push(row);
                 bytes += raw.len();
             }
@@ -180,7 +186,7 @@ pub(crate) async fn list(asker: Asker, mut parameters: Parameters) -> Result<Res
     let view = asker.service.view().await?;
     let service = Arc::clone(&asker.service);
     let found = asker.read(move || {
-        let part = query.find(&service.files, &view);
+        let part = query.find(&service.files, &view, Vocabulary::Ledger);
         let entries = part.rows.into_iter().map(|row| match row {
             TimelineRow::Entry(entry) => entry.line.ok_or_else(|| damaged(entry.seq, "too long")),
             TimelineRow::Damaged(line) => Err(damaged(line.seq, &line.problem)),

@@ -8,7 +8,6 @@ use tokio::task::block_in_place;
 
 use crate::api::group::{Answer, find_proposal};
 use crate::auth::signing_log;
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::following::not_recorded;
 use crate::http::parameters::RequestBody;
@@ -19,6 +18,7 @@ use althing::plan::Intent;
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
+use althing_app::invitations::Invitations;
 use althing_hosting::internal::{ClusterRole, Plans};
 use althing_hosting::{AlsoSigned, NodeError};
 use althing_views::moment::MomentViews as _;

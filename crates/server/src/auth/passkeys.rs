@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 use zeroize::{Zeroize as _, Zeroizing};
 
 use crate::PublicUrl;
-use crate::board::side_file::SideFile;
 use crate::error::HttpError;
 use althing::Digest;
+use althing_app::side_file::SideFile;
 
 /// The nonce of a founding in the browser starts with this, and is then the PRF's salt: the ledger had no id yet.
 pub(crate) const SALT_PREFIX: &str = "passkey-salt:";

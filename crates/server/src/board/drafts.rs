@@ -7,13 +7,13 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::board::side_file::SideFile;
 use crate::error::HttpError;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::values::label::{Prose, Title};
 use althing::values::time::Seconds;
 use althing::{Action, ProposalStatus, State, Timestamp};
+use althing_app::side_file::SideFile;
 
 /// Long enough to wait for a monthly meeting.
 const KEPT_FOR: Seconds = Seconds::days(45);

@@ -18,8 +18,6 @@ use tokio::time::{sleep, timeout};
 
 use crate::auth::passkeys::SALT_PREFIX;
 use crate::board::hosted_keys;
-use crate::board::invitations::{Invitation, InvitationError, Invitations};
-use crate::board::side_file::SideFile;
 use crate::http::tls;
 use crate::pages::{LoginCookies, founders};
 use crate::{PublicUrl, ServeError, ServerConfig};
@@ -34,6 +32,8 @@ use althing::{
     Digest, Founder, Founding, Genesis, Host, KeyStore, MlDsaVerifier, NodeId, Policy, PublicKey,
     SignatureVerifier as _, State, Statement, Timestamp, Weight,
 };
+use althing_app::invitations::{Invitation, InvitationError, Invitations};
+use althing_app::side_file::SideFile;
 use althing_views::wording::names::PersonName;
 
 /// How long a link that nobody has used keeps working.

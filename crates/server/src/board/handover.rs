@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use crate::board::hosted_keys;
-use crate::board::side_file::SideFile;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::ledger::LedgerView;
@@ -19,6 +18,7 @@ use althing::values::key::Signature;
 use althing::{
     Action, KeyStore, MlDsaVerifier, NodeId, PublicKey, SignatureVerifier as _, State, Statement,
 };
+use althing_app::side_file::SideFile;
 use althing_hosting::{Candidacy, MachineKey};
 use althing_views::wording::progress;
 

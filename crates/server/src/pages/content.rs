@@ -1,6 +1,6 @@
 //! The pages themselves, made of views.
 
-use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, system};
+use super::{Content, PageContent, PageSource};
 use crate::api::group::find_evidence;
 use crate::api::history::{HistoryCursor, HistoryQuery};
 use crate::error::HttpError;
@@ -8,7 +8,6 @@ use crate::http::parameters::{Parameters, bad};
 use althing::{Digest, ProposalStatus};
 use althing_views::evidence::EvidenceView;
 use althing_views::nodes::NodeName;
-use althing_views::pages::agenda::Today;
 use althing_views::pages::board;
 use althing_views::pages::lists::ListPage;
 use althing_views::pages::parts;
@@ -17,11 +16,7 @@ use althing_views::pages::verify::{LineSource, VerifyPage};
 use althing_views::pages::{self, LinkStyle, NavItem, links};
 use althing_views::proposals::ProposalSummary;
 use althing_views::search;
-use althing_views::summary::{EventSummary, SummaryPart};
-use althing_views::text::escaped;
-use althing_views::timeline::TimelineRow;
-use althing_views::uses::UnauthorizedUse;
-use althing_views::wording::names::Names;
+use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::wording::words;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -49,50 +44,15 @@ pub(super) fn part<'a, T>(
     }
 }
 
-pub(super) fn today(source: &PageSource<'_>, _: &mut Parameters) -> Content {
-    let member = source.member.or(source.signer.map(|signer| signer.node));
-    let state = &source.state;
-    let unauthorized = match source.asker.uses() {
-        Some(Ok(uses)) => UnauthorizedUse::all(state, &uses),
-        Some(Err(error)) => vec![UnauthorizedUse::unknown(state.at, &error)],
-        None => Vec::new(),
-    };
-    let twin = links::query("/v1/status", member.map(|it| ("node", it.to_string())));
-    let today = Today {
-        state,
-        names: &source.names,
-        reader: member,
-        unauthorized: &unauthorized,
-        local: parts::join([
-            stop::pending_notices(source, None),
-            system::still_running(source, None),
-            stop::block_list(source),
-        ]),
-        drafts: drafts::waiting(source),
-        unrecorded: &|proposal| source.unrecorded(proposal),
-    };
-    let body = parts::join([
-        board::account::old_passkey_notice(source.asker.client.person.member.is_some()),
-        hosting::notice(source),
-        today.page(),
-        members::mail_offer(source),
-    ]);
-    Ok(PageContent::of(NavItem::Today, twin, body))
-}
-
 pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let mut query = HistoryQuery::take(parameters, HistoryCursor::Before(u64::MAX))?;
     // The lines are a link away.
     (query.limit, query.longest_line) = (ROWS, 0);
-    let mut part = query.find(source.files, source.view);
+    let mut part = query.find(source.files, source.view, Vocabulary::Board(&source.names));
     if matches!(query.cursor, HistoryCursor::After(_)) {
         part.rows.reverse();
     }
-    for row in &mut part.rows {
-        if let TimelineRow::Entry(entry) = row {
-            reword(&mut entry.summary, &source.names);
-        }
-    }
+
     let link = |name: &'static str, seq: u64| {
         let place = (name, seq.to_string());
         links::query("/timeline", [place].into_iter().chain(query.filter.parts()))
@@ -116,16 +76,6 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     Ok(PageContent::of(NavItem::Timeline, twin, body))
 }
 
-fn reword(summary: &mut EventSummary, names: &Names<'_>) {
-    for part in &mut summary.0 {
-        match part {
-            SummaryPart::Text(text) => *text = names.plain(text),
-            SummaryPart::Proposal(_, sentence) => *sentence = escaped(&names.plain(sentence)),
-            SummaryPart::Node(node, name) => *name = names.person(*node),
-        }
-    }
-}
-
 pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let status = parameters.proposal_status()?;
     let from = parameters.take::<usize>("from")?.unwrap_or(0);
@@ -137,13 +87,8 @@ pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) ->
     let shown: Vec<_> = shown
         .map(|proposal| {
             let mut summary = ProposalSummary::of(&source.state, proposal);
-            summary.preview.sentence = words::effect(
-                &source.state,
-                &source.names,
-                proposal,
-                &summary.preview.sentence,
-            );
-            summary.title = source.names.plain(&summary.title);
+            summary.preview.sentence = words::effect(&source.state, &source.names, proposal);
+            summary.title = words::title_of(&source.names, &proposal.content);
             summary
         })
         .collect();

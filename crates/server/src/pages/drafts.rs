@@ -8,12 +8,13 @@ use serde_json::json;
 use super::{Content, PageContent, PageSource, login, proposing};
 use crate::api::group::Answer;
 use crate::board::drafts::{Draft, Drafts};
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use althing::NodeId;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::outgrown::offered_key;
+use althing_app::invitations::Invitations;
 use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
@@ -22,7 +23,6 @@ use althing_views::pages::Markup;
 use althing_views::pages::board::drafts as markup;
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{NavItem, propose};
-use althing_views::wording::progress::offered_key;
 use althing_views::wording::words::shortened;
 
 pub(crate) fn link(draft: &str) -> String {
@@ -83,7 +83,7 @@ pub(super) fn waiting(source: &PageSource<'_>) -> Markup {
         }
     };
     let drafts = Vec::from_iter(drafts.iter().map(shown));
-    markup::waiting(&source.names, &drafts, source.member)
+    markup::waiting(&drafts, source.member)
 }
 
 fn shown(draft: &Draft) -> markup::Draft<'_> {
@@ -120,11 +120,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         &refused,
         &signing,
     );
-    Ok(PageContent::titled(
-        source.names.plain(&draft.title),
-        NavItem::Proposals,
-        body,
-    ))
+    Ok(PageContent::titled(&draft.title, NavItem::Proposals, body))
 }
 
 /// Stores proposals under the secretary's name, and leads to their page.

@@ -15,11 +15,11 @@ use super::{bare, for_people, key_login, with_assets};
 use crate::api::group::Answer;
 use crate::auth::passkeys::{Assertion, Credential, Passkeys};
 use crate::board::founding::{FoundingDesk, Seat};
-use crate::board::invitations::{InvitationError, spoken};
 use crate::error::HttpError;
 use althing::ledger::clock::system_time;
 use althing::values::key::Signature;
 use althing::{Digest, PublicKey};
+use althing_app::invitations::{InvitationError, spoken};
 use althing_views::pages::board::founders as markup;
 
 type Desk = State<Arc<FoundingDesk>>;

@@ -13,10 +13,10 @@ use super::{bare, login};
 use crate::api::group::Answer;
 use crate::auth::access::KeySession;
 use crate::auth::passkeys::{Credential, Passkeys};
-use crate::board::invitations::{InvitationError, Invitations};
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::rules::statements::MemberKeys;
+use althing_app::invitations::{InvitationError, Invitations};
 use althing_views::pages::board::join as markup;
 
 impl From<InvitationError> for HttpError {

@@ -17,7 +17,6 @@ use crate::PublicUrl;
 use crate::api::group::Answer;
 use crate::auth::access::KeySession;
 use crate::auth::passkeys::{Assertion, Passkeys, SALT_PREFIX};
-use crate::board::invitations::{Invitation, Invitations};
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::{Asker, Service};
@@ -26,6 +25,7 @@ use althing::ledger::clock::system_time;
 use althing::values::key::Signature;
 use althing::values::time::Seconds;
 use althing::{Entry, Event, MlDsaVerifier, NodeId, PublicKey, SignatureVerifier as _, Timestamp};
+use althing_app::invitations::{Invitation, Invitations};
 
 const PREFIX: &str = "challenge-";
 

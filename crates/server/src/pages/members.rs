@@ -1,18 +1,19 @@
 //! The members and secretaries, the inviter's side of an invitation, and the reader's mail address.
 
 use super::{Content, PageContent, PageSource, proposing};
-use crate::board::invitations::{Invitation, InvitationError, Invitations};
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::tasks::mail::{MailAddress, Subscribers};
 use althing::NodeId;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
+use althing_app::invitations::{Invitation, InvitationError, Invitations};
 use althing_hosting::internal::ClusterRole;
 use althing_views::nodes::NodeList;
 use althing_views::pages::Markup;
 use althing_views::pages::NavItem;
 use althing_views::pages::board::members as markup;
+use althing_views::wording::members::remarks;
 use althing_views::wording::names::PersonName;
 
 fn invitations<'a>(source: &'a PageSource<'_>) -> Invitations<'a> {
@@ -51,9 +52,8 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     {
         member.name = source.names.person(member.id);
     }
-    for remark in &mut members.remarks {
-        *remark = source.names.plain(remark);
-    }
+    members.remarks = remarks(state, &source.names);
+
     let all = invitations(source).list()?;
     let invited = all
         .iter()

@@ -19,6 +19,7 @@ mod proposing;
 mod report;
 mod stop;
 mod system;
+mod today;
 mod uploads;
 mod voting;
 
@@ -32,7 +33,6 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 
 use crate::auth::access::TokenScope;
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::http::routes::gated;
@@ -41,7 +41,8 @@ use althing::authorization::Authorizer;
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 use althing::{Digest, NodeId, ProposalId};
-use althing_hosting::StopProgress;
+use althing_app::invitations::Invitations;
+use althing_app::status::PendingStop;
 use althing_views::SettledState;
 use althing_views::pages::signing::{ServerSigner, Signing};
 use althing_views::pages::{
@@ -76,15 +77,15 @@ struct PageSource<'a> {
     /// The member that the reader votes as, if the login says so.
     member: Option<NodeId>,
     /// Freezes and revocations with statements that the ledger does not show.
-    pending_stops: Vec<StopProgress>,
+    pending_stops: Vec<PendingStop>,
 }
 
 impl PageSource<'_> {
     /// How far a stop has come, if the ledger's own count of it is out of date.
     fn unrecorded(&self, proposal: ProposalId) -> Option<String> {
         let mut stops = self.pending_stops.iter();
-        let stop = stops.find(|stop| stop.proposal == proposal)?;
-        Some(stop::sentence(self, stop))
+        let stop = stops.find(|stop| stop.progress.proposal == proposal)?;
+        Some(stop.outlook(&self.names))
     }
 
     fn is_secretary(&self) -> bool {
@@ -158,7 +159,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
     let one_key = DefaultBodyLimit::max(16 << 10);
     let submit = |handler| gated(service, TokenScope::Submit, handler);
     let pages = Router::new()
-        .route("/", page(content::today))
+        .route("/", page(today::page))
         .route("/timeline", page(content::timeline))
         .route("/proposals", page(content::proposals))
         .route(
@@ -310,12 +311,12 @@ async fn show(
             asker: &it,
             files: &service.files,
             view,
-            state: SettledState::at_hand(&view.state, authorizer.state(), authorizer.now()),
+            state: SettledState::of(&authorizer),
             authorizer: &authorizer,
             names: Invitations::new(&service.dir, authorizer.state(), authorizer.now()).names(),
             signer: signer.map(|node| ServerSigner { node, is_reader }),
             member: person.member.or(signer.filter(|_| is_reader)),
-            pending_stops: service.node.report()?.pending_stops,
+            pending_stops: PendingStop::all(&service.node, &service.node.report()?)?,
         };
         let content = make(&source, &mut parameters)?;
         parameters.end()?;

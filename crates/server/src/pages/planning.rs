@@ -6,7 +6,6 @@ use serde_json::json;
 
 use super::{PageSource, stop};
 use crate::api::group::Answer;
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::Asker;
@@ -17,6 +16,7 @@ use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
 use althing::values::label::Prose;
 use althing::{Decision, Digest, NodeId, State, Subject};
+use althing_app::invitations::Invitations;
 use althing_hosting::NodeError;
 use althing_hosting::internal::Plans;
 use althing_views::pages::Markup;

@@ -12,6 +12,7 @@ use crate::service::Asker;
 use althing::GrantId;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
+use althing::plan::outgrown::again;
 use althing::values::label::Title;
 use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
@@ -20,8 +21,7 @@ use althing_views::model::review::Conclusion;
 use althing_views::pages::NavItem;
 use althing_views::pages::propose::{self, ProposalDesk};
 use althing_views::pages::review;
-use althing_views::wording::progress::again;
-use althing_views::wording::words::shortened;
+use althing_views::wording::words::{self, shortened};
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     if let Some(grant) = parameters.take("facts")? {
@@ -42,8 +42,11 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 /// Links that fill in a form name a system by its identifier, which should not end up in the title.
 fn with_plain_title(source: &PageSource<'_>, form: ProposalForm) -> ProposalForm {
     let title = form.value("title");
-    match source.names.plain(title).parse::<Title>() {
-        Ok(plain) if title.contains("urn:") => form.and("title", plain),
+    let subject = [form.value("subject"), form.value("target")]
+        .into_iter()
+        .find(|value| !value.is_empty());
+    match words::title(&source.names, subject, title).parse::<Title>() {
+        Ok(plain) if plain.as_str() != title => form.and("title", plain),
         _ => form,
     }
 }

@@ -16,8 +16,8 @@ use althing::ledger::signing::ProposalDraft;
 use althing::plan::{Intent, Wish};
 use althing::values::label::Prose;
 use althing::{Decision, ProposalKind, State, Subject};
+use althing_hosting::StopState;
 use althing_hosting::internal::open_stop;
-use althing_hosting::{StopProgress, StopState};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::systems;
@@ -35,31 +35,22 @@ fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
         .map_err(|error| bad("subject", error.problem))
 }
 
-/// "Stopped; not in the ledger yet", or who still has to approve, for a stop that the ledger does not fully show.
-pub(super) fn sentence(source: &PageSource<'_>, stop: &StopProgress) -> String {
-    let mut stop = stop.clone();
-    for (node, member) in source.state.members.iter() {
-        let name = stop
-            .awaited
-            .iter_mut()
-            .find(|name| *name == member.name.as_str());
-        if let Some(name) = name {
-            *name = source.names.person(node);
-        }
-    }
-    stop.to_string()
-}
-
 /// The pending stops of one subject, or all of them.
 pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>) -> Markup {
-    let stops = source.pending_stops.iter().filter(|stop| {
-        subject.is_none_or(|subject| ["*", subject.as_str()].contains(&stop.subject.as_str()))
-    });
+    let stops = source
+        .pending_stops
+        .iter()
+        .filter(|stop| subject.is_none_or(|subject| stop.covers(subject)));
     let stops = stops.map(|stop| markup::PendingStop {
-        subject: stop.subject.parse().ok().filter(|_| stop.subject != "*"),
-        is_freeze: stop.kind == ProposalKind::EmergencyFreeze,
-        is_collecting: stop.state == StopState::Collecting,
-        progress: sentence(source, stop),
+        subject: stop
+            .progress
+            .subject
+            .parse()
+            .ok()
+            .filter(|_| stop.progress.subject != "*"),
+        is_freeze: stop.progress.kind == ProposalKind::EmergencyFreeze,
+        is_collecting: stop.progress.state == StopState::Collecting,
+        progress: stop.sentence(&source.names),
     });
     markup::pending_notices(&source.names, &Vec::from_iter(stops))
 }
@@ -121,9 +112,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     });
     // The card already says what its own vote is waiting for.
     let mut news = source.pending_stops.iter().filter(|stop| {
-        stop.state != StopState::Collecting || open.is_none_or(|open| open.id != stop.proposal)
+        stop.progress.state != StopState::Collecting
+            || open.is_none_or(|open| open.id != stop.progress.proposal)
     });
-    let has_news = news.any(|stop| ["*", subject.as_str()].contains(&stop.subject.as_str()));
+    let has_news = news.any(|stop| stop.covers(&subject));
     let action = open.map_or(&draft.action, |open| &open.content.action);
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
     let mut signing = Signing::new(state, source.signer).for_secretary(source.is_secretary());
@@ -164,11 +156,6 @@ pub(super) fn is_blocked(source: &PageSource<'_>, subject: &Subject) -> bool {
         .blocks()
         .iter()
         .any(|block| block.subject.as_ref() == Some(subject))
-}
-
-pub(super) fn block_list(source: &PageSource<'_>) -> Markup {
-    let blocks = source.asker.visible_blocks(source.authorizer);
-    markup::block_list(&source.names, &blocks)
 }
 
 /// Has the server sign. The block comes first, because it works even if the host is down.

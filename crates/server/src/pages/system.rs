@@ -56,6 +56,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let system = found
         .iter()
         .find(|system| system_kind(system.kind) == system_kind(kind));
+    let mut stops =
+        EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
+    stops.retain(|stop| stop.subject.covers(&subject));
+
     let page = markup::SystemPage {
         authorizer: source.authorizer,
         kind,
@@ -67,9 +71,9 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         other_day,
         is_blocked: stop::is_blocked(source, &subject),
         is_operator: source.asker.operator().is_ok(),
-        still_running: still_running(source, Some(&subject)),
+        still_running: still_running(source, &stops),
         stops: stop::notices(source, &subject),
-        enforcement: enforcement(source, &subject)?,
+        enforcement: enforcement(source, &subject, &stops)?,
     };
     let name = system.map_or(short_name(subject.as_str()), System::name);
 
@@ -85,21 +89,18 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     })
 }
 
-/// The stops that a member has failed to carry out: of one subject, or of all.
-pub(super) fn still_running(source: &PageSource<'_>, subject: Option<&Subject>) -> Markup {
-    let mut stops =
-        EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
-    stops.retain(|stop| {
-        stop.is_still_running() && subject.is_none_or(|subject| stop.subject.covers(subject))
-    });
-    markup::still_running(&source.names, &Vec::from_iter(stops.iter().map(shown)))
+/// Those of the stops that a member has failed to carry out.
+pub(super) fn still_running(source: &PageSource<'_>, stops: &[ConfirmedStop]) -> Markup {
+    let failed = stops.iter().filter(|stop| stop.is_still_running());
+    markup::still_running(&source.names, &Vec::from_iter(failed.map(shown)))
 }
 
 /// What the members have confirmed of the subject's recent stops, and where it runs under this server.
-fn enforcement(source: &PageSource<'_>, subject: &Subject) -> Result<Markup, HttpError> {
-    let mut stops =
-        EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
-    stops.retain(|stop| stop.subject.covers(subject));
+fn enforcement(
+    source: &PageSource<'_>,
+    subject: &Subject,
+    stops: &[ConfirmedStop],
+) -> Result<Markup, HttpError> {
     let mut leases = source.asker.leases()?;
     leases.retain(|lease| lease.subject == *subject);
     Ok(markup::enforcement(
@@ -116,7 +117,7 @@ fn shown(stop: &ConfirmedStop) -> markup::RecentStop<'_> {
         cause: stop.cause,
         decided_at: stop.decided_at,
         members: &stop.members,
-        sentence: &stop.sentence,
+
         is_allowed_now: !stop.remaining_grants.is_empty(),
     }
 }

@@ -11,13 +11,14 @@ use super::{Content, PageContent, PageSource, login, stop};
 use crate::api::group::{Answer, find_proposal};
 use crate::api::submit::{VoteRequest, named_proposal, sign};
 use crate::auth::signing_log;
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
 use althing::chain::line::Line;
+use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
 use althing::{Ballot, Entry, Event, ProposalId};
+use althing_app::invitations::Invitations;
 use althing_hosting::internal::ClusterRole;
 use althing_views::model::notices::Topic;
 use althing_views::model::timeline::{Timeline, system_of};
@@ -42,7 +43,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let proposal = find_proposal(state, &parameters.require::<String>("id")?)?;
     let card = Card::of(state, &source.names, proposal);
     let view = &card.view;
-    let ballot = if progress::can_be_proposed_again(state, proposal)
+    let ballot = if outgrown::can_be_proposed_again(state, proposal)
         && !source.names.is_cancelled(&proposal.content.action)
     {
         markup::propose_again(source.signing(), proposal)
@@ -148,7 +149,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
         parameters.take::<usize>("from")?.unwrap_or(0),
     );
     let member = source.require_member()?;
-    let mut notices_for_reader = Timeline::of(state, state.at).notices();
+    let mut notices_for_reader = Timeline::for_notices(state).notices(&source.names);
     notices_for_reader.retain(|notice| notice.topic == Topic::Vote && notice.concerns(member));
     let waiting = Vec::from_iter(
         notices_for_reader

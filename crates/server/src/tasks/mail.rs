@@ -20,15 +20,18 @@ use tokio::time::{sleep, timeout};
 
 use self::letter::{Letter, News, Recipient};
 use crate::board::drafts::Drafts;
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::service::Service;
 use crate::tasks::health;
 use althing::side_files::MAIL;
+use althing_app::invitations::Invitations;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::StatusView;
 use althing_views::text::escaped;
+use althing_views::uses::UnauthorizedUse;
+use althing_views::wording::members::open_conflicts;
+use althing_views::wording::vocabulary::Vocabulary;
 
 pub(crate) use subscribers::Subscribers;
 
@@ -101,14 +104,21 @@ impl MailSettings {
         let moment = althing::ledger::Moment::of(authorizer);
         let state = moment.settled();
         let invitations = Invitations::new(&service.dir, &state, state.at);
-        let timeline = Timeline::of(&state, state.at);
-        let mut notices = timeline.notices();
-        notices.extend(timeline.decision_notices());
-        let status = StatusView::of(&state, None, Some(u64::MAX))
-            .with_uses(&state, service.uses().as_deref());
+        let names = invitations.names();
+        let timeline = Timeline::for_notices(&state);
+        let mut notices = timeline.notices(&names);
+        notices.extend(timeline.decision_notices(&names));
+
+        let mut status = StatusView::with_notices(&state, None, Some(u64::MAX), &notices);
+        status.evidence = open_conflicts(&state, &names);
+        status.unauthorized = match service.uses() {
+            Ok(uses) => UnauthorizedUse::worded(&state, Vocabulary::Board(&names), &uses),
+            Err(error) => vec![UnauthorizedUse::unknown(state.at, &error)],
+        };
+
         let news = News {
             state: &state,
-            names: &invitations.names(),
+            names: &names,
             url: &service.url,
             notices,
             findings: status.findings(),

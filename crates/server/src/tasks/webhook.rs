@@ -17,7 +17,6 @@ use tokio::time::{sleep, timeout};
 
 use crate::api::history;
 use crate::api::submit::RecordedEntry;
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::service::Service;
 use crate::tasks::health;
@@ -25,8 +24,10 @@ use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::storage::files;
 use althing::{Digest, Entry, Event, Head, State, Timestamp};
+use althing_app::invitations::Invitations;
 use althing_hosting::internal::Replication;
 use althing_hosting::{HostError, HttpReceiver};
+use althing_views::SettledState;
 use althing_views::model::notices::{self, Notice};
 use althing_views::model::timeline::Timeline;
 use althing_views::text::escaped;
@@ -195,19 +196,20 @@ impl Webhook {
         if authorizer.view().head != head || !health::is_current(&authorizer) {
             return Ok(());
         }
-        let (state, now) = (authorizer.state(), authorizer.now());
-        let notices = Timeline::of(state, now).notices();
+        let state = &SettledState::of(&authorizer);
+        let now = state.at;
+        let names = Invitations::new(&service.dir, state, now).names();
+        let notices = Timeline::for_notices(state).notices(&names);
         let notices = Vec::from_iter(&notices);
         let known = notices::known(state, &notices, taken.as_ref());
         let taken = taken.get_or_insert_with(|| known.clone());
-        let names = Invitations::new(&service.dir, state, now).names();
         for notice in notices::unsent(&notices, Some(taken)) {
             let id = format!(
                 "{}-notice-{}",
                 state.ledger,
                 Digest::of(notice.key.as_bytes())
             );
-            let worded = notice.worded(state, &names, now);
+            let worded = notice.with_warnings(state, &names);
             self.tell(&id, &notice_payload(service, state, &worded, now))?;
             taken.insert(notice.key.clone());
         }

@@ -8,7 +8,7 @@ use super::columns::{Field, Register, Stage};
 use super::facts::{FactChange, SystemFacts, parameters};
 use super::inventory::{short_name, system_kind};
 use super::outcome::Outcome as VoteOutcome;
-use super::register::{approved_facts, current_grant, same_again};
+use super::register::{approved_facts, same_again};
 use super::subjects::{slug, subject_for, subject_of};
 use crate::input;
 use crate::model::review;
@@ -16,6 +16,7 @@ use crate::text::{escaped, plural};
 use crate::uses::date;
 use crate::wording::names::appearance;
 use crate::wording::words::{self, shortened};
+use althing::authorization::Standings;
 use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::RevocationTerms;
@@ -23,7 +24,8 @@ use althing::rules::state::ProposalState;
 use althing::values::display_text;
 use althing::values::label::{Prose, Title};
 use althing::{
-    Action, GrantKind, GrantTerms, NodeId, ProposalStatus, Scope, State, Subject, Timestamp,
+    Action, Grant, GrantId, GrantKind, GrantTerms, NodeId, ProposalStatus, Scope, State, Subject,
+    Timestamp,
 };
 
 /// Daily statements that an import leaves unused, so that the member can still act in an incident.
@@ -562,7 +564,7 @@ impl<'a> History<'a> {
             .proposals
             .open()
             .filter_map(|vote| vote.content.action.grants());
-        if current_grant(self.state, row.kind, &row.subject, self.now).is_some() {
+        if self.grant_to_change(row).is_some() {
             ", but it stays approved"
         } else if open.any(|(_, terms)| terms.subject == row.subject) {
             ", but the vote to approve it is still open"
@@ -595,8 +597,16 @@ impl<'a> History<'a> {
         })
     }
 
+    /// The newest live grant of a row's own kind. A spreadsheet never changes a delegation.
+    fn grant_to_change(&self, row: &Row) -> Option<(GrantId, &Grant)> {
+        let standings = Standings::of(self.state);
+        let live = standings.live_grants(row.kind, &row.subject, self.now.max(self.state.now));
+        let mut grants = live.filter_map(|live| Some((live.id, self.state.grants.get(live.id)?)));
+        grants.rfind(|(_, grant)| grant.kind == row.kind)
+    }
+
     fn retire(&self, row: &Row) -> Option<Outcome> {
-        current_grant(self.state, row.kind, &row.subject, self.now)?;
+        self.grant_to_change(row)?;
         let latest = self.latest.get(&row.subject)?;
         if latest.content.action.revokes().is_some()
             && (latest.ended.is_none() || is_voted_down(latest))
@@ -638,7 +648,7 @@ impl<'a> History<'a> {
                 None => Outcome::Known,
             };
         }
-        if let Some((id, grant)) = current_grant(self.state, row.kind, &row.subject, self.now) {
+        if let Some((id, grant)) = self.grant_to_change(row) {
             let mut approved = approved_facts(self.state, row.kind, &row.subject, None);
             if approved.name.is_empty() {
                 short_name(row.subject.as_str()).clone_into(&mut approved.name);

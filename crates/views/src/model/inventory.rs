@@ -6,12 +6,10 @@ use super::facts::SystemFacts;
 use super::outcome::Outcome;
 use crate::text::csv_line;
 use crate::uses::date;
-use althing::authorization::{Authorizer, LocalDenial, Question};
+use althing::authorization::Authorizer;
 use althing::records::UseCounts;
-use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::values::scope::ScopeDimension;
-use althing::{Context, Decision, Grant, GrantId, GrantKind, NodeId, State, Timestamp};
+use althing::{Decision, GrantId, GrantKind, NodeId, State, Timestamp};
 
 /// Where a system stands. Of several grants, the one with the first status counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,39 +60,6 @@ impl Status {
     pub fn can_be_stopped(self) -> bool {
         self <= Self::Suspended && self != Self::Frozen
     }
-
-    /// Asks the authorizer in a context that the grant covers.
-    fn of(authorizer: &Authorizer, grant: &Grant, at: Timestamp) -> Self {
-        let context = context_within(grant);
-        let kind = grant.parent.map_or(grant.kind, |_| GrantKind::Agent);
-        let question = Question::new(kind, &grant.terms.subject, &context).with_delegations();
-        let Ok(answer) = authorizer.authorize_at(question, at) else {
-            return Self::Unknown;
-        };
-        match (answer.local_denial(), answer.verdict().reason) {
-            (Some(LocalDenial::Blocked), _) => Self::Blocked,
-            (_, CheckReason::Granted) => Self::Approved,
-            (_, CheckReason::Frozen) => Self::Frozen,
-            (_, CheckReason::NotYetValid) => Self::Scheduled,
-            (_, CheckReason::ParentNotLive) => Self::Suspended,
-            (_, CheckReason::Expired) => Self::Expired,
-            (_, CheckReason::Revoked) => Self::Revoked,
-            (_, CheckReason::NoGrant | CheckReason::OutOfScope) => Self::Unknown,
-        }
-    }
-}
-
-fn context_within(grant: &Grant) -> Context {
-    let mut context = Context::default();
-    for (key, dimension) in grant.terms.scope.dimensions() {
-        if let ScopeDimension::Values(values) = dimension
-            && let Some(value) = values.first()
-        {
-            // Scopes and contexts have the same limits, so this can't fail.
-            let _ = context.set(key.as_str(), value);
-        }
-    }
-    context
 }
 
 /// A model or an agent.
@@ -189,28 +154,6 @@ impl<'a> System<'a> {
             .collect()
     }
 
-    fn add_grant(
-        &mut self,
-        authorizer: &Authorizer,
-        proposal: &'a ProposalState,
-        grant: &Grant,
-        at: Timestamp,
-    ) {
-        self.approved
-            .update(SystemFacts::of(&proposal.content.parameters));
-        (self.decision, self.kind) = (Some(proposal), grant.kind);
-        match grant.state(at) {
-            CheckReason::Revoked => self.status = Status::Revoked,
-            CheckReason::Expired => self.status = Status::Expired,
-            CheckReason::NotYetValid => self.grants.push((proposal.id, Status::Scheduled)),
-            _ => self
-                .grants
-                .push((proposal.id, Status::of(authorizer, grant, at))),
-        }
-        let live = self.grants.iter().map(|(_, status)| *status);
-        self.status = live.min().unwrap_or(self.status);
-    }
-
     fn add_proposal(&mut self, proposal: &ProposalState, at: Timestamp) {
         let status = match Outcome::of(proposal) {
             _ if proposal.ended.as_ref().is_none_or(|end| end.at > at) => Status::Pending,
@@ -247,19 +190,37 @@ pub fn systems<'a>(
             );
         }
     };
+
+    let standings = authorizer.standings();
     let mut granted = BTreeSet::new();
-    for (id, grant) in state
-        .grants
-        .iter()
-        .filter(|(_, grant)| grant.granted_at <= at)
-    {
-        if let Some(proposal) = state.proposals.get(id) {
-            granted.insert(id);
-            edit(grant.terms.subject.as_str(), grant.kind, &|system| {
-                system.add_grant(authorizer, proposal, grant, at)
-            });
+    for (id, grant) in state.grants.iter() {
+        let subject = grant.terms.subject.as_str();
+        if only.is_some_and(|only| only != subject) {
+            continue;
         }
+        let (Some(standing), Some(proposal)) = (standings.grant(id, at), state.proposals.get(id))
+        else {
+            continue;
+        };
+
+        granted.insert(id);
+        edit(subject, grant.kind, &|system| {
+            system
+                .approved
+                .update(SystemFacts::of(&proposal.content.parameters));
+            system.decision = Some(proposal);
+            system.kind = grant.kind;
+
+            // A row shows its best live grant, or else how the latest one ended.
+            let status = Status::from(&standing);
+            if !standing.has_ended() {
+                system.grants.push((id, status));
+            }
+            let live = system.grants.iter().map(|(_, status)| *status);
+            system.status = live.min().unwrap_or(status);
+        });
     }
+
     for proposal in state
         .proposals
         .iter()

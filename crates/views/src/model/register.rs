@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use super::facts::{FactChange, SystemFacts};
 pub use althing::guards::same_again;
-use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, Grant, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
+use althing::{Action, GrantId, GrantKind, ProposalId, State, Subject};
 
 /// The facts that the group has approved, in the decisions before `before` if that is one of them.
 pub fn approved_facts(
@@ -36,22 +35,6 @@ pub(crate) fn changed_facts(state: &State, proposal: &ProposalState) -> Vec<Fact
     };
     let before = approved_facts(state, kind, &terms.subject, Some(proposal.id));
     before.replaced_by(&SystemFacts::of(&proposal.content.parameters))
-}
-
-/// A system's newest grant that has not ended.
-pub fn current_grant<'a>(
-    state: &'a State,
-    kind: GrantKind,
-    subject: &Subject,
-    at: Timestamp,
-) -> Option<(GrantId, &'a Grant)> {
-    if at >= state.now && state.grants.standing(kind, subject).next().is_none() {
-        return None;
-    }
-    let newest_first = state.grants.of(kind, subject).iter().rev();
-    let mut grants = newest_first.filter_map(|id| Some((*id, state.grants.get(*id)?)));
-    grants
-        .find(|(_, grant)| !matches!(grant.state(at), CheckReason::Revoked | CheckReason::Expired))
 }
 
 /// Whether a proposal allows exactly what was allowed before. Not if another decision has ended that grant.

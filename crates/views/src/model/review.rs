@@ -2,18 +2,20 @@
 
 use std::str::FromStr;
 
+use super::standing::live_grants;
 use crate::forms::{NARROWS, ProposalForm};
 use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
-use crate::model::register::{approved_facts, current_grant};
+use crate::model::register::approved_facts;
 use crate::uses::date;
 use crate::wording::consequences::covers;
 use crate::wording::names::Names;
 use crate::wording::words::shortened;
+use althing::authorization::Standings;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{GrantId, GrantKind, State, Subject, Timestamp};
+use althing::{GrantId, State, Subject, Timestamp};
 
 /// The time until the next review, unless someone chooses another date.
 pub const INTERVAL: Seconds = Seconds::days(365);
@@ -147,7 +149,7 @@ pub(crate) fn last_failure<'a>(state: &'a State, subject: &Subject) -> Option<&'
 
 /// The form that revokes a system, if it has a grant.
 pub fn revocation(state: &State, subject: &Subject, now: Timestamp) -> Option<ProposalForm> {
-    let mut kinds = GrantKind::ALL.iter().copied();
-    let kind = kinds.find(|kind| current_grant(state, *kind, subject, now).is_some())?;
+    let live = live_grants(&Standings::of(state), subject, now.max(state.now));
+    let kind = state.grants.get(live.first()?.id)?.kind;
     Some(ProposalForm::recall(kind, subject))
 }

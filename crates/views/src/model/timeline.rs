@@ -8,13 +8,13 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::OnceLock;
 
 use super::notices::{NEWS, RECENT};
 use super::outcome::Outcome;
-use super::register::{approved_facts, current_grant};
+use super::register::approved_facts;
+use crate::SettledState;
 use crate::input;
-use althing::authorization::RevokedAgents;
+use althing::authorization::Standings;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -41,23 +41,13 @@ pub struct Event<'a> {
     pub is_past: bool,
 }
 
-/// Whether the group lets a system run anywhere.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
-    Allowed,
-    Frozen,
-    NotAllowed,
-}
-
 /// The events of a whole group, the earliest first.
 pub struct Timeline<'a> {
     /// The state with its deadlines applied up to `now`.
-    pub state: &'a State,
+    pub state: &'a SettledState<'a>,
     pub now: Timestamp,
     /// The state once every open vote has ended.
     future: Cow<'a, State>,
-    /// Worked out for the first delegation.
-    revoked_agents: OnceLock<RevokedAgents>,
     events: Vec<Event<'a>>,
 }
 
@@ -83,15 +73,15 @@ const fn freeze_target(action: &Action) -> Option<&FreezeTarget> {
 }
 
 impl<'a> Timeline<'a> {
-    pub fn of(state: &'a State, now: Timestamp) -> Self {
-        Self::of_proposals(state, now, state.proposals.iter())
+    pub fn of(state: &'a SettledState<'a>) -> Self {
+        Self::of_proposals(state, state.proposals.iter())
     }
 
     /// As much of the timeline as its [notices](Self::notices) follow from, which does not grow with the history: the
     /// votes that are open or ended lately, the freezes and grants that may be news, and those systems' rejections.
-    pub fn for_notices(state: &'a State, now: Timestamp) -> Self {
+    pub fn for_notices(state: &'a SettledState<'a>) -> Self {
         let ago = |time: Seconds| {
-            let micros = now.as_micros().saturating_sub(time.get() * 1_000_000);
+            let micros = state.at.as_micros().saturating_sub(time.get() * 1_000_000);
             Timestamp::from_micros(micros).unwrap_or(Timestamp::EARLIEST)
         };
         let proposals = &state.proposals;
@@ -114,14 +104,15 @@ impl<'a> Timeline<'a> {
             chosen.extend(proposals.rejected_about(system.as_str()));
         }
         let in_order = BTreeMap::from_iter(chosen.into_iter().map(|it| (it.entry, it)));
-        Self::of_proposals(state, now, in_order.into_values())
+        Self::of_proposals(state, in_order.into_values())
     }
 
     fn of_proposals(
-        state: &'a State,
-        now: Timestamp,
+        state: &'a SettledState<'a>,
         proposals: impl Iterator<Item = &'a ProposalState>,
     ) -> Self {
+        let now = state.at;
+        let standings = state.standings();
         let future = state.settled(Timestamp::MAX);
         let mut events = Vec::new();
         for proposal in proposals {
@@ -136,7 +127,7 @@ impl<'a> Timeline<'a> {
                     is_past,
                 });
             }
-            if let Some(at) = review_date(state, proposal.id, now) {
+            if let Some(at) = review_date(state, &standings, proposal.id) {
                 events.push(Event {
                     at,
                     kind: EventKind::ReviewDue,
@@ -149,7 +140,7 @@ impl<'a> Timeline<'a> {
         Self {
             state,
             now,
-            revoked_agents: OnceLock::new(),
+
             future,
             events,
         }
@@ -159,12 +150,31 @@ impl<'a> Timeline<'a> {
         &self.events
     }
 
+    /// The votes that ended in the last 30 days, the latest first.
+    pub fn recent_decisions(&self) -> impl Iterator<Item = &Event<'a>> {
+        self.events().iter().rev().filter(|event| {
+            matches!(event.kind, EventKind::VoteEnds(_))
+                && event.is_past
+                && self.now < event.at.saturating_add(RECENT)
+        })
+    }
+
+    /// A review date names a whole day.
+    pub fn is_overdue(&self, review: &Event<'_>) -> bool {
+        review.at.saturating_add(Seconds::DAY) <= self.now
+    }
+
     /// One system's events, including freezes of everything and what befalls the agents that delegate to it.
     pub fn of_system(&self, subject: &Subject) -> Vec<Event<'a>> {
+        let standings = self.standings();
         let mut decisions = BTreeSet::<ProposalId>::new();
         let mut delegators = BTreeSet::new();
         for (own, _) in self.grants_of(subject) {
-            decisions.extend(self.holder_revocation(own).map(|(by, _)| by));
+            decisions.extend(
+                standings
+                    .grant(own, Timestamp::MAX)
+                    .and_then(|grant| grant.ended_by),
+            );
             decisions.insert(own);
             for grant in self.future.grants.lineage(own) {
                 decisions.extend(grant.parent);
@@ -188,53 +198,20 @@ impl<'a> Timeline<'a> {
         self.events.iter().filter(concerns_it).copied().collect()
     }
 
-    /// A system's standing at any time, past or future.
-    pub fn standing(&self, subject: &Subject, at: Timestamp) -> Standing {
-        if self.valid_grants(subject, at).next().is_none() {
-            Standing::NotAllowed
-        } else if self.future.grants.is_frozen(subject, at) {
-            Standing::Frozen
-        } else {
-            Standing::Allowed
-        }
+    /// What holds at this installation at any time, past or future.
+    pub fn standings(&self) -> Standings<'_> {
+        Standings::of(&self.future).with_denials(self.state.denials.as_ref())
     }
 
-    /// The grants that allow something at `at`, unless their subject is frozen.
-    pub(crate) fn valid_grants(
-        &self,
-        subject: &Subject,
-        at: Timestamp,
-    ) -> impl Iterator<Item = (GrantId, &Grant)> {
-        let grants = &self.future.grants;
-        self.grants_of(subject).filter(move |(id, grant)| {
-            let is_valid = |grant: &Grant| grant.state(at) == CheckReason::Granted;
-            let mut parents = grants.lineage(*id).skip(1);
-            grant.granted_at <= at
-                && is_valid(grant)
-                && parents
-                    .all(|parent| is_valid(parent) && !grants.is_frozen(&parent.terms.subject, at))
-                && !self.is_holder_revoked(*id, at)
-        })
+    /// A grant, including one that an open vote will issue.
+    pub(crate) fn grant(&self, id: GrantId) -> Option<&Grant> {
+        self.future.grants.get(id)
     }
 
     /// Whether a delegation from this grant stands, or will once its vote has ended.
     pub(crate) fn has_delegations(&self, id: GrantId) -> bool {
         let mut grants = self.future.grants.iter();
         grants.any(|(_, grant)| grant.parent == Some(id) && grant.ended.is_none())
-    }
-
-    /// Whether a delegation has ended with the revocation of an agent.
-    pub(crate) fn is_holder_revoked(&self, grant: GrantId, at: Timestamp) -> bool {
-        let ending = self.holder_revocation(grant);
-        ending.is_some_and(|(_, end)| end <= at)
-    }
-
-    fn holder_revocation(&self, grant: GrantId) -> Option<(ProposalId, Timestamp)> {
-        self.future.grants.get(grant)?.parent?;
-        let revoked = self
-            .revoked_agents
-            .get_or_init(|| RevokedAgents::of(&self.future));
-        revoked.ending(grant, &self.future)
     }
 
     fn grants_of(&self, subject: &Subject) -> impl Iterator<Item = (GrantId, &Grant)> {
@@ -288,12 +265,25 @@ fn consequences(future: &State, proposal: &ProposalState) -> Vec<(Timestamp, Eve
     found
 }
 
-/// A system's review date, if this is its current grant.
-fn review_date(state: &State, id: GrantId, now: Timestamp) -> Option<Timestamp> {
+/// A system's review date, if this is its newest live grant.
+fn review_date(
+    state: &SettledState<'_>,
+    standings: &Standings<'_>,
+    id: GrantId,
+) -> Option<Timestamp> {
     let grant = state.grants.get(id)?;
     let subject = &grant.terms.subject;
-    let (current, _) = current_grant(state, grant.kind, subject, now)?;
-    if current != id {
+    if grant.ended.is_some_and(|(_, end)| end <= state.at) {
+        return None;
+    }
+    let mut live = standings.live_grants(grant.kind, subject, state.at);
+    let newest = live.rfind(|other| {
+        state
+            .grants
+            .get(other.id)
+            .is_some_and(|other| other.kind == grant.kind)
+    })?;
+    if newest.id != id {
         return None;
     }
     input::time(&approved_facts(state, grant.kind, subject, None).review_date).ok()

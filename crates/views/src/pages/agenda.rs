@@ -6,16 +6,16 @@ use maud::{Markup, html};
 
 use super::card::Card;
 use crate::SettledState;
-use crate::evidence::EvidenceList;
+use crate::evidence::EvidenceSummary;
 use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::{Event, Timeline};
 use crate::pages::{LinkStyle, parts, uses};
 use crate::status::{NOTHING_WAITS, StatusItem, StatusSection};
-use crate::text::{distance, escaped, plural};
-use crate::uses::UnauthorizedUse;
+use crate::text::{distance, escaped, plural, time_between};
+use crate::uses::{UnauthorizedUse, UnjudgedCalls, plural_uses};
 use crate::wording::names::Names;
-use crate::wording::progress::is_outgrown;
 use crate::wording::words;
+use althing::plan::outgrown::is_outgrown;
 use althing::{NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -29,7 +29,12 @@ pub struct Today<'a> {
     pub names: &'a Names<'a>,
     /// The member that the reader votes as.
     pub reader: Option<NodeId>,
+    pub timeline: &'a Timeline<'a>,
+    pub notices: &'a [Notice],
+    pub conflicts: &'a [EvidenceSummary],
     pub unauthorized: &'a [UnauthorizedUse],
+    pub unjudged: &'a [UnjudgedCalls],
+    pub needs_attention: bool,
     /// What only this server knows, such as pending stops.
     pub local: Markup,
     /// What a secretary has prepared.
@@ -49,29 +54,27 @@ struct OpenVotes {
 
 impl Today<'_> {
     pub fn page(&self) -> Markup {
-        let timeline = Timeline::of(self.state, self.state.at);
-        let notices = timeline.notices();
-        let votes = self.open_votes(&notices);
-        let recent = Vec::from_iter(timeline.recent_decisions());
+        let votes = self.open_votes(self.notices);
+        let recent = Vec::from_iter(self.timeline.recent_decisions());
         let decided = Vec::from_iter(recent.iter().map(|event| event.proposal.id));
         let others = if votes.awaiting_reader.is_empty() {
             "Open votes"
         } else {
             "Other open votes"
         };
-        let alerts = self.alerts(&notices);
+        let alerts = self.alerts(self.notices);
         let waiting = html! {
             (self.cards("A colleague objects to what you approved", &votes.disputed, "/proposals?status=open"))
             (self.cards(StatusSection::YOURS, &votes.awaiting_reader, "/review"))
             (self.drafts)
-            (self.tasks(&notices))
+            (self.tasks(self.notices))
             (self.cards(others, &votes.others, "/proposals?status=open"))
         };
         html! {
             (alerts)
             div.columns.today {
                 div {
-                    @if alerts.0.is_empty() && waiting.0.is_empty() { p.card.calm { (NOTHING_WAITS) } }
+                    @if !self.needs_attention && self.drafts.0.is_empty() { p.card.calm { (NOTHING_WAITS) } }
                     (waiting)
                     (self.cards("Decided in the last 30 days", &decided, "/proposals"))
                 }
@@ -82,6 +85,7 @@ impl Today<'_> {
                         a.stop href="/stop" { "Stop a system" }
                     }
                     (self.unauthorized())
+                    (self.unjudged())
                     (figures(&recent))
                 }
             }
@@ -122,13 +126,13 @@ impl Today<'_> {
 
     fn alerts(&self, notices: &[Notice]) -> Markup {
         let alarms = Vec::from_iter(notices.iter().filter(|notice| notice.topic.is_alarm()));
-        let evidence = EvidenceList::of(self.state).evidence;
+
         html! {
             (self.local)
             @for notice in alarms.iter().take(ALARMS) { (alarm(self.state, self.names, notice)) }
             @if alarms.len() > ALARMS { p { a href="/authorizations?sort=status" { (alarms.len() - ALARMS) " more" } } }
-            @for found in evidence.iter().filter(|found| !found.is_judged) {
-                div.alert { p { (escaped(&self.names.plain(&found.sentence))) } (button(&LINKS.evidence(found.seq), "See the conflict")) }
+            @for found in self.conflicts {
+                div.alert { p { (escaped(&found.sentence)) } (button(&LINKS.evidence(found.seq), "See the conflict")) }
             }
         }
     }
@@ -148,7 +152,11 @@ impl Today<'_> {
                 let proposal = self.state.proposals.get(notice.proposal_id);
                 proposal.is_some_and(|proposal| !self.names.is_cancelled(&proposal.content.action))
             }
-            Topic::Expired | Topic::Expiring | Topic::ReviewDue | Topic::Starting => true,
+            Topic::RevocationLapsed
+            | Topic::Expired
+            | Topic::Expiring
+            | Topic::ReviewDue
+            | Topic::Starting => true,
             _ => false,
         };
         let tasks = Vec::from_iter(notices.iter().filter(is_task));
@@ -174,19 +182,33 @@ impl Today<'_> {
         let is_review = notice.topic == Topic::ReviewDue;
         let is_late = notice.label == "overdue" || notice.topic == Topic::Expired;
         let when = match distance(now, notice.at) {
-            since if is_review && is_late => since.replace("ago", "overdue"),
+            _ if is_review && is_late => format!("{} overdue", time_between(now, notice.at)),
             _ if is_review && notice.at <= now => "today".to_owned(),
             distance => distance,
         };
         Some(html! {
             div.lede {
-                div { h4 { a href=(notice.link()) { (parts::said(&self.names.plain(&notice.headline))) } } }
+                div { h4 { a href=(notice.link()) { (parts::said(&notice.headline)) } } }
                 p.when.soon[!is_late].late[is_late] {
                     (when) small { @if is_review { (words::day(notice.at)) } @else { (parts::utc(notice.at)) } }
                 }
             }
             div.standing { p.soft { (escaped(&notice.detail)) } (remedies(notice)) }
         })
+    }
+
+    fn unjudged(&self) -> Markup {
+        html! {
+            @if !self.unjudged.is_empty() {
+                div.card {
+                    h3.label { "Could not be judged, last 30 days" }
+                    @for found in self.unjudged.iter().take(MOST) {
+                        p { (parts::said(&self.names.system(&found.name))) ": " (plural_uses(found.kind, found.calls)) }
+                    }
+                    @if self.unjudged.len() > MOST { p { a href=(uses::TABLE) { (self.unjudged.len() - MOST) " more" } } }
+                }
+            }
+        }
     }
 
     fn unauthorized(&self) -> Markup {
@@ -197,7 +219,7 @@ impl Today<'_> {
                     h3.label { (StatusSection::UNAUTHORIZED) ", last 30 days" }
                     (uses::denied(self.state.at, found))
                     @for item in found.iter().take(MOST).map(StatusItem::from) {
-                        p.use { a href=(item.subject.link(LINKS)) { (escaped(&self.names.explained(&item.sentence))) } }
+                        p.use { a href=(item.subject.link(LINKS)) { (escaped(&item.sentence)) } }
                     }
                     @if found.len() > MOST { p { a href="/authorizations?sort=-used" { (found.len() - MOST) " more" } } }
                     p { small { "From this server's records, not the shared ledger." } }
@@ -214,7 +236,7 @@ pub fn alarm(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
         .get(notice.proposal_id)
         .map(|proposal| Card::of(state, names, proposal));
     let reason = card.and_then(|card| match notice.topic {
-        Topic::ReviewFailed => card.objection(),
+        Topic::ReviewFailed | Topic::Returning => card.objection(),
         _ => card
             .cause()
             .map(|cause| format!("Reason for the freeze: {cause}")),
@@ -223,7 +245,7 @@ pub fn alarm(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
     html! {
         div.alert data-topic=(notice.topic.name()) {
             p {
-                a href=(notice.link()) { strong { (parts::said(&names.plain(&notice.headline))) } }
+                a href=(notice.link()) { strong { (parts::said(&notice.headline)) } }
                 @match notice.topic {
                     Topic::Frozen | Topic::FreezeEnding => { " until " (when) },
                     Topic::FreezeEnded => { " since " (when) },
@@ -234,6 +256,15 @@ pub fn alarm(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
             }
             (remedies(notice))
         }
+    }
+}
+
+/// What only this server knows, such as a ballot that the host has left out. Each has a label and a sentence.
+pub fn local_alerts(alerts: impl ExactSizeIterator<Item = (&'static str, String)>) -> Markup {
+    let more = alerts.len().saturating_sub(ALARMS);
+    html! {
+        @for (label, sentence) in alerts.take(ALARMS) { p.notice.open.local { strong { (label) } " " (escaped(&sentence)) } }
+        @if more > 0 { p { "And " (more) " more." } }
     }
 }
 

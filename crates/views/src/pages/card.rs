@@ -14,10 +14,11 @@ use crate::wording::consequences;
 use crate::wording::names::Names;
 use crate::wording::progress::{self, CANCELLED, OUTGROWN};
 use crate::wording::words::{self, shortened};
+use althing::plan::outgrown;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Decision, NodeId, ProposalKind, State, Timestamp};
+use althing::{Decision, NodeId, State, Timestamp};
 
 /// What a card in a list shows of the reasons. The proposal's page has all of them.
 const BRIEF_REASONS: usize = 4;
@@ -106,8 +107,9 @@ impl Card {
         for member in voters.chain([&mut view.summary.proposer]) {
             member.name = names.person(member.id);
         }
-        names.reword(&mut view.summary.preview);
-        view.summary.title = names.plain(&view.summary.title);
+
+        view.summary.preview.changes = words::table_rows(action, view.summary.preview.changes);
+        view.summary.title = words::title_of(names, &proposal.content);
         let mut consequences =
             Vec::from_iter(consequences::of_failure(state, names, proposal, state.at));
         let mut if_rejected = None;
@@ -125,19 +127,17 @@ impl Card {
         all_reasons.extend(reasons(&|node| names.person(node), proposal));
         Self {
             heading: view.summary.title.clone(),
-            effect: words::effect(state, names, proposal, &view.summary.preview.sentence),
+            effect: words::effect(state, names, proposal),
             changes: changed_facts(state, proposal),
             consequences,
             if_rejected,
             outlook,
             needed,
             decisive,
-            status: progress::named_freeze_status(state, proposal, state.at, &|node| {
-                names.person(node)
-            })
-            .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
-            .or_else(|| progress::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned()))
-            .or_else(|| progress::caveat(state, proposal).map(|text| words::with_approval(&text))),
+            status: progress::freeze_status(state, proposal, state.at, names)
+                .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
+                .or_else(|| outgrown::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned()))
+                .or_else(|| progress::caveat(state, proposal)),
             reasons: all_reasons,
             now: state.at,
             link: LinkStyle::Paths.proposal(proposal.id),
@@ -203,9 +203,9 @@ impl Card {
         )
     }
 
-    /// The proposer's words are the only explanation of a freeze that nobody has voted on.
+    /// The proposer's words are the only explanation of a stop that nobody has voted on.
     fn why(&self) -> Option<String> {
-        let is_urgent = self.view.summary.kind == ProposalKind::EmergencyFreeze;
+        let is_urgent = self.view.action.is_stop();
         (is_urgent && !self.view.description.is_empty())
             .then(|| shortened(&self.view.description, BRIEF_CHARS))
     }
@@ -402,16 +402,6 @@ impl Card {
     }
 }
 
-/// A proposal's rejections in words, each with its member.
-pub fn objections(
-    proposal: &ProposalState,
-    name_of: &dyn Fn(NodeId) -> String,
-) -> Vec<(NodeId, String)> {
-    rejections(name_of, proposal)
-        .map(|reason| (reason.member, reason.single_line()))
-        .collect()
-}
-
 /// The rejections that were recorded after an entry, in words.
 pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64) -> Vec<String> {
     rejections(&|node| names.person(node), proposal)
@@ -444,7 +434,7 @@ fn earlier_rejections(state: &State, names: &Names<'_>, proposal: &ProposalState
     let earlier = identical
         .into_iter()
         .rev()
-        .filter(|earlier| earlier.entry < proposal.entry && progress::lacks_voters(state, earlier));
+        .filter(|earlier| earlier.entry < proposal.entry && outgrown::lacks_voters(state, earlier));
     let voters = |vote: &ProposalState| {
         let electorate = vote.electorate.iter();
         Vec::from_iter(

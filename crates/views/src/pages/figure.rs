@@ -3,9 +3,8 @@
 use maud::{Markup, html};
 
 use crate::SettledState;
-use crate::model::timeline::Standing;
 use crate::pages::uses::{TABLE, summary};
-use crate::uses::{ChartDay, chart_of};
+use crate::uses::{ChartDay, DayStanding, chart_of};
 use crate::wording::words;
 use althing::Timestamp;
 use althing::records::{DailyUses, UsedName};
@@ -28,7 +27,7 @@ const LABELLED: usize = 4;
 /// The start of a new standing.
 pub(crate) struct Change {
     pub(crate) at: Timestamp,
-    pub(crate) standing: Standing,
+    pub(crate) standing: DayStanding,
     /// One or two words, such as "revoked".
     pub(crate) label: &'static str,
 }
@@ -83,7 +82,7 @@ pub(crate) fn figure(
             p.days { span { (words::day(start)) } span { "today" } }
             figcaption {
                 @if let Some(total) = total { strong { (total) } " " a href=(TABLE) { "Download as CSV" } br; }
-                "The strip is green while it was allowed, red while it was frozen, and grey without an approval."
+                "The strip is green while it was allowed, red while it was frozen or blocked, and grey without an approval."
             }
         }
     }
@@ -121,8 +120,8 @@ fn strip(axis: &Axis, changes: &[Change], top: u64) -> Markup {
         rect.all y=(top) width="100%" height=(STRIP) {}
         @for (change, end) in changes.iter().zip(ends.chain([WIDTH])) {
             @let x = axis.x(change.at);
-            @if change.standing != Standing::NotAllowed && end > 0 {
-                rect.good[change.standing == Standing::Allowed].bad[change.standing == Standing::Frozen]
+            @if change.standing != DayStanding::None && end > 0 {
+                rect.good[change.standing == DayStanding::Authorized].bad[change.standing == DayStanding::Frozen]
                     x=(percent(x)) y=(top) width=(percent(end.saturating_sub(x).max(4))) height=(STRIP) {}
             }
         }

@@ -9,7 +9,9 @@ use crate::authorizations::FreezeView;
 use crate::forms::rows::{FILE, HAS_RULES, RULE, RULE_KINDS, Row};
 use crate::forms::{FieldInput, FormField, NARROWS, ProposalForm, fields, invitation};
 use crate::text::escaped;
+use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
+use crate::wording::vocabulary::Vocabulary;
 
 /// The whole form, filled in. It is posted, because a draft can be longer than a proxy's limit for URLs.
 pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalForm) -> Markup {
@@ -83,7 +85,12 @@ fn choices(
             .collect(),
         FieldInput::Freeze => FreezeView::all(state, None)
             .into_iter()
-            .map(|freeze| (freeze.target.to_string(), names.plain(&freeze.sentence)))
+            .map(|freeze| {
+                (
+                    freeze.target.to_string(),
+                    frozen_until(Vocabulary::Board(names), &freeze.target, freeze.until),
+                )
+            })
             .collect(),
         _ if field.name == "target" => {
             let subjects: BTreeSet<_> = state

@@ -137,8 +137,9 @@ pub fn describe(
         approved_facts(state, kind, &terms.subject, None).replaced_by(&facts)
     });
     let terms = std::mem::take(&mut preview.sentence);
-    preview.sentence = words::drafted(state, &names, draft, &terms);
-    names.reword(&mut preview);
+    preview.changes = words::table_rows(&draft.action, preview.changes);
+    preview.sentence = words::drafted(state, &names, &draft.action, &draft.parameters);
+
     preview.warnings.extend(consequences::of_draft(
         state,
         &names,
@@ -161,7 +162,7 @@ impl CheckedDraft {
         draft: &ProposalDraft,
         mut signing: Signing,
     ) -> Result<Self, String> {
-        check(state, draft, signing.server_member()).map_err(|problem| names.plain(&problem))?;
+        check(state, draft, signing.server_member())?;
         signing.propose(draft);
         let (preview, case) = describe(state, names, draft);
         let rules = state.constitution.rules(&state.policy, &draft.action);

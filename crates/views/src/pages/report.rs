@@ -14,10 +14,9 @@ use crate::model::review::would_continue;
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE};
 use crate::text::{escaped, plural, time};
-use crate::uses::{ChartDay, date, denied_of, in_words, sum};
+use crate::uses::{ChartDay, by_reason, date, denied_of, sum};
+use crate::wording::members;
 use crate::wording::names::Names;
-use crate::wording::words::with_approval;
-use althing::GrantKind;
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{GroupOutcome, duration};
 use althing::records::{UseCounts, day_before};
@@ -66,11 +65,11 @@ impl Period {
 /// A report. `uses` covers its period, and is `None` if the records are not for the reader, or are not intact.
 pub struct Report<'a> {
     pub authorizer: &'a Authorizer,
-    pub names: &'a Names<'a>,
+    pub names: Names<'a>,
     pub period: Period,
-    pub uses: Option<&'a UseCounts>,
+    pub uses: Option<UseCounts>,
     /// `None` if the reader may not see the records.
-    pub integrity: Option<&'a Integrity>,
+    pub integrity: Option<Integrity>,
     /// What the members have confirmed of each stop in the period.
     pub outcomes: BTreeMap<ProposalId, GroupOutcome>,
 }
@@ -117,10 +116,9 @@ impl Report<'_> {
         let mut decided: Vec<Decided<'_>> =
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
         decided.sort_by_key(|(at, _)| *at);
-        let mut systems = systems(self.authorizer, self.uses, last, None);
+        let mut systems = systems(self.authorizer, self.uses.as_ref(), last, None);
         sort(state, &mut systems, "name", false);
-        let settled =
-            SettledState::at_hand(&self.authorizer.view().state, state, self.authorizer.now());
+        let settled = SettledState::of(self.authorizer);
         let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
         html! {
             div.report {
@@ -134,21 +132,21 @@ impl Report<'_> {
                 h3 { "Members" }
                 (self.members(&decided))
                 h3 { "Inventory on " (date(last)) }
-                (table(self.names, &systems, &headings, false))
+                (table(&self.names, &systems, &headings, false))
                 h3 { "Decisions" }
                 @if decided.is_empty() { p { "None in this period." } } @else {
-                    div.cards { @for (_, proposal) in &decided { article { (Card::of(&settled, self.names, proposal).complete()) } } }
+                    div.cards { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal).complete()) } } }
                 }
                 h3 { "Revocations and freezes" }
                 (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
                 p.quiet { "Time to stop runs from the decision's entry in the ledger until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
                 h3 { "Use" }
-                @match self.uses {
-                    Some(uses) => (usage(uses, self.names, self.period)),
+                @match &self.uses {
+                    Some(uses) => (usage(uses, &self.names, self.period)),
                     None if self.integrity.is_some() => p.notice.bad { "Use is not included, because the records fail verification." },
                     None => p.notice.open { "Use is not included: your login can't read this server's records." },
                 }
-                @if let Some(integrity) = self.integrity { p.quiet { (integrity.coverage) } }
+                @if let Some(integrity) = &self.integrity { p.quiet { (integrity.coverage) } }
                 h3 { "Verifying this report" }
                 (self.head())
             }
@@ -218,6 +216,7 @@ impl Report<'_> {
     }
 
     fn stops(&self, decided: &[Decided<'_>]) -> Markup {
+        let standings = self.authorizer.standings();
         let mut rows = Vec::new();
         for (index, &(at, proposal)) in decided
             .iter()
@@ -226,15 +225,9 @@ impl Report<'_> {
         {
             let action = &proposal.content.action;
             let (target, cause, end) = match (action, action.revokes()) {
-                (_, Some((_, terms))) => {
-                    let state = self.authorizer.state();
-                    let state = SettledState::at_hand(state, state, Timestamp::MAX);
-                    let ids = GrantKind::ALL
-                        .iter()
-                        .flat_map(|kind| state.grants.of(*kind, &terms.subject));
-                    let mut endings =
-                        ids.filter_map(|id| state.ending(*id, state.grants.get(*id)?));
-                    let cause = match endings.any(|(by, _)| by == proposal.id) {
+                (_, Some((kind, terms))) => {
+                    let mut grants = standings.grants(kind, &terms.subject, at);
+                    let cause = match grants.any(|grant| grant.ended_by == Some(proposal.id)) {
                         true => "revoked",
                         false => "the revocation ended no approval",
                     };
@@ -279,7 +272,7 @@ impl Report<'_> {
                     td { (time(proposal.opened_at)) }
                     td { (time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
-                    td { @if let Some(outcome) = self.outcomes.get(&proposal.id) { (escaped(&self.names.plain(&outcome.to_string()))) } }
+                    td { @if let Some(outcome) = self.outcomes.get(&proposal.id) { (escaped(&members::confirmations(&self.names, outcome))) } }
                     td { @if self.uses.is_some() { (denied) } @else { "not included" } }
                 }
             });
@@ -289,7 +282,7 @@ impl Report<'_> {
 
     /// The number of calls that this installation denied between two times.
     fn denied(&self, covers: impl Fn(&Subject) -> bool, from: Timestamp, end: Timestamp) -> u64 {
-        let all = self.uses.into_iter().flat_map(|uses| uses.enforcements());
+        let all = self.uses.iter().flat_map(|uses| uses.enforcements());
         all.filter(|(subject, _)| covers(subject))
             .map(|(_, events)| events.denied_since(from) - events.denied_since(end))
             .fold(0, u64::saturating_add)
@@ -357,7 +350,7 @@ fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
     let rows = html! {
         @for (name, used) in &uses.names {
             @let reasons = sum(used.days.values());
-            tr { th scope="row" { (said(&names.system(&name.name))) } td { (reasons.values().sum::<u64>()) } td { (with_approval(&in_words(&denied_of(&reasons)))) } }
+            tr { th scope="row" { (said(&names.system(&name.name))) } td { (reasons.values().sum::<u64>()) } td { (by_reason(&denied_of(&reasons), "approval")) } }
         }
     };
     html! {

@@ -7,11 +7,14 @@ use super::figure::{Change, figure};
 use crate::SettledState;
 use crate::model::inventory::system_kind;
 use crate::model::outcome::Outcome;
-use crate::model::timeline::{Event, EventKind, Standing, Timeline, system_of};
+use crate::model::standing::{KINDS, charted, live_grants};
+use crate::model::timeline::{Event, EventKind, Timeline, system_of};
 use crate::pages::{LinkStyle, links, parts};
 use crate::text::{distance, escaped};
+use crate::uses::DayStanding;
 use crate::wording::names::Names;
 use crate::wording::words::{self, shortened};
+use althing::authorization::{LocalDenial, Standings};
 use althing::records::{UseCounts, UsedName};
 use althing::{Action, GrantKind, Subject, Timestamp};
 
@@ -27,8 +30,7 @@ pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) ->
     };
     match event.kind {
         EventKind::VoteEnds(_) => {
-            let sentence = timeline.state.preview_of(event.proposal).sentence;
-            let effect = words::effect(timeline.state, names, event.proposal, &sentence);
+            let effect = words::effect(timeline.state, names, event.proposal);
             format!("Vote closes: {effect}")
         }
         EventKind::GrantStarts => format!("Approval begins: {name}"),
@@ -46,6 +48,10 @@ pub struct Story<'a> {
     timeline: &'a Timeline<'a>,
     subject: &'a Subject,
     events: Vec<Event<'a>>,
+    /// The group's decisions alone, which the history consists of.
+    decided: Standings<'a>,
+    /// What holds at this installation, past and future.
+    here: Standings<'a>,
 }
 
 impl<'a> Story<'a> {
@@ -61,48 +67,76 @@ impl<'a> Story<'a> {
             timeline,
             subject,
             events: timeline.of_system(subject),
+            decided: Standings::of(state),
+            here: timeline.standings(),
         }
     }
 
-    fn standing(&self, at: Timestamp) -> Standing {
-        self.timeline.standing(self.subject, at)
-    }
-
-    /// The standing that an event brings, if it differs from the one before.
-    fn change(&self, event: &Event<'_>) -> Option<Standing> {
-        let before = Timestamp::from_micros(event.at.as_micros().checked_sub(1)?)?;
-        let after = self.standing(event.at);
+    /// What held just before an event and what holds after it, if they differ.
+    fn transition(&self, standings: &Standings<'_>, event: &Event<'_>) -> Option<[DayStanding; 2]> {
         let can_change = match event.kind {
             EventKind::VoteEnds(outcome) => outcome == Outcome::Passed,
             kind => kind != EventKind::ReviewDue,
         };
-        (can_change && self.standing(before) != after).then_some(after)
+        if !can_change {
+            return None;
+        }
+
+        let just_before = Timestamp::from_micros(event.at.as_micros().checked_sub(1)?)?;
+        let [before, after] =
+            [just_before, event.at].map(|at| charted(live_grants(standings, self.subject, at)));
+        (before != after).then_some([before, after])
     }
 
-    /// As [`change`](Self::change), if the system starts or stops. An approval that begins during a freeze does neither.
-    fn start_or_stop(&self, event: &Event<'_>) -> Option<Standing> {
-        let before = Timestamp::from_micros(event.at.as_micros().checked_sub(1)?)?;
-        let after = self.change(event)?;
-        [self.standing(before), after]
-            .contains(&Standing::Allowed)
+    /// What a past event changed for the whole group.
+    fn change(&self, event: &Event<'_>) -> Option<DayStanding> {
+        self.transition(&self.decided, event)
+            .map(|[_, after]| after)
+    }
+
+    /// What holds here after an event that starts or stops the system. An approval during a freeze does neither.
+    fn start_or_stop(&self, event: &Event<'_>) -> Option<DayStanding> {
+        let [before, after] = self.transition(&self.here, event)?;
+        [before, after]
+            .contains(&DayStanding::Authorized)
             .then_some(after)
+    }
+
+    /// The block or unrecorded stop that keeps the system from running here now.
+    fn local_stop(&self) -> Option<Change> {
+        let grants = live_grants(&self.here, self.subject, self.state.at);
+        let cause = grants
+            .iter()
+            .find_map(|grant| grant.local_denial())?
+            .clone();
+        let standing = charted(grants);
+        (standing != DayStanding::Authorized).then_some(Change {
+            at: cause.since.unwrap_or(self.state.at),
+            standing,
+            label: match cause.local {
+                Some(LocalDenial::Blocked) => "Blocked",
+                _ => "Stopped",
+            },
+        })
     }
 
     /// How it came to stand as it does, and when that will change.
     pub fn lead(&self) -> Markup {
-        let mut changes = self
+        let last = self
             .events
             .iter()
-            .filter(|event| self.change(event).is_some());
-        let last = changes.clone().rfind(|event| event.is_past);
-        let next = changes.find(|event| !event.is_past && self.start_or_stop(event).is_some());
+            .rfind(|event| event.is_past && self.change(event).is_some());
+        let grants = KINDS.map(|kind| self.here.grant_ids(kind, self.subject));
+        let next = self
+            .here
+            .next_change(&grants.concat(), self.state.at.max(self.state.now));
         html! {
             @if let Some(event) = last { (escaped(&self.cause(event))) " " }
-            @if let Some(event) = next {
+            @if let Some(change) = next {
                 span.soft {
                     "Unless someone acts, it "
-                    @if self.standing(event.at) == Standing::Allowed { "may run from " } @else { "stops on " }
-                    (parts::utc(event.at)) "."
+                    @if change.allows { "may run from " } @else { "stops on " }
+                    (parts::utc(change.at)) "."
                 }
             }
         }
@@ -117,7 +151,7 @@ impl<'a> Story<'a> {
             (EventKind::FreezeEnds, _) | (_, Action::LiftFreeze { .. }) => "Unfrozen",
             (_, Action::EmergencyFreeze { .. }) => "Frozen",
             _ if action.revokes().is_some() => "Revoked",
-            _ if self.standing(event.at) == Standing::NotAllowed => "Replaced",
+            _ if self.change(event) == Some(DayStanding::None) => "Replaced",
             _ => "Approved",
         }
     }
@@ -155,12 +189,18 @@ impl<'a> Story<'a> {
                 label: self.verb(event),
             })
         });
+        let mut changes = Vec::from_iter(changes);
+        if let Some(stop) = self.local_stop() {
+            changes.retain(|change| change.at < stop.at);
+            changes.push(stop);
+        }
+
         let name = UsedName {
             kind: system_kind(kind),
             name: self.subject.to_string(),
         };
         let uses = uses.and_then(|uses| uses.names.get_key_value(&name));
-        figure(self.state, &Vec::from_iter(changes), uses)
+        figure(self.state, &changes, uses)
     }
 
     /// What will happen unless someone acts, the next event first.
@@ -201,8 +241,8 @@ impl<'a> Story<'a> {
                         p {
                             a href=(link) { (escaped(&caption(self.timeline, self.names, event))) }
                             @match self.start_or_stop(event) {
-                                Some(Standing::Allowed) if event.is_past => " — it could run from then",
-                                Some(Standing::Allowed) => " — it may run from then",
+                                Some(DayStanding::Authorized) if event.is_past => " — it could run from then",
+                                Some(DayStanding::Authorized) => " — it may run from then",
                                 Some(_) if event.is_past => " — it stopped",
                                 Some(_) => " — it stops",
                                 None => {},

@@ -6,10 +6,9 @@ use super::links::LinkStyle;
 use super::parts::said;
 use crate::SettledState;
 use crate::uses::{
-    ChartDay, DayStanding, UnauthorizedUse, chart_of, chart_of_denied, date, denied_of, in_words,
+    ChartDay, DayStanding, UnauthorizedUse, by_reason, chart_of, chart_of_denied, date, denied_of,
     plural_uses, sum,
 };
-use crate::wording::words::with_approval;
 use althing::records::{DailyUses, UseCounts, UsedName};
 use althing::{GrantKind, Subject, Timestamp};
 
@@ -113,7 +112,7 @@ pub(crate) fn summary(kind: GrantKind, uses: &DailyUses) -> String {
         true => format!("{made} in the last 90 days, all of them allowed."),
         false => {
             let count: u64 = denied.values().sum();
-            let why = with_approval(&in_words(&denied));
+            let why = by_reason(&denied, "approval");
             format!("{made} in the last 90 days; {count} were not allowed: {why}.")
         }
     }

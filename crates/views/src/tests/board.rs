@@ -1,5 +1,6 @@
 //! Freeze progress, warnings, and the parts of forms that a board fills in.
 
+use crate::wording::names::Names;
 use althing::testing::{TestGroup, actions};
 use althing::{Action, GrantKind, Policy, ProposalKind};
 use serde_json::json;
@@ -25,11 +26,18 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
     let mut group = TestGroup::of(&[1, 1, 1, 1, 1]);
     group.pass(&[0, 1], actions::freeze("first", 1));
     let freeze = group.propose(2, actions::freeze("second", 1));
-    let status = |group: &TestGroup| freeze_status(&group.state, group.proposal(freeze), group.now);
+    let status = |group: &TestGroup| {
+        freeze_status(
+            &group.state,
+            group.proposal(freeze),
+            group.now,
+            &Names::of(&group.state),
+        )
+    };
     approve(&mut group, &[2], freeze);
     assert_eq!(
         status(&group).unwrap(),
-        "Not frozen yet: 1 more approving vote needed, from member-3 or member-4."
+        "Not frozen yet. Needs one more approval, from member-3 or member-4."
     );
     // With one more, member-1 would complete a majority.
     approve(&mut group, &[0], freeze);
@@ -56,8 +64,15 @@ fn a_freeze_tells_of_a_new_members_twin_and_of_one_that_is_in_force() {
     group.pass(&[0, 1, 2, 3, 4, 5], admission);
     let second = group.propose(6, actions::freeze("triage", 1));
     approve(&mut group, &[6, 1], second);
-    let status =
-        |group: &TestGroup, id| freeze_status(&group.state, group.proposal(id), group.now).unwrap();
+    let status = |group: &TestGroup, id| {
+        freeze_status(
+            &group.state,
+            group.proposal(id),
+            group.now,
+            &Names::of(&group.state),
+        )
+        .unwrap()
+    };
     assert!(status(&group, first).ends_with("another freeze of it: sign Stop again."));
     assert!(status(&group, second).contains("Ask member-0, who approved an earlier"));
     approve(&mut group, &[0], second);

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::model::timeline::Timeline;
 use althing::rules::statements::{Ballot, KeyRotation, Proposal};
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
@@ -18,8 +19,8 @@ use crate::pages::card::Card;
 use crate::search::search;
 use crate::status::StatusView;
 use crate::wording::names::{Names, PersonName, spelled_out};
-use crate::wording::progress::can_be_proposed_again;
 use althing::guards::Hazard;
+use althing::plan::outgrown::can_be_proposed_again;
 
 pub(super) fn propose(group: &mut TestGroup, action: Action, parameters: Value) -> ProposalId {
     let proposal = Proposal {
@@ -56,11 +57,18 @@ pub(super) fn vote(
 
 pub(super) fn today(group: &TestGroup) -> String {
     let (state, names) = (settled(group), Names::of(&group.state));
+    let timeline = Timeline::for_notices(&state);
+    let notices = timeline.notices(&names);
     Today {
         state: &state,
         names: &names,
         reader: Some(group.id(1)),
+        timeline: &timeline,
+        notices: &notices,
+        conflicts: &[],
         unauthorized: &[],
+        unjudged: &[],
+        needs_attention: !notices.is_empty(),
         local: maud::html! {},
         drafts: maud::html! {},
         unrecorded: &|_| None,

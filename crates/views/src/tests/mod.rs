@@ -3,6 +3,7 @@
 mod authorizations;
 mod board;
 mod cards;
+mod crossing;
 mod forms;
 mod headers;
 mod history;

@@ -264,7 +264,8 @@ fn an_open_freeze_says_that_it_is_not_in_force() {
     let state = settled(&group);
     let status = StatusView::of(&state, None, None);
     let sections = status.sections_in(&state, &Names::of(&group.state));
-    let line = "Not frozen yet: 1 more approving vote needed, from member-1 or member-2.";
+    let line = "Not frozen yet. Needs one more approval, from member-1 or member-2. \
+        Proposed by member-0: “emergency-freeze”";
     assert_eq!(sections[0].items[0].remark, line);
     let page = today::page_with(&status, &sections, LinkStyle::Paths).into_string();
     assert!(page.contains(line), "{page}");

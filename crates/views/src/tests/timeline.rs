@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use althing::authorization::Question;
+use crate::SettledState;
+use althing::authorization::{Permission, Question};
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
@@ -21,7 +22,7 @@ use crate::model::notices::{Notice, Topic, known, unsent};
 use crate::model::outcome::Outcome;
 use crate::model::register::same_again;
 use crate::model::review::Conclusion;
-use crate::model::timeline::{Standing, Timeline};
+use crate::model::timeline::Timeline;
 use crate::pages::story::Story;
 use crate::status::StatusView;
 use crate::uses::date;
@@ -31,7 +32,7 @@ use crate::wording::names::Names;
 const HOUR: u64 = 3_600;
 
 fn notices(group: &TestGroup) -> Vec<Notice> {
-    Timeline::of(&group.state, group.now).notices()
+    Timeline::of(&settled(group)).notices(&Names::of(&group.state))
 }
 
 fn topics(group: &TestGroup) -> Vec<Topic> {
@@ -99,10 +100,7 @@ fn a_freeze_warns_says_when_it_has_ended_and_keeps_its_reason() {
     group.wait_days(100);
     assert_eq!(topics(&group), []);
     let (state, names) = (settled(&group), Names::of(&group.state));
-    let (timeline, subject) = (
-        Timeline::of(&group.state, group.now),
-        actions::model("sepsis"),
-    );
+    let (timeline, subject) = (Timeline::of(&state), actions::model("sepsis"));
     let story = Story::new(&state, &names, &timeline, &subject);
     let figure = story.figure(GrantKind::Model, None).into_string();
     for label in [">Approved, ", ">Frozen, ", ">Unfrozen, "] {
@@ -201,7 +199,11 @@ fn a_reminder_has_the_names_the_effect_and_the_warnings_of_the_card() {
     );
     group.wait_days(4);
     let (state, names) = (settled(&group), Names::of(&group.state));
-    let worded = Timeline::of(&state, state.at).worded_notices(&names);
+    let worded = Vec::from_iter(
+        notices(&group)
+            .iter()
+            .map(|notice| notice.with_warnings(&state, &names)),
+    );
     assert_eq!(worded[0].topic, Topic::Reminder);
     let status = StatusView::of(&state, None, None).sections_in(&state, &names);
     let item = &status[0].items[0];
@@ -212,7 +214,7 @@ fn a_reminder_has_the_names_the_effect_and_the_warnings_of_the_card() {
         for expected in [
             "The model 分診 may run",
             "2031-01-01",
-            "member-2, member-3 and member-4",
+            "member-2, member-3",
             "The running version of 分診 stops at the deciding vote",
         ] {
             assert!(text.contains(expected) && !text.contains('%'), "{text}");
@@ -253,7 +255,7 @@ fn an_approval_that_begins_during_a_freeze_stops_nothing() {
     group.pass(&[0, 1], Action::AuthorizeModel(terms));
     group.pass(&[0, 1], actions::freeze("sepsis", 3));
     let (state, names) = (settled(&group), Names::of(&group.state));
-    let timeline = Timeline::of(&group.state, group.now);
+    let timeline = Timeline::of(&state);
     let subject = actions::model("sepsis");
     let story = Story::new(&state, &names, &timeline, &subject);
     let text = story.lead().into_string() + &story.future().into_string();
@@ -649,7 +651,8 @@ proptest! {
             }
             group.wait(step.hours * HOUR);
             group.wait_days(if number % 3 == 2 { pause } else { 0 });
-            let [short, whole] = [Timeline::for_notices, Timeline::of].map(|of| of(&group.state, group.now).notices());
+            let state = settled(&group);
+            let [short, whole] = [Timeline::for_notices, Timeline::of].map(|of| of(&state).notices(&Names::of(&state)));
             prop_assert_eq!(format!("{short:?}"), format!("{whole:?}"));
         }
     }
@@ -664,7 +667,8 @@ proptest! {
             }
             group.wait(step.hours * HOUR);
         }
-        let announced = Timeline::of(&group.state, group.now);
+        let state = settled(&group);
+        let announced = Timeline::of(&state);
         let hours = (0..22 * 24).step_by(4).map(|hours| group.now.saturating_add(Seconds::new(hours * HOUR).unwrap()));
         let moments = Vec::from_iter(hours.map(|at| (at, group.state.settled(at))));
         for (kind, subject) in systems() {
@@ -672,14 +676,14 @@ proptest! {
                 ["icu", "children"].map(|ward| is_allowed(state, kind, &subject, ward, *at))
             };
             for (before, after) in moments.iter().zip(&moments[1..]) {
-                prop_assert_eq!(announced.standing(&subject, after.0) == Standing::Allowed, answers(after)[0]);
+                prop_assert_eq!(announced.standings().permission(kind, &subject, after.0) == Permission::Allowed, answers(after)[0]);
                 if answers(before) == answers(after) {
                     continue;
                 }
                 let mut causes = announced.of_system(&subject);
                 causes.retain(|event| before.0 < event.at && event.at <= after.0 && !event.is_past);
                 prop_assert!(!causes.is_empty(), "{subject} changes by {}, without an event", after.0);
-                let notices = Timeline::of(&before.1, before.0).notices();
+                let notices = Timeline::of(&SettledState::new(&before.1, before.0)).notices(&Names::of(&before.1));
                 let was_told = notices.iter().any(|notice| causes.iter().any(|event| event.proposal.id == notice.proposal_id));
                 prop_assert!(was_told, "{subject} changes by {}, without a notice", after.0);
             }

@@ -10,18 +10,15 @@ use std::sync::OnceLock;
 use percent_encoding::percent_decode_str;
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::progress::offered_key;
-use super::words;
 use crate::input;
 use crate::model::facts::{SYSTEM, member_name, system_name};
 use crate::model::inventory::short_name;
 use crate::model::subjects::subject_for;
-use althing::rules::preview::Preview;
+use althing::plan::outgrown::offered_key;
+use althing::rules::action::FreezeTarget;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
-use althing::{
-    Action, Digest, GrantKind, NodeId, ProposalKind, ProposalStatus, State, Subject, Timestamp,
-};
+use althing::{Action, Digest, GrantKind, NodeId, ProposalKind, ProposalStatus, State, Subject};
 
 /// A person as an inviter types them: `Åsa Lind` is the member `asa-lind`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -332,18 +329,26 @@ impl<'a> Names<'a> {
         self.people.clone()
     }
 
-    /// The display name for a word such as `asa-lind`. Without a hyphen, it may be an ordinary word.
-    fn person_named(&self, word: &str) -> Option<String> {
-        if !word.contains('-') {
-            return None;
+    /// The display name of the member that the ledger calls `name`, such as `asa-lind`.
+    pub fn person_named(&self, name: &str) -> String {
+        let members = &self.state.members;
+        let former = || {
+            members
+                .ever()
+                .find(|(_, member)| member.name.as_str() == name)
+        };
+        match members.named(name).or_else(former) {
+            Some((node, _)) => self.person(node),
+            None => name.to_owned(),
         }
-        let mut named = self
-            .state
-            .members
-            .ever()
-            .filter(|(_, member)| member.name.as_str() == word);
-        let (node, _) = self.state.members.named(word).or_else(|| named.next())?;
-        Some(self.person(node))
+    }
+
+    /// The name of what a freeze applies to, within a sentence.
+    pub fn target(&self, target: &FreezeTarget) -> String {
+        match target {
+            FreezeTarget::Everything => "everything".to_owned(),
+            FreezeTarget::Subject(subject) => self.system(subject.as_str()),
+        }
     }
 
     /// A system's name. Its identifier follows unless the name spells it, so that a name can't hide what is meant.
@@ -366,41 +371,5 @@ impl<'a> Names<'a> {
             (_, true) if short != id => format!("{name} ({kind} {short})"),
             _ => format!("{name} ({short})"),
         }
-    }
-
-    /// Puts the warnings and changes of a preview into [plain](Self::plain) words.
-    pub fn reword(&self, preview: &mut Preview) {
-        for warning in &mut preview.warnings {
-            *warning = self.explained(warning);
-        }
-        for change in &mut preview.changes {
-            change.what = self.explained(&change.what);
-        }
-    }
-
-    /// As [`plain`](Self::plain), and in the board's terms. Not for a text that a member wrote, such as a title.
-    pub fn explained(&self, sentence: &str) -> String {
-        self.plain(&words::with_approval(sentence))
-    }
-
-    /// A sentence of the library, with names for identifiers and members, and dates for timestamps.
-    pub fn plain(&self, sentence: &str) -> String {
-        let reworded = sentence.split(' ').map(|word| {
-            let core = match self.known_name(word).is_some() {
-                true => word,
-                false => word.strip_suffix([',', '.', ':', ';']).unwrap_or(word),
-            };
-            let end = &word[core.len()..];
-            if self.known_name(core).is_some() || short_name(core) != core {
-                self.system(core) + end
-            } else if let Ok(at) = core.parse::<Timestamp>() {
-                words::moment(at) + end
-            } else if let Some(person) = self.person_named(core) {
-                person + end
-            } else {
-                word.to_owned()
-            }
-        });
-        Vec::from_iter(reworded).join(" ")
     }
 }

@@ -1,6 +1,5 @@
 //! What a vote still needs, and what voters should know before they sign.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use super::names::Names;
@@ -8,17 +7,13 @@ use super::words;
 use crate::SettledState;
 use crate::model::outcome::Outcome;
 use crate::proposals::ProposalView;
-use crate::text::plural;
 use althing::guards::Hazard;
-use althing::ledger::signing::ProposalDraft;
 use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::rules::tally::{OtherVotes, Shortfall};
 use althing::values::share::Share;
-use althing::{
-    Action, Decision, Member, NodeId, ProposalKind, ProposalStatus, PublicKey, State, Timestamp,
-};
+use althing::{Action, Decision, NodeId, ProposalStatus, State, Timestamp};
 
 /// The least weight up to `total` that is enough.
 fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
@@ -41,15 +36,6 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
         Some(end) => end.decision.as_ref().map_or(0, |count| count.reject),
         None => state.tally(proposal).reject,
     };
-    thresholds_against(state, proposal, total, rejecting)
-}
-
-fn thresholds_against(
-    state: &State,
-    proposal: &ProposalState,
-    total: u64,
-    rejecting: u64,
-) -> (u64, Option<u64>) {
     let mut rules = proposal.rules.clone();
     if proposal.ended.is_none() {
         rules.extend(
@@ -122,41 +108,12 @@ pub fn outlook(state: &State, proposal: &ProposalState) -> String {
     }
 }
 
-/// Until when the member's approval of a freeze counts only as part of a majority.
-fn rests_until(member: &Member, at: Timestamp) -> Option<Timestamp> {
-    let end = member
-        .last_minority_freeze()?
-        .saturating_add(State::BRAKE_REST);
-    (at < end).then_some(end)
-}
-
-/// The fewest approvals that add up to `missing`, and everyone who can be one of so few.
-fn fewest(missing: u64, mut members: Vec<(NodeId, u64)>) -> Option<(usize, Vec<NodeId>)> {
-    members.sort_by_key(|(_, weight)| Reverse(*weight));
-    let mut heaviest = 0;
-    for (index, (_, weight)) in members.iter().enumerate() {
-        if heaviest + weight >= missing {
-            let enough = members
-                .iter()
-                .filter(|(_, weight)| heaviest + weight >= missing);
-            return Some((index + 1, enough.map(|(node, _)| *node).collect()));
-        }
-        heaviest += weight;
-    }
-    None
-}
-
-/// For an open freeze: "Not frozen yet: 1 more approval needed, from …".
-pub fn freeze_status(state: &State, proposal: &ProposalState, at: Timestamp) -> Option<String> {
-    named_freeze_status(state, proposal, at, &|node| state.members.name_of(node))
-}
-
-/// As [`freeze_status`], with other names for the members.
-pub fn named_freeze_status(
+/// For an open freeze: "Not frozen yet. Needs one more approval, from bea or cid."
+pub fn freeze_status(
     state: &State,
     proposal: &ProposalState,
     at: Timestamp,
-    name_of: &dyn Fn(NodeId) -> String,
+    names: &Names<'_>,
 ) -> Option<String> {
     let target = frozen_target(proposal).filter(|_| proposal.ended.is_none())?;
     let mut in_force = state.grants.freezes(at);
@@ -165,10 +122,15 @@ pub fn named_freeze_status(
     if is_frozen {
         return Some("Frozen already by another vote. This one could only extend that.".to_owned());
     }
-    let needed = approvals_needed(state, proposal, name_of)?;
+    let needed = match Prospect::of(state, proposal) {
+        Prospect::CannotPass { is_opposed: false } => {
+            "Not frozen: too few of this vote's members are left. Propose it again.".to_owned()
+        }
+        open => format!("Not frozen yet. {}", prospect(&open, names)),
+    };
     let twins = state.proposals.open();
     let twins = twins.filter(|twin| twin.id != proposal.id && frozen_target(twin) == Some(target));
-    let notes = BTreeSet::from_iter(twins.filter_map(|twin| split_note(proposal, twin, name_of)));
+    let notes = BTreeSet::from_iter(twins.filter_map(|twin| split_note(proposal, twin, names)));
     Some(
         notes
             .into_iter()
@@ -184,11 +146,7 @@ fn frozen_target(proposal: &ProposalState) -> Option<&FreezeTarget> {
 }
 
 /// A member who joined after a freeze was proposed has to open another, and the approvals of the two don't add up.
-fn split_note(
-    proposal: &ProposalState,
-    twin: &ProposalState,
-    name_of: &dyn Fn(NodeId) -> String,
-) -> Option<String> {
+fn split_note(proposal: &ProposalState, twin: &ProposalState, names: &Names<'_>) -> Option<String> {
     let approves = |vote: &ProposalState, node: &NodeId| {
         let cast = vote
             .electorate
@@ -204,63 +162,9 @@ fn split_note(
     }
     let missing = elsewhere
         .filter(|node| proposal.electorate.contains_key(*node) && !approves(proposal, node));
-    let names = Vec::from_iter(missing.map(|node| name_of(*node))).join(", ");
+    let names = Vec::from_iter(missing.map(|node| names.person(*node))).join(", ");
     (!names.is_empty())
         .then(|| format!("Ask {names}, who approved an earlier freeze of it, to sign Stop again."))
-}
-
-fn approvals_needed(
-    state: &State,
-    proposal: &ProposalState,
-    name_of: &dyn Fn(NodeId) -> String,
-) -> Option<String> {
-    let tally = state.tally(proposal);
-    let (mut approving, mut everyone, mut rested) = (0, Vec::new(), Vec::new());
-    for (node, elector) in &proposal.electorate {
-        let Some(member) = state.members.present(*node) else {
-            continue;
-        };
-        let weight = elector.weight.min(member.weight).get();
-        let vote = elector
-            .vote
-            .as_ref()
-            .filter(|vote| !vote.is_contradicted && vote.replacements == member.replacements);
-        if vote.is_some_and(|vote| vote.ballot.content().decision == Decision::Approve) {
-            approving += weight;
-            continue;
-        }
-        everyone.push((*node, weight));
-        if rests_until(member, proposal.opened_at).is_none() {
-            rested.push((*node, weight));
-        }
-    }
-    // Either a minority of members who have their freeze left, or any majority (CON-23).
-    let (minority, _) = thresholds(state, proposal, tally.total);
-    let ways = [
-        fewest(minority.saturating_sub(tally.approve), rested),
-        fewest((tally.total / 2 + 1).saturating_sub(approving), everyone),
-    ];
-    let Some(count) = ways.iter().flatten().map(|(count, _)| *count).min() else {
-        return Some(
-            "Not frozen: too few of this vote's members are left. Propose it again.".to_owned(),
-        );
-    };
-    let shortest = ways.iter().flatten().filter(|(needed, _)| *needed == count);
-    let names = shortest
-        .flat_map(|(_, nodes)| nodes)
-        .map(|node| name_of(*node));
-    let mut names = Vec::from_iter(names.collect::<BTreeSet<_>>());
-    let joint = if names.len() == count { "and" } else { "or" };
-    let last = names.pop()?;
-    let from = if names.is_empty() {
-        last
-    } else {
-        format!("{} {joint} {last}", names.join(", "))
-    };
-    Some(format!(
-        "Not frozen yet: {} needed, from {from}.",
-        plural(count, "more approving vote")
-    ))
 }
 
 pub const CANCELLED: &str =
@@ -268,79 +172,6 @@ pub const CANCELLED: &str =
 
 pub const OUTGROWN: &str =
     "It can no longer pass, because the members admitted since it opened can't vote on it.";
-
-/// Whether those who may vote on a proposal are too few to pass it, or were at its end: others were admitted first.
-pub(crate) fn lacks_voters(state: &State, proposal: &ProposalState) -> bool {
-    // A freeze has a status of its own, and the Stop page opens a new one.
-    if proposal.content.action.kind() == ProposalKind::EmergencyFreeze {
-        return false;
-    }
-    let electorate = proposal
-        .electorate
-        .values()
-        .map(|elector| elector.weight.get())
-        .sum::<u64>();
-    match &proposal.ended {
-        None => {
-            state.tally(proposal).total > electorate
-                && !state.shortfalls(proposal, OtherVotes::Approve).is_empty()
-        }
-        Some(end) => end.decision.as_ref().is_some_and(|count| {
-            proposal.status == ProposalStatus::Rejected
-                && thresholds_against(state, proposal, count.total, 0).0 > electorate
-        }),
-    }
-}
-
-/// Whether a vote can't pass because others were admitted first, or could not although nobody objected.
-pub fn is_outgrown(state: &State, proposal: &ProposalState) -> bool {
-    let count = proposal
-        .ended
-        .as_ref()
-        .and_then(|end| end.decision.as_ref());
-    count.is_none_or(|count| count.reject == 0) && lacks_voters(state, proposal)
-}
-
-/// Whether an [outgrown](is_outgrown) vote still has to be proposed again. An admission's key claim stays valid.
-pub fn can_be_proposed_again(state: &State, proposal: &ProposalState) -> bool {
-    let action = &proposal.content.action;
-    let takes_its_place = |later: &ProposalState| {
-        let other = &later.content.action;
-        let is_alike = || other.kind() == action.kind() && other.subject() == action.subject();
-        match later.status {
-            ProposalStatus::Passed => is_alike() || other.overtakes(action),
-            _ => other == action || action.kind() == ProposalKind::AddNode && is_alike(),
-        }
-    };
-    let newest_first = state.proposals.iter().rev();
-    let mut later = newest_first.take_while(|later| later.entry > proposal.entry);
-    is_outgrown(state, proposal)
-        && offered_key(action).is_none_or(|key| !state.members.knows_key(key))
-        && !later.any(takes_its_place)
-}
-
-/// The same proposal under a title of its own, so that it does not count as the one that is still open.
-#[must_use]
-pub fn again(proposal: &ProposalState) -> ProposalDraft {
-    let content = proposal.content.clone();
-    ProposalDraft {
-        action: content.action,
-        title: format!("{}, again", content.title)
-            .parse()
-            .unwrap_or(content.title),
-        description: content.description,
-        parameters: content.parameters,
-    }
-}
-
-/// The voting key that a proposal would admit.
-pub fn offered_key(action: &Action) -> Option<&PublicKey> {
-    match action {
-        Action::AddNode(new) => Some(&new.keys.voting_key),
-        Action::ReplaceKey { keys } => Some(&keys.voting_key),
-        _ => None,
-    }
-}
 
 /// Why approvals of an open vote are refused, if they are.
 pub fn refusal(state: &State, proposal: &ProposalState) -> Option<String> {

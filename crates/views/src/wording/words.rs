@@ -4,16 +4,17 @@ use std::collections::BTreeSet;
 
 use serde_json::{Map, Value};
 
-use super::names::{Names, PersonName};
+use super::members;
+use super::names::Names;
 use crate::model::facts::member_name;
 use crate::model::inventory::short_name;
 use crate::model::register::{changed_facts, keeps_terms};
 use crate::text::time;
-use althing::ledger::signing::ProposalDraft;
-use althing::rules::preview::duration;
+use althing::rules::action::{FreezeTarget, RevocationTerms};
+use althing::rules::preview::{PreviewedChange, duration};
 use althing::rules::state::ProposalState;
 use althing::values::scope::{Scope, ScopeDimension};
-use althing::{Action, GrantKind, GrantTerms, NodeId, State, Timestamp};
+use althing::{Action, GrantKind, GrantTerms, Proposal, ProposalKind, State, Timestamp};
 
 /// The scope key of a model's weights.
 pub(crate) const ARTIFACT: &str = "artifact";
@@ -32,33 +33,6 @@ const MONTHS: [&str; 12] = [
     "November",
     "December",
 ];
-
-/// Whole phrases, because a member or a limit can be called "grant" too.
-const GRANT_PHRASES: [(&str, &str); 12] = [
-    ("its grant", "its approval"),
-    ("Its grant", "Its approval"),
-    ("the grant ", "the approval "),
-    ("The grant ", "The approval "),
-    ("a grant of ", "an approval of "),
-    ("any grant", "any approval"),
-    ("new grant ", "new approval "),
-    ("parent grant ", "parent approval "),
-    ("replaced grant ", "replaced approval "),
-    (" grant of urn:", " approval of urn:"),
-    (" grant of did:", " approval of did:"),
-    ("for grants change", "for approvals change"),
-];
-
-/// A sentence that the terminal shows too, with the board's word for a grant. Quoted terms stay as they were signed.
-pub(crate) fn with_approval(sentence: &str) -> String {
-    let mut parts = Vec::from_iter(sentence.split('"').map(str::to_owned));
-    for unquoted in parts.iter_mut().step_by(2) {
-        for (phrase, replacement) in GRANT_PHRASES {
-            *unquoted = unquoted.replace(phrase, replacement);
-        }
-    }
-    parts.join("\"")
-}
 
 /// "31 March 2027", in UTC.
 pub fn day(at: Timestamp) -> String {
@@ -110,64 +84,85 @@ pub fn joined(names: impl Iterator<Item = String>, joint: &str) -> Option<String
     Some(format!("{} {joint} {last}", names.join(", ")))
 }
 
-/// The effect of a proposal if it passes. `signed` is the library's sentence for it.
-pub fn effect(state: &State, names: &Names<'_>, proposal: &ProposalState, signed: &str) -> String {
-    let content = &proposal.content;
-    let keeps = keeps_terms(state, &content.action, Some(proposal.id));
-    described(
-        state,
+/// How the titles begin that Althing suggests. The subject's identifier follows.
+const SUGGESTED_TITLES: [&str; 4] = ["Freeze", "Lift the freeze of", "Renew", "Revoke"];
+
+/// How a title begins, if it is merely the one that Althing suggests for this subject.
+pub(crate) fn suggested_title(subject: &str, title: &str) -> Option<&'static str> {
+    let (start, end) = title.rsplit_once(' ')?;
+    if end != subject {
+        return None;
+    }
+    // The library's builders begin with the kind of proposal.
+    let kinds = ProposalKind::ALL.iter().map(|kind| kind.name());
+    kinds
+        .chain(SUGGESTED_TITLES)
+        .find(|suggested| *suggested == start)
+}
+
+/// A title as its proposer wrote it. In place of a suggested one, readers get one with the system's name.
+pub fn title(names: &Names<'_>, subject: Option<&str>, title: &str) -> String {
+    let subject = subject.unwrap_or_default();
+    match suggested_title(subject, title) {
+        Some(start) => format!("{start} {}", names.system(subject)),
+        None => title.to_owned(),
+    }
+}
+
+/// The [`title`] of a proposal.
+pub fn title_of(names: &Names<'_>, proposal: &Proposal) -> String {
+    title(
         names,
-        (&content.action, &content.parameters),
-        keeps,
-        signed,
+        proposal.action.subject().as_deref(),
+        proposal.title.as_str(),
     )
 }
 
-/// The [`effect`] and the facts that change, for one line without a card. It has no title, which could mislead.
-pub fn headline(
+/// The effect of a proposal if it passes.
+pub fn effect(state: &State, names: &Names<'_>, proposal: &ProposalState) -> String {
+    let content = &proposal.content;
+    described(
+        state,
+        names,
+        &content.action,
+        &content.parameters,
+        Some(proposal),
+    )
+}
+
+/// As [`effect`], for a proposal that is not in the ledger.
+pub fn drafted(
     state: &State,
     names: &Names<'_>,
-    proposal: &ProposalState,
-    signed: &str,
+    action: &Action,
+    parameters: &Map<String, Value>,
 ) -> String {
-    let mut line = effect(state, names, proposal, signed);
+    described(state, names, action, parameters, None)
+}
+
+/// The [`effect`] and the facts that change, for one line without a card. It has no title, which could mislead.
+pub fn headline(state: &State, names: &Names<'_>, proposal: &ProposalState) -> String {
+    let mut line = effect(state, names, proposal);
     for change in changed_facts(state, proposal) {
         line += &format!(" {change}.");
     }
     line
 }
 
-/// As [`effect`], for a draft.
-pub fn drafted(state: &State, names: &Names<'_>, draft: &ProposalDraft, signed: &str) -> String {
-    let keeps = keeps_terms(state, &draft.action, None);
-    described(
-        state,
-        names,
-        (&draft.action, &draft.parameters),
-        keeps,
-        signed,
-    )
-}
-
 fn described(
     state: &State,
     names: &Names<'_>,
-    (action, parameters): (&Action, &Map<String, Value>),
-    keeps_terms: bool,
-    signed: &str,
+    action: &Action,
+    parameters: &Map<String, Value>,
+    vote: Option<&ProposalState>,
 ) -> String {
     if let Some((kind, terms)) = action.grants() {
+        let holder = |id| Some(names.system(state.grants.get(id)?.terms.subject.as_str()));
         let mut text = granted(names, kind, terms);
-        let holder = |id| {
-            state
-                .grants
-                .get(id)
-                .map(|grant| names.system(grant.terms.subject.as_str()))
-        };
         if let Action::Delegation { parent, .. } = action {
             text += &format!(" It acts for {}.", holder(*parent).unwrap_or_default());
         }
-        if keeps_terms {
+        if keeps_terms(state, action, vote.map(|vote| vote.id)) {
             return format!("Only the facts change. As before: {text}");
         }
         for replaced in terms.replaces.iter().filter_map(|id| holder(*id)) {
@@ -175,64 +170,70 @@ fn described(
         }
         return text;
     }
-    let revoked = action
-        .revokes()
-        .and_then(|(_, terms)| state.grants.get(terms.grant_id?));
-    if let Some(grant) = revoked {
-        return format!(
-            "Revoke only this approval: {}",
-            granted(names, grant.kind, &grant.terms)
-        );
+    if let Some((kind, terms)) = action.revokes() {
+        return revoked(state, names, kind, terms);
     }
-    let shown_as = member_name(parameters);
-    let node = match (action, &shown_as) {
-        (Action::AddNode(new), Some(name)) => {
-            // A display name must not disguise the name in the ledger, or pass for a member's.
-            let is_plain = PersonName::spells(name, &new.name)
-                && names.namesake(name.as_str(), new.keys.node).is_none();
-            let shown = match is_plain {
-                true => name.to_string(),
-                false => format!("{name} ({})", new.name),
+
+    let is_over = vote.is_some_and(|vote| vote.ended.is_some());
+    match action {
+        Action::EmergencyFreeze {
+            target,
+            duration_seconds,
+        } => {
+            let name = match target {
+                FreezeTarget::Everything => "all models and agents".to_owned(),
+                FreezeTarget::Subject(subject) => names.system(subject.as_str()),
             };
-            let admission = signed.replacen(new.name.as_str(), &shown, 1);
-            return admission + &namesake_warning(state, names, name.as_str(), new.keys.node);
+            format!("Freeze {name} for {}.", duration(*duration_seconds))
         }
-        (Action::AddNode(_), None) => return signed.to_owned(),
-        (Action::ChangeNode(change), Some(name)) => {
-            let member = names.person(change.node);
-            let warning = namesake_warning(state, names, name.as_str(), change.node);
-            return format!(
-                "{} {member} is shown as “{name}”.{warning}",
-                names.plain(signed)
-            );
+        Action::LiftFreeze { target } => format!("Lift the freeze on {}.", names.target(target)),
+        Action::AddNode(new) => {
+            members::admission(state, names, new, member_name(parameters), is_over)
         }
-        (Action::ChangeNode(change), None) => change.node,
-        (Action::RemoveNode { node }, _) => *node,
-        (Action::ReplaceKey { keys }, _) => keys.node,
-        _ => return names.explained(signed),
-    };
-    let (unique, shown) = (state.members.name_of(node), names.person(node));
-    // The member's name stands first, or after one of these.
-    for before in [
-        "Remove ",
-        "Replace the keys of ",
-        "Update the details of ",
-        "",
-    ] {
-        if let Some(rest) = signed.strip_prefix(&format!("{before}{unique}")) {
-            return format!("{before}{shown}{rest}");
+        Action::ChangeNode(change) => {
+            members::change(state, names, change, member_name(parameters), is_over)
+        }
+        Action::RemoveNode { node } => format!("Remove {} from the group.", names.person(*node)),
+        Action::ReplaceKey { keys } => format!(
+            "Replace the keys of {}. They must approve open proposals again with the new key.",
+            names.person(keys.node)
+        ),
+        // Only the policy is left. Its preview has one row for each requirement that changes.
+        _ => {
+            let preview = vote.map_or_else(|| state.preview(action), |vote| state.preview_of(vote));
+            match preview.changes.len() {
+                0 => "The policy stays as it is.".to_owned(),
+                1 => "One requirement for approvals changes.".to_owned(),
+                count => format!("{count} requirements for approvals change."),
+            }
         }
     }
-    signed.to_owned()
 }
 
-fn namesake_warning(state: &State, names: &Names<'_>, name: &str, node: NodeId) -> String {
-    match names.namesake(name, node) {
-        Some(other) => format!(
-            " That name looks like the name of another member, {}.",
-            state.members.name_of(other)
+/// The rows of an action's table of changes. A revocation's only row counts what a board calls approvals.
+pub(crate) fn table_rows(action: &Action, mut rows: Vec<PreviewedChange>) -> Vec<PreviewedChange> {
+    if let (Some(_), [count]) = (action.revokes(), &mut rows[..]) {
+        count.what = "its approvals".to_owned();
+    }
+    rows
+}
+
+fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &RevocationTerms) -> String {
+    let name = names.system(terms.subject.as_str());
+    let Some(id) = terms.grant_id else {
+        let verb = match kind {
+            GrantKind::Model => "run",
+            GrantKind::Agent => "act",
+            GrantKind::Delegation => "act for others",
+        };
+        return format!("{name} may no longer {verb}.");
+    };
+    match state.grants.get(id) {
+        Some(grant) => format!(
+            "Revoke only this approval: {}",
+            granted(names, grant.kind, &grant.terms)
         ),
-        None => String::new(),
+        None => format!("Revoke the approval {id} of {name}."),
     }
 }
 
@@ -303,20 +304,5 @@ pub fn limits(scope: &Scope) -> String {
     match Vec::from_iter(limits).join(" and ").as_str() {
         "" => "everywhere".to_owned(),
         limits => format!("where {limits}"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::with_approval;
-
-    #[test]
-    fn only_our_own_word_for_a_grant_is_replaced() {
-        assert_eq!(
-            with_approval(
-                r#"The grant 1a says: "team the grant office" Ask grant about its grants."#
-            ),
-            r#"The approval 1a says: "team the grant office" Ask grant about its approvals."#
-        );
     }
 }

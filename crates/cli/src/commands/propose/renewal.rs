@@ -83,7 +83,7 @@ impl RenewalArgs {
         let (expired, current): (Vec<_>, Vec<_>) = standing
             .filter(|id| chosen.is_none_or(|chosen| chosen == *id))
             .filter_map(|id| Some((id, state.grants.get(id)?)))
-            .filter(|(id, grant)| settled.ending(*id, grant).is_none())
+            .filter(|(id, grant)| GrantView::of(&settled, *id, grant).ended_by.is_none())
             .partition(|(_, grant)| grant.state(state.now) == CheckReason::Expired);
         let candidates = if current.is_empty() { expired } else { current };
         let (code, message, hint) = match candidates[..] {

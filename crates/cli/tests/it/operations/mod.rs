@@ -1,10 +1,12 @@
 //! Routine operations: tokens, backups, containers, mounted keys, certificates and witnesses.
 
+mod agreement;
 mod backups;
 mod containers;
 mod keys;
 mod restores;
 mod service;
+mod status;
 mod tokens;
 mod witnesses;
 

@@ -3,11 +3,11 @@
 use axum::http::{HeaderMap, StatusCode};
 
 use super::{Client, TokenScope};
-use crate::board::invitations::Invitations;
 use crate::error::HttpError;
 use crate::service::{Asker, Service};
 use althing::ledger::clock::system_time;
 use althing::{Digest, NodeId};
+use althing_app::invitations::Invitations;
 
 /// Who is behind a request, as far as is known.
 #[derive(Debug, Clone, Default)]

@@ -137,11 +137,7 @@ impl News<'_> {
         for draft in self.drafts.iter().filter(|_| recipient.gets_drafts) {
             let key = format!("draft:{}", draft.id);
             if is_new(&key) {
-                let line = format!(
-                    "“{}”, prepared by {}",
-                    self.names.plain(&draft.title),
-                    draft.prepared_by
-                );
+                let line = format!("“{}”, prepared by {}", draft.title, draft.prepared_by);
                 letter.add(
                     "Prepared for a member to sign",
                     escaped(&line) + "\n" + &self.link("", &drafts::link(&draft.id)),
@@ -153,7 +149,7 @@ impl News<'_> {
             for item in &section.items {
                 let key = feeds::id_of(item);
                 if sent.is_some() && is_new(&key) {
-                    let sentence = escaped(&self.names.explained(&item.sentence));
+                    let sentence = escaped(&item.sentence);
                     let link = self.link("", &item.subject.link(LinkStyle::Paths));
                     letter.add(
                         section.title,
@@ -181,7 +177,7 @@ impl News<'_> {
             Topic::Vote | Topic::Reminder if action.revokes().is_some() => {
                 Some(format!("vote on revoking {name}"))
             }
-            topic => topic.is_alarm().then(|| self.names.plain(&notice.headline)),
+            topic => topic.is_alarm().then(|| notice.headline.clone()),
         }
     }
 
@@ -192,13 +188,13 @@ impl News<'_> {
         );
         let mut text = String::new();
         if notice.topic == Topic::Reminder {
-            text += &(escaped(&self.names.plain(&notice.detail)) + "\n");
+            text += &(escaped(&notice.detail) + "\n");
         } else if !is_card_alone {
             let when = match notice.topic {
                 Topic::ReviewDue => day(notice.at),
                 _ => moment(notice.at),
             };
-            let headline = self.names.plain(&notice.headline);
+            let headline = &notice.headline;
             text += &(escaped(&format!(
                 "{} ({}: {when}).",
                 headline.trim_end_matches('.'),

@@ -7,8 +7,8 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::MailAddress;
-use crate::board::side_file::SideFile;
 use althing::NodeId;
+use althing_app::side_file::SideFile;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Subscriber {

@@ -8,11 +8,11 @@ use crate::pages::signing::Signing;
 use crate::pages::{parts, propose};
 use crate::text::{escaped, plural};
 use crate::wording::names::Names;
-use crate::wording::progress::offered_key;
-use crate::wording::words::shortened;
+use crate::wording::words::{self, shortened};
 use althing::NodeId;
 use althing::Timestamp;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::outgrown::offered_key;
 
 /// The proposals of one draft that are shown with their whole case. More would exceed the page budget.
 const IN_FULL: usize = 5;
@@ -35,7 +35,7 @@ pub fn unreadable(problem: &str) -> Markup {
 }
 
 /// The drafts on *Today*.
-pub fn waiting(names: &Names<'_>, drafts: &[Draft<'_>], member: Option<NodeId>) -> Markup {
+pub fn waiting(drafts: &[Draft<'_>], member: Option<NodeId>) -> Markup {
     let (heading, button) = match member {
         Some(_) => ("Prepared for your signature", "Read and sign"),
         None => ("Waiting for a member's signature", "Open"),
@@ -47,7 +47,7 @@ pub fn waiting(names: &Names<'_>, drafts: &[Draft<'_>], member: Option<NodeId>) 
             div.cards #drafts {
                 @for draft in drafts {
                     article {
-                        div.lede { div { h4 { a href=(draft.path) { (parts::said(&names.plain(draft.title))) } } } }
+                        div.lede { div { h4 { a href=(draft.path) { (parts::said(draft.title)) } } } }
                         div.standing { p.soft { (origin(draft)) } a.button href=(draft.path) { (button) } }
                     }
                 }
@@ -77,7 +77,7 @@ pub fn page(
                 details.more open[refused.len() <= IN_FULL] {
                     summary { (plural(refused.len(), "proposal")) " can't be signed now" }
                     ul.plain { @for (proposal, reason) in refused {
-                        li { (parts::said(&names.plain(proposal.title.as_str()))) ": " (escaped(&names.plain(reason))) }
+                        li { (parts::said(&words::title(names, proposal.action.subject().as_deref(), proposal.title.as_str()))) ": " (escaped(reason)) }
                     } }
                 }
             }

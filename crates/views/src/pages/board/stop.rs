@@ -11,6 +11,7 @@ use crate::text::escaped;
 use crate::wording::names::Names;
 use crate::wording::progress;
 use crate::wording::warnings;
+use crate::wording::words;
 use althing::authorization::Block;
 use althing::rules::state::ProposalState;
 use althing::{Action, Subject};
@@ -60,7 +61,7 @@ pub fn open_freeze(
         @if let Some(open) = open {
             p.notice.bad {
                 a href=(LinkStyle::Paths.proposal(open.id)) {
-                    (progress::named_freeze_status(state, open, state.at, &|node| names.person(node)).unwrap_or_default())
+                    (progress::freeze_status(state, open, state.at, names).unwrap_or_default())
                 }
             }
         }
@@ -100,7 +101,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
         div.card.slim.stopping {
             @match card {
                 Some(card) => { h3.label { "Already proposed" } (card.brief(&html! {})) },
-                None => p.lead { strong { (escaped(&names.plain(&state.preview(action).sentence))) } },
+                None => p.lead { strong { (escaped(&words::drafted(state, names, action, &serde_json::Map::new()))) } },
             }
             @if state.grants.is_frozen(subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
             @if *is_blocked { (block_notice()) }

@@ -4,10 +4,8 @@ use maud::{Markup, html};
 
 use super::stop;
 use crate::SettledState;
-use crate::answer::AnswerView;
 use crate::model::inventory::{Status, System, short_name, system_kind};
 use crate::model::notices::Notice;
-use crate::model::register::current_grant;
 use crate::model::review;
 use crate::model::timeline::Timeline;
 use crate::pages::agenda;
@@ -19,10 +17,12 @@ use crate::text::escaped;
 use crate::uses::date;
 use crate::why::WhyView;
 use crate::wording::names::Names;
-use crate::wording::words;
+use crate::wording::vocabulary::Vocabulary;
+use crate::wording::{answers, members, words};
 use althing::Context;
 use althing::authorization::Authorizer;
 use althing::authorization::Question;
+use althing::authorization::Standings;
 use althing::receipts::confirmation::GroupOutcome;
 use althing::records::UseCounts;
 use althing::rules::action::FreezeTarget;
@@ -69,13 +69,16 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     // Every yes or no about the present comes from the authorizer, which also knows of blocks and pending stops.
     let why = WhyView::of(state, kind, subject, context);
 
-    let timeline = Timeline::of(state, state.at);
+    let timeline = Timeline::of(state);
     let story = Story::new(state, names, &timeline, subject);
-    let mut alarms = timeline.notices_from(&timeline.of_system(subject));
+    let mut alarms = timeline.notices_from(names, &timeline.of_system(subject));
     alarms.retain(|notice| {
         notice.topic.is_alarm() && notice.subject.as_ref().is_none_or(|other| other == subject)
     });
-    let current = current_grant(state, kind, subject, state.at).filter(|_| why.open_vote.is_none());
+    let current = match why.open_vote {
+        None => system.and_then(|system| system.grants.last().copied()),
+        Some(_) => None,
+    };
     let mut actions = authorizations::proposable(&why);
     // Stop proposes a freeze, and the alarms have their own buttons.
     actions.retain(|(_, form)| {
@@ -149,7 +152,7 @@ pub fn still_running(names: &Names<'_>, stops: &[RecentStop<'_>]) -> Markup {
                     }
                     " has not stopped everywhere"
                 }
-                ": " (escaped(&names.plain(stop.sentence))) "."
+                ": " (escaped(&members::confirmations(names, stop.members))) "."
             }
         }
     }
@@ -164,7 +167,7 @@ pub fn enforcement(
         @for stop in stops.iter().take(SHOWN) {
             p.notice.confirmations.good[stop.members.is_complete()].bad[stop.members.needs_attention()] {
                 "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
-                (parts::utc(stop.decided_at)) ": " (escaped(&names.plain(stop.sentence))) "."
+                (parts::utc(stop.decided_at)) ": " (escaped(&members::confirmations(names, stop.members))) "."
                 @if stop.is_allowed_now { " It is allowed now." }
             }
         }
@@ -184,7 +187,7 @@ pub struct RecentStop<'a> {
     pub cause: CheckReason,
     pub decided_at: Timestamp,
     pub members: &'a GroupOutcome,
-    pub sentence: &'a str,
+
     pub is_allowed_now: bool,
 }
 
@@ -202,7 +205,7 @@ fn answer(authorizer: &Authorizer, names: &Names<'_>, question: Question<'_>) ->
             Ok(answer) => {
                 p #answer data-reason=(answer.reason()) {
                     (yes_or_no(answer.is_allowed())) " "
-                    (escaped(&names.explained(&AnswerView::check(authorizer, question, &answer).sentence)))
+                    (escaped(&answers::answer(&SettledState::of(authorizer), Vocabulary::Board(names), question, &answer)))
                 }
             }
             Err(unavailable) => {
@@ -219,10 +222,21 @@ fn yes_or_no(is_allowed: bool) -> Markup {
     }
 }
 
-/// What the ledger says about the start of a past or future day. Open votes end with the ballots that they have now.
+/// What holds at the start of a past or future day. Open votes end with the ballots that they have now.
 fn answer_for_day(state: &SettledState<'_>, question: Question<'_>, day: Timestamp) -> Markup {
-    let (_, verdict) = question.in_history(&state.settled(day.max(state.at)), day);
+    let then = state.settled(day.max(state.at));
+    let (_, verdict) = question.in_history(&then, day);
+    let local = verdict.grant.and_then(|grant| {
+        let standings = Standings::of(&then).with_denials(state.denials.as_ref());
+        standings.grant(grant, day)?.local_denial().cloned()
+    });
+    let reason = match &local {
+        Some(cause) if verdict.is_allowed() => cause.reason,
+        _ => verdict.reason,
+    };
+
     let standing = match verdict.reason {
+        CheckReason::Granted if local.is_some() => "approved for this, but stopped on this server",
         CheckReason::Granted => "approved for this",
         CheckReason::Frozen => "frozen",
         CheckReason::Revoked => "revoked or replaced",
@@ -232,8 +246,8 @@ fn answer_for_day(state: &SettledState<'_>, question: Question<'_>, day: Timesta
         CheckReason::ParentNotLive => "acting for an agent that is stopped",
     };
     html! {
-        p #answer data-reason=(verdict.reason) {
-            (yes_or_no(verdict.is_allowed())) " At the start of " (words::day(day)) " (UTC), it "
+        p #answer data-reason=(reason) {
+            (yes_or_no(reason == CheckReason::Granted)) " At the start of " (words::day(day)) " (UTC), it "
             @if day < state.at { "was " (standing) "." } @else { "will be " (standing) ", unless someone acts." }
         }
     }

@@ -13,11 +13,14 @@ use crate::pages::decision::{self};
 use crate::pages::signing::Signing;
 use crate::pages::{LinkStyle, links, parts};
 use crate::text::escaped;
+use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
 use crate::wording::progress;
+use crate::wording::vocabulary::Vocabulary;
 use crate::wording::warnings;
 use althing::Action;
 use althing::Timestamp;
+use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
 
 pub fn effect(card: &Card) -> Markup {
@@ -63,13 +66,13 @@ pub fn consequences(state: &SettledState<'_>, proposal: &ProposalState, card: &C
 }
 
 pub fn propose_again(mut signing: Signing, proposal: &ProposalState) -> Markup {
-    signing.propose(&progress::again(proposal));
+    signing.propose(&outgrown::again(proposal));
     let fields = html! { input type="hidden" name="approve" value="on"; };
     html! {
         section.ballot aria-label="Propose again" {
             @if signing.is_for_secretary() { p { "Any member can propose it again to all of today's members." } }
             @else { p { "Propose it again to all of today's members, and approve it." } }
-            @if progress::offered_key(&proposal.content.action).is_some() { p { "The same key is used, so no new invitation is needed." } }
+            @if outgrown::offered_key(&proposal.content.action).is_some() { p { "The same key is used, so no new invitation is needed." } }
             (signing.form(&format!("/proposals/{}/again", proposal.id), &fields, "propose again"))
         }
     }
@@ -100,15 +103,15 @@ pub fn notices(
         @if let Some(status) = local.unrecorded.as_ref().filter(|_| with_status) { p.notice.bad.lead { strong { (escaped(status)) } } }
         @if let Action::EmergencyFreeze { target, .. } = action {
             @if let Some(freeze) = FreezeView::all(state, None).iter().find(|freeze| freeze.target == *target) {
-                p.notice.lead { strong { (escaped(&names.plain(&freeze.sentence))) } }
-            } @else if let Some(status) = progress::named_freeze_status(state, proposal, state.at, &|node| names.person(node)).filter(|_| with_status && local.unrecorded.is_none()) {
+                p.notice.lead { strong { (escaped(&frozen_until(Vocabulary::Board(names), &freeze.target, freeze.until))) } }
+            } @else if let Some(status) = progress::freeze_status(state, proposal, state.at, names).filter(|_| with_status && local.unrecorded.is_none()) {
                 p.notice.bad.lead { strong { (status) } }
             }
             @if local.is_blocked { (stop::block_notice()) }
         }
         @if with_status {
             @if proposal.ended.is_none() && names.is_cancelled(action) { p.notice.bad { (progress::CANCELLED) } }
-            @if progress::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
+            @if outgrown::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
             @if let Some(refusal) = progress::refusal(state, proposal) { p.notice.bad { (escaped(&refusal)) } }
             @for objection in card::earlier_objections(state, names, proposal) { p.notice.bad { (objection) } }
         }

@@ -10,34 +10,34 @@ use althing::side_files;
 use althing::storage::files;
 
 #[derive(Debug)]
-pub(crate) struct SideFile {
+pub struct SideFile {
     dir: PathBuf,
     file: side_files::SideFile,
 }
 
 impl SideFile {
-    pub(crate) fn new(dir: &Path, file: side_files::SideFile) -> Self {
+    pub fn new(dir: &Path, file: side_files::SideFile) -> Self {
         let dir = files::resolve(dir);
         Self { dir, file }
     }
 
-    pub(crate) fn read<T: DeserializeOwned>(&self) -> io::Result<Option<T>> {
+    pub fn read<T: DeserializeOwned>(&self) -> io::Result<Option<T>> {
         self.file.load(&self.dir)
     }
 
-    pub(crate) fn write(&self, content: &impl Serialize) -> io::Result<()> {
+    pub fn write(&self, content: &impl Serialize) -> io::Result<()> {
         self.file.store(&self.dir, content)
     }
 
     /// Keeps other threads and processes from changing the file until the result is dropped.
-    pub(crate) fn lock(&self) -> io::Result<std::fs::File> {
+    pub fn lock(&self) -> io::Result<std::fs::File> {
         let path = self.file.path(&self.dir).with_extension("lock");
         let lock = files::open_lock(&path, 0o600)?;
         lock.lock()?;
         Ok(lock)
     }
 
-    pub(crate) fn remove(&self) -> io::Result<()> {
+    pub fn remove(&self) -> io::Result<()> {
         self.file.remove(&self.dir)
     }
 }

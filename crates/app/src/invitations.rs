@@ -9,10 +9,11 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use crate::board::side_file::SideFile;
+use crate::side_file::SideFile;
 use althing::guards::Hazard;
 use althing::ledger::signing::ClaimedKey;
 use althing::plan::Plan;
+use althing::plan::outgrown::offered_key;
 use althing::rules::statements::MemberKeys;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
@@ -21,7 +22,6 @@ use althing::{
 };
 use althing_views::forms::ProposalForm;
 use althing_views::wording::names::{Names, PersonName};
-use althing_views::wording::progress::offered_key;
 
 #[derive(Debug, thiserror::Error)]
 pub enum InvitationError {
@@ -66,32 +66,32 @@ impl InvitationError {
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Invitation {
-    pub(crate) name: Slug,
+pub struct Invitation {
+    pub name: Slug,
     #[serde(default)]
-    pub(crate) display_name: Option<Name>,
+    pub display_name: Option<Name>,
     /// The member whose lost key it replaces.
-    pub(crate) replaces: Option<NodeId>,
-    pub(crate) expires_at: Timestamp,
+    pub replaces: Option<NodeId>,
+    pub expires_at: Timestamp,
     /// What the invitee sent.
-    pub(crate) keys: Option<MemberKeys>,
+    pub keys: Option<MemberKeys>,
     /// The hash of the link's secret.
-    pub(crate) sha256: Digest,
+    pub sha256: Digest,
     /// Present if it is for a secretary, whom the ledger does not know.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) secretary: Option<Appointment>,
+    pub secretary: Option<Appointment>,
 }
 
 /// A secretary is appointed when a member confirms their fingerprint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Appointment {
+pub enum Appointment {
     Invited,
     Confirmed,
 }
 
 /// The first 96 bits of a hash, in groups to read aloud.
-pub(crate) fn spoken(digest: &Digest) -> String {
+pub fn spoken(digest: &Digest) -> String {
     let groups = digest.as_bytes()[..12]
         .chunks(2)
         .map(|pair| format!("{:02x}{:02x}", pair[0], pair[1]));
@@ -100,7 +100,7 @@ pub(crate) fn spoken(digest: &Digest) -> String {
 
 impl Invitation {
     /// 96 bits over everything that the admission takes from the claim, and the ledger.
-    pub(crate) fn fingerprint(&self, state: &State) -> Option<String> {
+    pub fn fingerprint(&self, state: &State) -> Option<String> {
         let keys = self.keys.as_ref()?;
         let claim = json!([
             "althing/claim-fingerprint/v1",
@@ -113,15 +113,15 @@ impl Invitation {
         Some(spoken(&Digest::of(claim.to_string().as_bytes())))
     }
 
-    pub(crate) fn key(&self) -> Option<Digest> {
+    pub fn key(&self) -> Option<Digest> {
         Some(self.keys.as_ref()?.voting_key.fingerprint())
     }
 
-    pub(crate) fn is_secretary(&self) -> bool {
+    pub fn is_secretary(&self) -> bool {
         self.secretary == Some(Appointment::Confirmed)
     }
 
-    pub(crate) fn is_admitted(&self, state: &State) -> bool {
+    pub fn is_admitted(&self, state: &State) -> bool {
         if self.secretary.is_some() {
             return self.is_secretary();
         }
@@ -130,14 +130,14 @@ impl Invitation {
             .is_some_and(|keys| state.members.knows_key(&keys.voting_key))
     }
 
-    pub(crate) fn shown_name(&self) -> &str {
+    pub fn shown_name(&self) -> &str {
         self.display_name
             .as_ref()
             .map_or(self.name.as_str(), Name::as_str)
     }
 
     /// Whether it brought this member here, whatever key they have by now.
-    pub(crate) fn brought(&self, member: NodeId, state: &State) -> bool {
+    pub fn brought(&self, member: NodeId, state: &State) -> bool {
         self.keys.as_ref().is_some_and(|keys| keys.node == member)
             && self.secretary.is_none()
             && self.is_admitted(state)
@@ -147,7 +147,7 @@ impl Invitation {
         self.name == *name && !self.is_admitted(state)
     }
 
-    pub(crate) fn has_secret(&self, secret: &str) -> bool {
+    pub fn has_secret(&self, secret: &str) -> bool {
         self.sha256 == Digest::of(secret.as_bytes())
     }
 }
@@ -178,7 +178,7 @@ impl<'a> Invitations<'a> {
     }
 
     /// Accepted invitations never expire: they also say which members belong to this server.
-    pub(crate) fn list(&self) -> Result<Vec<Invitation>, InvitationError> {
+    pub fn list(&self) -> Result<Vec<Invitation>, InvitationError> {
         Ok(self.content()?.invitations)
     }
 
@@ -201,13 +201,13 @@ impl<'a> Invitations<'a> {
         (Names::of(self.state).with_people(people)).with_cancelled_keys(content.cancelled_keys)
     }
 
-    pub(crate) fn secretaries(&self) -> Result<Vec<Invitation>, InvitationError> {
+    pub fn secretaries(&self) -> Result<Vec<Invitation>, InvitationError> {
         let mut all = self.list()?;
         all.retain(Invitation::is_secretary);
         Ok(all)
     }
 
-    pub(crate) fn pending(&self, name: &Slug) -> Result<Invitation, InvitationError> {
+    pub fn pending(&self, name: &Slug) -> Result<Invitation, InvitationError> {
         let mut all = self.list()?.into_iter();
         all.find(|invitation| invitation.is_pending_for(name, self.state))
             .ok_or(InvitationError::Unknown)
@@ -330,7 +330,7 @@ impl<'a> Invitations<'a> {
     }
 
     /// As [`invite`](Self::invite), for a secretary. One of the same name stays until the new key is confirmed.
-    pub(crate) fn invite_secretary(
+    pub fn invite_secretary(
         &self,
         person: &PersonName,
         expires_at: Timestamp,
@@ -366,7 +366,7 @@ impl<'a> Invitations<'a> {
     }
 
     /// Makes the invitee a secretary, if `typed` is their fingerprint.
-    pub(crate) fn appoint(&self, name: &Slug, typed: &str) -> Result<(), InvitationError> {
+    pub fn appoint(&self, name: &Slug, typed: &str) -> Result<(), InvitationError> {
         let key = Some(self.confirm(name, typed)?.keys.voting_key.fingerprint());
         self.change(|all| {
             all.retain(|earlier| !(earlier.is_secretary() && earlier.name == *name));
@@ -381,14 +381,14 @@ impl<'a> Invitations<'a> {
         })
     }
 
-    pub(crate) fn dismiss(&self, name: &Slug) -> Result<(), InvitationError> {
+    pub fn dismiss(&self, name: &Slug) -> Result<(), InvitationError> {
         self.change(|all| {
             all.retain(|invitation| !(invitation.is_secretary() && invitation.name == *name));
             Ok(())
         })
     }
 
-    pub(crate) fn cancel(&self, name: &Slug) -> Result<(), InvitationError> {
+    pub fn cancel(&self, name: &Slug) -> Result<(), InvitationError> {
         self.change(|all| {
             all.retain(|invitation| !invitation.is_pending_for(name, self.state));
             Ok(())
@@ -396,7 +396,7 @@ impl<'a> Invitations<'a> {
     }
 
     /// Stores the invitee's key, which uses up the link.
-    pub(crate) fn accept(&self, secret: &str, keys: MemberKeys) -> Result<(), InvitationError> {
+    pub fn accept(&self, secret: &str, keys: MemberKeys) -> Result<(), InvitationError> {
         self.change(|all| {
             let key = Some(keys.voting_key.fingerprint());
             let is_new = !self.state.members.knows_key(&keys.voting_key)
@@ -462,7 +462,7 @@ impl<'a> Invitations<'a> {
         })
     }
 
-    pub(crate) fn change(
+    pub fn change(
         &self,
         change: impl FnOnce(&mut Vec<Invitation>) -> Result<(), InvitationError>,
     ) -> Result<(), InvitationError> {

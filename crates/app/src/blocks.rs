@@ -1,0 +1,82 @@
+//! The operator's blocks. They need no ledger, so they still work while it is damaged or the host is down.
+
+use std::io;
+use std::path::Path;
+
+use serde::Serialize;
+
+use crate::Access;
+use althing::authorization::{Authorizer, Block, Installation};
+use althing::records::{EventKind, RecordEvent, RecordsError};
+use althing::storage::LockTimeout;
+use althing::{Subject, Timestamp};
+
+/// An operator's request to set or remove a block.
+pub struct BlockOrder<'a> {
+    pub subject: &'a Subject,
+    pub blocked: bool,
+    pub by: &'a str,
+    pub reason: &'a str,
+    pub at: Timestamp,
+}
+
+#[derive(Serialize)]
+pub struct BlockChange {
+    pub subject: Subject,
+    pub blocked: bool,
+    pub changed: bool,
+    pub recorded: bool,
+    /// Why a change that is in force is not in the records.
+    #[serde(skip)]
+    pub record_error: Option<RecordsError>,
+}
+
+impl BlockChange {
+    pub const SCHEMA: &'static str = "althing.block/1";
+}
+
+impl BlockOrder<'_> {
+    /// Makes the change and then records it. A failure to record it, as on a full disk, does not undo it.
+    pub fn carry_out(&self, dir: &Path, wait: LockTimeout) -> io::Result<BlockChange> {
+        let local = Installation::at(dir);
+        let (changed, kind) = if self.blocked {
+            (
+                local.block(self.subject, self.by, self.reason, self.at)?,
+                EventKind::Blocked,
+            )
+        } else {
+            (
+                local.unblock_at(self.subject, self.at)?,
+                EventKind::Unblocked,
+            )
+        };
+
+        let mut record_error = None;
+        if changed {
+            let event = RecordEvent::new(kind, self.at)
+                .with_subject(self.subject.clone())
+                .with_detail(format!("{}: {}", self.by, self.reason));
+            record_error = event.record(dir, wait, self.at).err();
+        }
+
+        Ok(BlockChange {
+            subject: self.subject.clone(),
+            blocked: self.blocked,
+            changed,
+            recorded: changed && record_error.is_none(),
+            record_error,
+        })
+    }
+}
+
+/// The blocks in force. Who set them and why is not for other members to see.
+pub fn visible(authorizer: &Authorizer, access: Access) -> Vec<Block> {
+    let mut blocks = authorizer.blocks().to_vec();
+    if access == Access::Foreign {
+        for block in &mut blocks {
+            block.by.clear();
+            block.reason.clear();
+        }
+    }
+    blocks
+}

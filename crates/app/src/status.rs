@@ -1,0 +1,138 @@
+//! The one status that `althing status`, `/v1/status` and *Today* show.
+//!
+//! It combines the group's notices with what only this installation knows, and decides whether anything needs
+//! attention. The interfaces only lay it out.
+
+mod alerts;
+mod document;
+mod pending;
+mod subject;
+
+use std::io;
+
+use crate::{Access, blocks};
+use althing::NodeId;
+use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
+use althing::plan::outgrown::is_outgrown;
+use althing::records::UseCounts;
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
+use althing_hosting::{Node, NodeError, NodeReport};
+use althing_views::SettledState;
+use althing_views::evidence::EvidenceSummary;
+use althing_views::model::notices::{Notice, Topic};
+use althing_views::model::timeline::Timeline;
+use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
+use althing_views::wording::members::open_conflicts;
+use althing_views::wording::names::Names;
+use althing_views::wording::vocabulary::Vocabulary;
+
+pub use alerts::Alert;
+pub use document::StatusDocument;
+pub use pending::PendingStop;
+pub use subject::SubjectStatus;
+
+/// Who asks for the status, and about which moment.
+#[derive(Clone, Copy)]
+pub struct Inquiry<'a> {
+    /// The group, now or in the past. The installation's own facts are always those of the present.
+    pub state: &'a SettledState<'a>,
+    pub names: &'a Names<'a>,
+    pub vocabulary: Vocabulary<'a>,
+    /// The member whose vote is "your vote".
+    pub member: Option<NodeId>,
+    pub access: Access,
+    /// The installation's records, if the reader may see them.
+    pub uses: Option<Result<&'a UseCounts, &'a io::Error>>,
+    /// True if this process has not asked the host, or got no usable answer.
+    pub is_out_of_touch: bool,
+}
+
+pub struct Status<'a> {
+    inquiry: Inquiry<'a>,
+    authorizer: &'a Authorizer,
+    pub timeline: Timeline<'a>,
+    pub notices: Vec<Notice>,
+    pub conflicts: Vec<EvidenceSummary>,
+    pub unauthorized: Vec<UnauthorizedUse>,
+    pub unjudged: Vec<UnjudgedCalls>,
+    pub node: NodeReport,
+    pub blocks: Vec<Block>,
+    pub confirmations: Vec<ConfirmedStop>,
+    pending_stops: Vec<PendingStop>,
+    health: Health,
+    dropped: Vec<DroppedDecision>,
+}
+
+impl<'a> Status<'a> {
+    pub fn of(
+        node: &Node,
+        authorizer: &'a Authorizer,
+        inquiry: Inquiry<'a>,
+    ) -> Result<Self, NodeError> {
+        let Inquiry { state, names, .. } = inquiry;
+        let mut report = node.report()?;
+        if inquiry.access == Access::Foreign {
+            report.outbox.clear();
+        }
+
+        let (unauthorized, unjudged) = match inquiry.uses {
+            Some(Ok(uses)) => (
+                UnauthorizedUse::worded(state, inquiry.vocabulary, uses),
+                UnjudgedCalls::all(state.at, uses),
+            ),
+            Some(Err(error)) => (vec![UnauthorizedUse::unknown(state.at, error)], Vec::new()),
+            None => (Vec::new(), Vec::new()),
+        };
+
+        let timeline = Timeline::for_notices(state);
+        let mut notices = timeline.notices(names);
+        notices.retain(|notice| notice.is_shown_to(inquiry.member));
+
+        Ok(Self {
+            inquiry,
+            authorizer,
+            timeline,
+            notices,
+            conflicts: open_conflicts(state, names),
+            unauthorized,
+            unjudged,
+            pending_stops: PendingStop::all(node, &report)?,
+            node: report,
+            blocks: blocks::visible(authorizer, inquiry.access),
+            confirmations: EnforcementPoints::of(node).recent_stops(authorizer),
+            health: authorizer.health(),
+            dropped: authorizer.dropped(),
+        })
+    }
+
+    /// Whether anything is wrong, stopped or waiting. Past decisions and running work are only information.
+    pub fn needs_attention(&self) -> bool {
+        !self.alerts().is_empty()
+            || !self.conflicts.is_empty()
+            || !self.unauthorized.is_empty()
+            || !self.unjudged.is_empty()
+            || self
+                .confirmations
+                .iter()
+                .any(ConfirmedStop::is_still_running)
+            || self.notices.iter().any(|notice| !self.is_moot(notice))
+    }
+
+    /// Whether a notice is about a vote that can't pass, and that nobody has to propose again.
+    fn is_moot(&self, notice: &Notice) -> bool {
+        let Inquiry { state, names, .. } = self.inquiry;
+        match (notice.topic, state.proposals.get(notice.proposal_id)) {
+            (Topic::Vote, Some(vote)) => is_outgrown(state, vote),
+            (Topic::ProposeAgain, Some(vote)) => names.is_cancelled(&vote.content.action),
+            _ => false,
+        }
+    }
+
+    /// Whether the unrecorded statements are merely waiting. Otherwise the host has answered and left them out.
+    fn is_keeping(&self) -> bool {
+        self.inquiry.is_out_of_touch
+            || self.health.problem().is_some()
+            || self.node.awaits_replicas
+            || self.health.role() == Role::ClusterNode
+    }
+}

@@ -1,0 +1,58 @@
+//! Stops with statements that the ledger does not show.
+
+use serde::Serialize;
+
+use althing::Subject;
+use althing::authorization::VoteBrief;
+use althing_hosting::{Node, NodeError, NodeReport, StopProgress};
+use althing_views::wording::names::Names;
+use althing_views::wording::reasons;
+
+#[derive(Serialize)]
+pub struct PendingStop {
+    #[serde(flatten)]
+    pub progress: StopProgress,
+    /// Who asked for it and why, unless its statements could not be stored here.
+    vote: Option<VoteBrief>,
+}
+
+impl PendingStop {
+    pub fn all(node: &Node, report: &NodeReport) -> Result<Vec<Self>, NodeError> {
+        if report.pending_stops.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        // Only this state has the proposals that came from peers while the host was down.
+        let state = node.signing_state(node.ledger().now())?;
+        let stops = report.pending_stops.iter().map(|progress| Self {
+            progress: progress.clone(),
+            vote: state.proposals.get(progress.proposal).map(VoteBrief::of),
+        });
+        Ok(stops.collect())
+    }
+
+    pub fn covers(&self, subject: &Subject) -> bool {
+        ["*", subject.as_str()].contains(&self.progress.subject.as_str())
+    }
+
+    /// "Stopped; not in the ledger yet", or who still has to approve.
+    pub fn outlook(&self, names: &Names<'_>) -> String {
+        let mut progress = self.progress.clone();
+        for member in &mut progress.awaited {
+            *member = names.person_named(member);
+        }
+        progress.to_string()
+    }
+
+    /// The [outlook](Self::outlook), and who asked for the stop and why.
+    pub fn sentence(&self, names: &Names<'_>) -> String {
+        let outlook = self.outlook(names);
+        match &self.vote {
+            Some(vote) => format!(
+                "{outlook} {}",
+                reasons::proposed_by(names, &self.progress.subject, vote)
+            ),
+            None => outlook,
+        }
+    }
+}

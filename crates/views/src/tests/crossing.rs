@@ -1,0 +1,92 @@
+//! The notices of votes that cross a revocation.
+
+use althing::Decision;
+use althing::testing::{TestGroup, actions};
+
+use super::cards::{card, today, vote};
+use super::{approve, settled};
+use crate::model::notices::{Notice, Topic};
+use crate::model::timeline::Timeline;
+use crate::wording::names::Names;
+
+fn with_approved_model() -> TestGroup {
+    let mut group = TestGroup::of(&[1; 5]);
+    group.pass(&[0, 1, 2, 3], actions::authorize("fraud"));
+    group
+}
+
+fn notice(group: &TestGroup, topic: Topic) -> Option<Notice> {
+    let notices = Timeline::for_notices(&settled(group)).notices(&Names::of(&group.state));
+    notices.into_iter().find(|notice| notice.topic == topic)
+}
+
+/// The members who get a notice of this topic.
+fn told(group: &TestGroup, topic: Topic) -> Vec<usize> {
+    let Some(notice) = notice(group, topic) else {
+        return Vec::new();
+    };
+    (0..5)
+        .filter(|member| notice.concerns(group.id(*member)))
+        .collect()
+}
+
+#[test]
+fn everyone_is_told_while_a_revoked_model_would_return() {
+    let mut group = with_approved_model();
+    let revocation = group.propose(0, actions::revoke("fraud"));
+    let renewal = group.propose(0, actions::authorize("fraud"));
+    approve(&mut group, &[0, 1, 2], renewal);
+    assert!(notice(&group, Topic::Returning).is_none());
+
+    approve(&mut group, &[2, 3, 4], revocation);
+    assert_eq!(told(&group, Topic::Returning), [0, 1, 2, 3, 4]);
+    assert!(today(&group).contains("fraud was revoked, but an open vote"));
+
+    group.vote(2, renewal, Decision::Abstain).unwrap();
+    assert!(notice(&group, Topic::Returning).is_none());
+    assert!(
+        notice(&group, Topic::Vote)
+            .unwrap()
+            .detail
+            .contains("would undo the revocation")
+    );
+}
+
+#[test]
+fn an_open_revocation_says_why_and_its_supporters_hear_of_a_freeze() {
+    let mut group = with_approved_model();
+    let revocation = group.propose(0, actions::revoke("fraud"));
+    vote(&mut group, 0, revocation, Decision::Approve, "Leaks data.");
+    assert!(
+        notice(&group, Topic::Vote)
+            .unwrap()
+            .detail
+            .contains("member-0: “Leaks data.”")
+    );
+    assert!(card(&group, revocation).text().contains("Leaks data."));
+
+    let freeze = group.propose(1, actions::freeze("fraud", 3));
+    approve(&mut group, &[1], freeze);
+    assert_eq!(told(&group, Topic::FreezeInstead), [0]);
+    assert!(Topic::FreezeInstead.is_alarm());
+
+    approve(&mut group, &[0], freeze);
+    assert!(notice(&group, Topic::FreezeInstead).is_none());
+}
+
+#[test]
+fn a_member_who_abstained_for_a_revocation_is_told_when_it_lapses() {
+    let mut group = with_approved_model();
+    let revocation = group.propose(0, actions::revoke("fraud"));
+    let renewal = group.propose(0, actions::authorize("fraud"));
+    approve(&mut group, &[1], revocation);
+    group.vote(1, renewal, Decision::Abstain).unwrap();
+    assert!(notice(&group, Topic::RevocationLapsed).is_none());
+
+    group.wait_days(2);
+    assert_eq!(told(&group, Topic::RevocationLapsed), [1]);
+    assert!(today(&group).contains("The revocation of fraud did not pass"));
+
+    approve(&mut group, &[1], renewal);
+    assert!(notice(&group, Topic::RevocationLapsed).is_none());
+}

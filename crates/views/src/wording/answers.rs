@@ -1,0 +1,256 @@
+//! The answer to a check, with the facts behind it and what would change it.
+
+use std::collections::BTreeSet;
+
+use super::vocabulary::Vocabulary;
+use crate::SettledState;
+use crate::authorizations::{FreezeView, open_vote};
+use crate::text::time;
+use althing::authorization::{Answer, LocalDenial, Question};
+use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
+use althing::rules::preview::duration;
+use althing::values::scope::{ScopeDimension, ScopeKey};
+use althing::{Context, Digest, GrantId, GrantKind, Subject, Timestamp, Verdict};
+
+/// An installation's answer, which may differ from the group's verdict.
+pub(crate) fn answer(
+    state: &SettledState<'_>,
+    vocabulary: Vocabulary<'_>,
+    question: Question<'_>,
+    answer: &Answer,
+) -> String {
+    let mut sentence = match answer.local_denial() {
+        Some(denial) => format!(
+            "{} is denied here: {}.",
+            vocabulary.system(question.subject.as_str()),
+            explain(denial, answer.verdict().reason)
+        ),
+        None => {
+            let answered = Question::new(answer.kind(), question.subject, question.context);
+            with_advice(state, vocabulary, answered, answer.verdict())
+        }
+    };
+    if answer.is_overridden() {
+        sentence += " This rests on an operator's override, so recent decisions may be missing.";
+    }
+    sentence
+}
+
+/// The group's verdict. A freeze is mentioned even if the verdict has another reason.
+pub(crate) fn with_advice(
+    state: &SettledState<'_>,
+    vocabulary: Vocabulary<'_>,
+    question: Question<'_>,
+    found: &Verdict,
+) -> String {
+    let subject = question.subject;
+    let mut sentences = vec![verdict(vocabulary, question.kind, subject, found)];
+    sentences.extend(advice(state, vocabulary, subject, question.context, found));
+    if found.reason != CheckReason::Frozen && state.grants.is_frozen(subject, state.at) {
+        sentences.push(frozen(state, vocabulary, subject));
+    }
+    sentences.join(" ")
+}
+
+pub(crate) fn frozen_until(
+    vocabulary: Vocabulary<'_>,
+    target: &FreezeTarget,
+    until: Timestamp,
+) -> String {
+    let name = match target {
+        FreezeTarget::Everything => "Everything".to_owned(),
+        FreezeTarget::Subject(subject) => vocabulary.system(subject.as_str()),
+    };
+    format!("{name} is frozen until {} UTC.", time(until))
+}
+
+pub(crate) fn verdict(
+    vocabulary: Vocabulary<'_>,
+    kind: GrantKind,
+    subject: &Subject,
+    verdict: &Verdict,
+) -> String {
+    let subject = vocabulary.system(subject.as_str());
+    let grant = vocabulary.grant();
+    let act = match kind {
+        GrantKind::Model => "run",
+        GrantKind::Agent => "act",
+        GrantKind::Delegation => "act for others",
+    };
+
+    let reason = match verdict.reason {
+        CheckReason::Granted => {
+            let limits = verdict.obligations.iter();
+            let limits = limits.map(|(key, limit)| format!(", with {key} at most {limit}"));
+            let age = verdict.fresh_within.map(duration);
+            let age = age.map(|age| format!(", if this answer is at most {age} old"));
+            let bounds: String = limits.chain(age).collect();
+            return format!("{subject} may {act}{bounds}.");
+        }
+        CheckReason::NoGrant => "the group never allowed it".to_owned(),
+        CheckReason::Revoked => format!("the group ended its {grant}"),
+        CheckReason::Expired => format!("its {grant} has expired"),
+        CheckReason::NotYetValid => format!("its {grant} has not started yet"),
+        CheckReason::ParentNotLive => {
+            format!("the {grant} that it was delegated from is not valid")
+        }
+        CheckReason::OutOfScope => {
+            let keys: Vec<&str> = verdict.outside.iter().map(|key| key.as_str()).collect();
+            format!("its {grant} is for another {}", keys.join(" and "))
+        }
+        CheckReason::Frozen => "it is frozen".to_owned(),
+    };
+    format!("{subject} may not {act}: {reason}.")
+}
+
+const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
+    match (denial, reason) {
+        (LocalDenial::Blocked, _) => "an operator blocked it, or the agent that delegated to it",
+        (LocalDenial::Pending, CheckReason::Frozen) => {
+            "enough members have signed a freeze, which is not in the ledger yet"
+        }
+        (LocalDenial::Pending, _) => {
+            "enough members have signed a revocation that ends it, which is not in the ledger yet"
+        }
+        (LocalDenial::Dropped, CheckReason::Frozen) => {
+            "the group froze it, and a failover dropped that decision from the history"
+        }
+        (LocalDenial::Dropped, _) => {
+            "the group revoked it, and a failover dropped that decision from the history"
+        }
+        (_, CheckReason::NoGrant) => "the result of the vote on it has not been confirmed yet",
+        (_, CheckReason::Frozen) => {
+            "it is frozen by one clock, and this machine's clock and the host's disagree"
+        }
+        _ => "it is not valid yet by one clock, and this machine's clock and the host's disagree",
+    }
+}
+
+/// The facts behind a no, and what changes it.
+fn advice(
+    state: &SettledState<'_>,
+    vocabulary: Vocabulary<'_>,
+    subject: &Subject,
+    context: &Context,
+    found: &Verdict,
+) -> Option<String> {
+    let grant = || state.grants.get(found.grant?);
+    let renew = |end| {
+        format!(
+            "That was at {} UTC. A new {} needs a vote.",
+            time(end),
+            vocabulary.grant()
+        )
+    };
+    Some(match found.reason {
+        CheckReason::ParentNotLive => return None,
+        CheckReason::Granted => return unnamed(state, vocabulary, found.grant?, context),
+        CheckReason::NoGrant => ungranted(state, vocabulary, subject),
+        CheckReason::Revoked => renew(grant()?.ended?.1),
+        CheckReason::Expired => renew(grant()?.expires_at?),
+        CheckReason::NotYetValid => {
+            let start = grant()?.terms.not_before?;
+            format!("It begins {} UTC.", time(start))
+        }
+        CheckReason::OutOfScope => {
+            let keys = found.outside.iter();
+            let found = keys.filter_map(|key| mismatch(state, found.grant?, key, context));
+            found.collect::<Vec<_>>().join(" ")
+        }
+        CheckReason::Frozen => frozen(state, vocabulary, subject),
+    })
+}
+
+/// The circumstances that played no part in a yes: perhaps a key is misspelt.
+fn unnamed(
+    state: &SettledState<'_>,
+    vocabulary: Vocabulary<'_>,
+    grant: GrantId,
+    context: &Context,
+) -> Option<String> {
+    let is_named = |key: &ScopeKey| {
+        let mut scopes = state.grants.lineage(grant).map(|it| &it.terms.scope);
+        scopes.any(|scope| scope.dimensions().any(|(named, _)| named.covers(key)))
+    };
+    let unnamed = context.keys().filter(|key| !is_named(key));
+    let unnamed: Vec<&str> = unnamed.map(ScopeKey::as_str).collect();
+    let said = format!(
+        "Its {} says nothing about {}.",
+        vocabulary.grant(),
+        unnamed.join(" and ")
+    );
+    (!unnamed.is_empty()).then_some(said)
+}
+
+/// The way to a grant: asked as another kind, by a vote that is open, or by one that is yet to be opened.
+fn ungranted(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Subject) -> String {
+    use GrantKind::{Agent, Delegation, Model};
+    let mut kinds = [Model, Agent, Delegation].into_iter();
+    if let Some(kind) = kinds.find(|kind| state.grants.standing(*kind, subject).next().is_some()) {
+        return format!(
+            "Its {} is of the kind {}: check that kind instead.",
+            vocabulary.grant(),
+            kind.name()
+        );
+    }
+    match open_vote(state, subject) {
+        Some(vote) => format!("The vote on it, {}, is open.", vote.short()),
+        None => match althing::names::suggestion(state, subject) {
+            Some(near) => format!("Did you mean {}?", vocabulary.system(near.as_str())),
+            None => "A vote can allow it.".to_owned(),
+        },
+    }
+}
+
+fn frozen(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Subject) -> String {
+    let freezes = FreezeView::all(state, Some(subject)).into_iter();
+    let ends = freezes.map(|freeze| frozen_until(vocabulary, &freeze.target, freeze.until));
+    ends.collect::<Vec<_>>().join(" ")
+}
+
+/// The values that a grant, or one that it was passed on from, allows for a key, and the one that was found.
+fn mismatch(
+    state: &SettledState<'_>,
+    grant: GrantId,
+    key: &ScopeKey,
+    context: &Context,
+) -> Option<String> {
+    let mut scopes = state.grants.lineage(grant).map(|it| &it.terms.scope);
+    let scope = scopes.find(|scope| scope.keys_outside(context).any(|it| it == key))?;
+    let expected = match scope.dimensions().find(|(it, _)| *it == key) {
+        None => return Some(format!("Nobody has approved this or any other {key}.")),
+        Some((_, ScopeDimension::Limit(most))) => format!("at most {most}"),
+        Some((_, ScopeDimension::Values(values))) => {
+            let artifact = context.get(key).filter(|_| key.as_str() == "artifact");
+            if let Some(cause) = artifact.and_then(|found| artifact_mismatch(values, found)) {
+                return Some(cause.to_owned());
+            }
+            let values: Vec<&str> = values.iter().map(String::as_str).collect();
+            values.join(" or ")
+        }
+    };
+    Some(match context.about(key) {
+        Some(found) => format!("Expected {key} {expected}, found {found}."),
+        None => format!("Expected {key} {expected}, but the request has none."),
+    })
+}
+
+/// Explains the mismatches that a comparison of the digests would not.
+fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
+    let is_checksum_of = |checksum: &str, digest: &str| {
+        let checksum = checksum.parse::<Digest>();
+        checksum.is_ok_and(|checksum| Digest::of(checksum.as_bytes()).to_string() == digest)
+    };
+    if approved.contains(found) {
+        Some("The files have the approved contents, but under different names.")
+    } else if approved.iter().any(|value| is_checksum_of(found, value)) {
+        Some("That is the file's sha256sum. Use the digest that `althing artifact` prints.")
+    } else if approved.iter().any(|value| is_checksum_of(value, found)) {
+        Some(
+            "The grant lists the file's sha256sum, not its artifact digest. Propose it again with --artifact PATH.",
+        )
+    } else {
+        None
+    }
+}

@@ -1,0 +1,119 @@
+//! Sentences about members, under the names that people know them by.
+
+use super::names::{Names, PersonName};
+use crate::SettledState;
+use crate::evidence::EvidenceSummary;
+use althing::receipts::confirmation::GroupOutcome;
+use althing::rules::action::{MemberChange, NewMember};
+use althing::rules::lint::Remark;
+use althing::rules::preview::percent;
+use althing::values::label::Name;
+use althing::{NodeId, State};
+
+/// Once the vote `is_over`, today's total weight no longer gives the share, so the weight is named instead.
+pub(super) fn admission(
+    state: &State,
+    names: &Names<'_>,
+    new: &NewMember,
+    shown_as: Option<Name>,
+    is_over: bool,
+) -> String {
+    let weight = new.weight.get();
+    let share = if is_over {
+        format!("a voting weight of {weight}")
+    } else {
+        format!(
+            "{} of all votes",
+            percent(weight, state.members.total_weight() + weight)
+        )
+    };
+    let Some(name) = shown_as else {
+        return format!("{} joins with {share}.", new.name);
+    };
+
+    // A display name must not disguise the name in the ledger, or pass for a member's.
+    let warning = namesake_warning(state, names, name.as_str(), new.keys.node);
+    if PersonName::spells(&name, &new.name) && warning.is_empty() {
+        format!("{name} joins with {share}.")
+    } else {
+        format!("{name} ({}) joins with {share}.{warning}", new.name)
+    }
+}
+
+pub(super) fn change(
+    state: &State,
+    names: &Names<'_>,
+    change: &MemberChange,
+    shown_as: Option<Name>,
+    is_over: bool,
+) -> String {
+    let person = names.person(change.node);
+    let mut text = match (change.weight, state.members.present(change.node)) {
+        (Some(weight), _) if is_over => format!("{person} has a voting weight of {weight}."),
+        (_, None) if !is_over => format!("{person} is not a member, so nothing changes."),
+        (Some(weight), Some(member)) => {
+            let total = state.members.total_weight();
+            let before = percent(member.weight.get(), total);
+            let after = percent(weight.get(), total - member.weight.get() + weight.get());
+            format!("{person} has {after} of all votes instead of {before}.")
+        }
+        _ => format!("Update the details of {person}."),
+    };
+
+    if let Some(name) = shown_as {
+        text += &format!(" {person} is shown as “{name}”.");
+        text += &namesake_warning(state, names, name.as_str(), change.node);
+    }
+    text
+}
+
+fn namesake_warning(state: &State, names: &Names<'_>, name: &str, node: NodeId) -> String {
+    match names.namesake(name, node) {
+        Some(other) => format!(
+            " That name looks like the name of another member, {}.",
+            state.members.name_of(other)
+        ),
+        None => String::new(),
+    }
+}
+
+/// The risks in the group's weights and policy.
+pub fn remarks(state: &State, names: &Names<'_>) -> Vec<String> {
+    let mut remarks = state.remarks();
+    for remark in &mut remarks {
+        match remark {
+            Remark::Indispensable { name, .. }
+            | Remark::FinalKey { name }
+            | Remark::Veto { name }
+            | Remark::Brake { name }
+            | Remark::Host { name } => *name = names.person_named(name),
+            Remark::Role { .. } => {}
+        }
+    }
+
+    // The lint begins with these remarks, and goes on with those about the policy.
+    let others = state.lint().into_iter().skip(remarks.len());
+    remarks
+        .iter()
+        .map(ToString::to_string)
+        .chain(others)
+        .collect()
+}
+
+/// What the members have confirmed of a stop.
+pub fn confirmations(names: &Names<'_>, outcome: &GroupOutcome) -> String {
+    let mut outcome = outcome.clone();
+    for confirmed in &mut outcome.0 {
+        confirmed.member = names.person_named(&confirmed.member);
+    }
+    outcome.to_string()
+}
+
+/// The conflicting signatures that the group has not acted on.
+pub fn open_conflicts(state: &SettledState<'_>, names: &Names<'_>) -> Vec<EvidenceSummary> {
+    let all = state
+        .evidence
+        .iter()
+        .map(|found| EvidenceSummary::naming(state, found, &names.person(found.node)));
+    all.filter(|found| !found.is_judged).collect()
+}

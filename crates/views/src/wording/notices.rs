@@ -1,0 +1,157 @@
+//! Turns a timeline's events into notices, each worded once.
+//!
+//! Whatever a notice says about running or stopping comes from the standings, which include this installation's blocks
+//! and pending stops.
+
+mod crossing_votes;
+mod freezes;
+mod grants;
+mod votes;
+
+use crate::SettledState;
+use crate::model::inventory::Status;
+use crate::model::notices::{NEWS, Notice, Topic};
+use crate::model::outcome::Outcome;
+use crate::model::review::{self};
+use crate::model::standing::live_grants;
+use crate::model::timeline::{Event, EventKind, Timeline, system_of};
+use crate::pages::LinkStyle;
+use crate::wording::names::Names;
+use crate::wording::words::{self};
+use althing::authorization::Standings;
+use althing::rules::action::Matter;
+use althing::rules::state::ProposalState;
+use althing::values::time::Seconds;
+use althing::{Subject, Timestamp};
+
+impl Timeline<'_> {
+    /// Everything that people should know now, the most urgent first.
+    pub fn notices(&self, names: &Names<'_>) -> Vec<Notice> {
+        self.notices_from(names, self.events())
+    }
+
+    /// The notices that follow from some of the events, such as one system's.
+    pub fn notices_from(&self, names: &Names<'_>, events: &[Event<'_>]) -> Vec<Notice> {
+        let notifier = Notifier {
+            timeline: self,
+            state: self.state,
+            now: self.now,
+            standings: self.standings(),
+            names,
+        };
+
+        let mut notices = Vec::new();
+        for event in events {
+            match event.kind {
+                EventKind::VoteEnds(outcome) => {
+                    notices.extend(notifier.failed_review(event, outcome));
+                    notices.extend(notifier.propose_again(event));
+                    if !event.is_past {
+                        notices.extend(notifier.open_vote(event));
+                        notices.extend(notifier.returning(event));
+                        notices.extend(notifier.freeze_instead(event));
+                        notices.extend(notifier.lapsed_revocations(event));
+                    }
+                }
+                EventKind::FreezeEnds => notices.extend(notifier.freeze(event)),
+                EventKind::GrantExpires => notices.extend(notifier.expiry(event)),
+                EventKind::GrantStarts => notices.extend(notifier.start(event)),
+                EventKind::ReviewDue => notices.extend(notifier.review(event)),
+            }
+        }
+
+        // The sort is stable, so notices of equal rank stay in the order of their events.
+        notices.sort_by_cached_key(|notice| (notice.topic, notifier.rank(notice)));
+        notices
+    }
+
+    /// The recent decisions as notices. They are apart from the others because describing thousands takes time.
+    pub fn decision_notices(&self, names: &Names<'_>) -> impl Iterator<Item = Notice> {
+        self.recent_decisions().map(|event| {
+            let effect = words::effect(self.state, names, event.proposal);
+            Notice::new(Topic::Decided, event.proposal.status.name(), event, effect)
+        })
+    }
+}
+
+struct Notifier<'a> {
+    timeline: &'a Timeline<'a>,
+    state: &'a SettledState<'a>,
+    now: Timestamp,
+    standings: Standings<'a>,
+    names: &'a Names<'a>,
+}
+
+impl<'a> Notifier<'a> {
+    /// The status of a subject's best grant; `None` if all have ended.
+    fn status(&self, subject: &Subject, at: Timestamp) -> Option<Status> {
+        live_grants(&self.standings, subject, at)
+            .iter()
+            .map(Status::from)
+            .min()
+    }
+
+    fn name(&self, subject: &Subject) -> String {
+        self.names.system(subject.as_str())
+    }
+
+    /// Among votes, stops come first, then those with an objection.
+    fn rank(&self, notice: &Notice) -> u8 {
+        let proposal = self.state.proposals.get(notice.proposal_id);
+        let Some(open) = proposal.filter(|proposal| proposal.ended.is_none()) else {
+            return 0;
+        };
+        match open.content.action.matter() {
+            Matter::Brake => 0,
+            Matter::Recall => 1,
+            _ if self.state.tally(open).reject > 0 => 2,
+            _ => 3,
+        }
+    }
+
+    fn is_within(&self, event: &Event<'_>, lead: Seconds) -> bool {
+        event.at <= self.now.saturating_add(lead)
+    }
+
+    /// Whether a past event is recent, and the group has passed nothing about its system since.
+    fn is_news(&self, event: &Event<'_>) -> bool {
+        self.now < event.at.saturating_add(NEWS)
+            && !self
+                .votes_after(event)
+                .any(|(_, outcome)| outcome == Outcome::Passed)
+    }
+
+    /// The votes on the same system that have ended since an event.
+    fn votes_after(&self, event: &Event<'_>) -> impl Iterator<Item = (&'a ProposalState, Outcome)> {
+        let system = system_of(&event.proposal.content.action);
+        let start = self
+            .timeline
+            .events()
+            .partition_point(|other| other.at <= event.at);
+        self.timeline.events()[start..]
+            .iter()
+            .filter_map(move |later| {
+                let action = &later.proposal.content.action;
+                let is_same = action.matter() != Matter::Order && system_of(action) == system;
+                match later.kind {
+                    EventKind::VoteEnds(outcome) if later.is_past && is_same => {
+                        Some((later.proposal, outcome))
+                    }
+                    _ => None,
+                }
+            })
+    }
+
+    fn offer_revocation(&self, notice: &mut Notice, subject: &Subject) {
+        let mut open = self.state.proposals.open();
+        let revocation = open.find(|vote| {
+            let revoked = vote.content.action.revokes();
+            revoked.is_some_and(|(_, terms)| terms.subject == *subject)
+        });
+        if let Some(vote) = revocation {
+            notice.offer("Vote on the revocation", LinkStyle::Paths.proposal(vote.id));
+        } else if let Some(form) = review::revocation(self.state, subject, self.now) {
+            notice.offer("Propose to revoke", form.link());
+        }
+    }
+}

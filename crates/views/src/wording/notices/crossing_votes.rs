@@ -1,0 +1,123 @@
+//! Notices of open votes that cross a revocation of the same system.
+
+use std::collections::BTreeSet;
+
+use super::Notifier;
+use crate::model::inventory::Status;
+use crate::model::notices::{Notice, Topic};
+use crate::model::outcome::Outcome;
+use crate::model::timeline::{Event, system_of};
+use crate::wording::progress::awaited;
+use crate::wording::words::{listed, moment};
+use althing::plan::crossing;
+use althing::rules::action::FreezeTarget;
+use althing::rules::state::ProposalState;
+use althing::{Action, Subject};
+
+impl Notifier<'_> {
+    /// Older releases do not abstain when they revoke, so their earlier approvals can still bring a system back.
+    pub(super) fn returning(&self, event: &Event<'_>) -> Option<Notice> {
+        let vote = event.proposal;
+        let subject = &self.timeline.grant(vote.id)?.terms.subject;
+        if !self.survives_revocation(vote, subject) {
+            return None;
+        }
+
+        let headline = format!(
+            "{} was revoked, but an open vote would approve it again",
+            self.name(subject)
+        );
+        let mut notice = Notice::new(Topic::Returning, "returns", event, headline);
+        notice.detail = format!(
+            "The vote has enough approvals, and passes on {} unless members change their votes.",
+            moment(event.at)
+        );
+        notice.offer("Go to the vote", notice.link());
+        Some(notice)
+    }
+
+    /// Whether the subject has been revoked since a vote on it opened, in the ledger or by a pending stop.
+    fn survives_revocation(&self, vote: &ProposalState, subject: &Subject) -> bool {
+        if crossing::undone_by(self.state, vote).any(|revocation| revocation.ended.is_some()) {
+            return true;
+        }
+
+        match self.status(subject, self.now) {
+            // A grant that is revoked without having ended has a pending stop, which may cover the new grant too.
+            Some(Status::Revoked) => !self.standings.periods(vote.id, self.now).is_empty(),
+            Some(_) => false,
+            // A new version undoes no revocation, but the system still returns with it.
+            None => self.state.proposals.about(subject.as_str()).any(|other| {
+                other.content.action.revokes().is_some()
+                    && Outcome::of(other) == Outcome::Passed
+                    && other
+                        .ended
+                        .as_ref()
+                        .is_some_and(|end| end.entry > vote.entry)
+            }),
+        }
+    }
+
+    /// Approvals of a revocation and of a freeze do not add up, so a system can run although enough members want it stopped.
+    pub(super) fn freeze_instead(&self, event: &Event<'_>) -> Option<Notice> {
+        let state = self.state;
+        let freeze = event.proposal;
+        let Action::EmergencyFreeze {
+            target: FreezeTarget::Subject(subject),
+            ..
+        } = &freeze.content.action
+        else {
+            return None;
+        };
+        if !self.status(subject, self.now)?.can_be_stopped() {
+            return None;
+        }
+
+        let revocations = Vec::from_iter(state.proposals.open().filter(|vote| {
+            let revoked = vote.content.action.revokes();
+            revoked.is_some_and(|(_, terms)| terms.subject == *subject)
+        }));
+        let approving = BTreeSet::from_iter(
+            revocations
+                .iter()
+                .flat_map(|vote| state.tally(vote).approving),
+        );
+        let mut revokers = awaited(state, freeze);
+        revokers.retain(|member| approving.contains(member));
+        let people = listed(revokers.iter().map(|member| self.names.person(*member)))?;
+
+        let headline = format!(
+            "{} is not revoked yet, and a freeze of it is open",
+            self.name(subject)
+        );
+        let mut notice = Notice::new(Topic::FreezeInstead, "open until", event, headline);
+        notice.detail = format!(
+            "{people} approved the revocation, which does not count for the freeze. Approve the freeze too."
+        );
+        notice.audience = Some(revokers);
+        notice.offer("Vote on the freeze", notice.link());
+        Some(notice)
+    }
+
+    pub(super) fn lapsed_revocations(&self, event: &Event<'_>) -> Option<Notice> {
+        let vote = event.proposal;
+        let subject = system_of(&vote.content.action)?;
+        let abstentions = crossing::needless_abstentions(self.state, vote);
+        let latest = abstentions
+            .iter()
+            .map(|(_, revocation)| revocation)
+            .max_by_key(|revocation| revocation.entry)?;
+        let members = Vec::from_iter(abstentions.iter().map(|(member, _)| *member));
+        let people = listed(members.iter().map(|member| self.names.person(*member)))?;
+
+        let headline = format!("The revocation of {} did not pass", self.name(subject));
+        let mut notice = Notice::new(Topic::RevocationLapsed, "open until", event, headline);
+        notice.key = format!("revocation-lapsed:{} {}", vote.id, latest.id);
+        notice.detail = format!(
+            "{people} abstained on this vote because of that revocation, and can now approve it again."
+        );
+        notice.audience = Some(members);
+        notice.offer("Go to the vote", notice.link());
+        Some(notice)
+    }
+}

@@ -1,0 +1,227 @@
+//! Notices of grants that start, expire, are due for review or have failed one.
+
+use std::collections::BTreeSet;
+
+use super::Notifier;
+use crate::authorizations::GrantView;
+use crate::forms::ProposalForm;
+use crate::model::inventory::Status;
+use crate::model::notices::{NEWS, Notice, Topic};
+use crate::model::outcome::Outcome;
+use crate::model::register::{approved_facts, keeps_terms};
+use crate::model::review::{self, is_review, would_continue};
+use crate::model::standing::live_grants;
+use crate::model::timeline::Event;
+use crate::pages::LinkStyle;
+use crate::wording::consequences::covers;
+use crate::wording::words::moment;
+use althing::rules::grants::CheckReason;
+use althing::rules::state::ProposalState;
+use althing::values::time::Seconds;
+use althing::{Grant, GrantId, ProposalId, Subject, Timestamp};
+
+/// The longest gap between two monthly meetings.
+const MEETING: Seconds = Seconds::days(35);
+
+/// The time that the last call for a renewal leaves to propose it.
+const LAST_CALL: Seconds = Seconds::days(3);
+
+impl<'a> Notifier<'a> {
+    /// Rejecting a review ends no grant, so the notice stays until the group has decided what to do instead.
+    pub(super) fn failed_review(&self, event: &Event<'_>, outcome: Outcome) -> Option<Notice> {
+        let (state, proposal) = (self.state, event.proposal);
+        if outcome != Outcome::Rejected || !would_continue(state, proposal) {
+            return None;
+        }
+        if !event.is_past && !althing::guards::is_defeated(state, proposal) {
+            return None;
+        }
+        let (_, terms) = proposal.content.action.grants()?;
+        let mut approved = self.approved(&terms.subject, self.now);
+        let grant = approved.find(|id| self.carries_on(*id, &terms.replaces))?;
+
+        // The group has refused to revoke it, or a later failure has its own notice.
+        let is_settled = |(later, outcome): (&ProposalState, Outcome)| {
+            outcome == Outcome::Rejected
+                && (later.content.action.revokes().is_some() || would_continue(state, later))
+        };
+        if self.votes_after(event).any(is_settled) {
+            return None;
+        }
+        let headline = format!(
+            "{} failed its review, but stays approved",
+            self.name(&terms.subject)
+        );
+        let label = if event.is_past { "closed" } else { "closes" };
+        let mut notice = Notice::new(Topic::ReviewFailed, label, event, headline);
+        notice.key = format!("review-failed:{}", proposal.id);
+        notice.detail = match self.status(&terms.subject, self.now) {
+            Some(Status::Approved) => "Rejecting a review stops nothing. It may run until the group revokes or limits it.",
+            Some(Status::Frozen) if !self.standings.periods(grant, self.now).is_empty() => {
+                "It is frozen now, but may run again when the freeze ends, unless the group revokes it."
+            }
+            _ => "It is stopped here now, but keeps its approval until the group revokes or limits it.",
+        }
+        .to_owned();
+        self.offer_revocation(&mut notice, &terms.subject);
+        notice.offer("Review it again", review::link(grant));
+        Some(notice)
+    }
+
+    /// Whether a grant is one of `reviewed`, or took its place only to change facts such as the owner.
+    fn carries_on(&self, mut grant: GrantId, reviewed: &BTreeSet<GrantId>) -> bool {
+        while !reviewed.contains(&grant) {
+            let Some(proposal) = self.state.proposals.get(grant) else {
+                return false;
+            };
+            let action = &proposal.content.action;
+            if is_review(self.state, proposal) || !keeps_terms(self.state, action, Some(grant)) {
+                return false;
+            }
+            match action
+                .grants()
+                .and_then(|(_, terms)| terms.replaces.first())
+            {
+                Some(earlier) => grant = *earlier,
+                None => return false,
+            }
+        }
+        true
+    }
+
+    /// When a vote on the same terms would end, if it were proposed `lead` from now.
+    fn end_of_vote(&self, proposal: &ProposalState, lead: Seconds) -> Timestamp {
+        let proposed_at = self.now.saturating_add(lead);
+        self.state.terms_of_vote(&proposal.content, proposed_at).1
+    }
+
+    /// An open vote that would take the place of a grant.
+    fn successor(&self, grant: ProposalId) -> Option<&'a ProposalState> {
+        self.state.proposals.open().find(|vote| {
+            let granted = vote.content.action.grants();
+            granted.is_some_and(|(_, terms)| terms.replaces.contains(&grant))
+        })
+    }
+
+    pub(super) fn expiry(&self, event: &Event<'_>) -> Option<Notice> {
+        let id = event.proposal.id;
+        let grant = self.state.grants.get(id)?;
+        let subject = &grant.terms.subject;
+        let is_due = match event.is_past {
+            true => self.is_news(event),
+            false => event.at <= self.end_of_vote(event.proposal, MEETING),
+        };
+        if !is_due || self.standings.grant(id, event.at)?.ended_by.is_some() {
+            return None;
+        }
+
+        let remaining: Vec<&Grant> = self
+            .approved(subject, event.at)
+            .filter_map(|id| self.timeline.grant(id))
+            .collect();
+        let takes_its_place = |other: &&Grant| {
+            other.kind == grant.kind && covers(&other.terms.scope, &grant.terms.scope)
+        };
+        // A delegation ends with its own parent, whatever other grants that agent has.
+        if remaining.iter().any(takes_its_place) && !self.timeline.has_delegations(id) {
+            return None;
+        }
+
+        let extent = if remaining.is_empty() {
+            "its approval"
+        } else {
+            "one of its approvals"
+        };
+        let mut notice;
+        if event.is_past {
+            notice = Notice::new(
+                Topic::Expired,
+                "expired",
+                event,
+                format!("{} has lost {extent}", self.name(subject)),
+            );
+            notice.detail =
+                "What that approval allowed is denied until the group renews it.".to_owned();
+        } else {
+            notice = Notice::new(
+                Topic::Expiring,
+                "ends",
+                event,
+                format!("{} loses {extent}", self.name(subject)),
+            );
+            notice.detail = self.renewal_advice(event);
+            if event.at <= self.end_of_vote(event.proposal, LAST_CALL) {
+                notice.key += " soon";
+            }
+        }
+
+        match self.successor(id) {
+            Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote.id)),
+            None => {
+                let renewal = ProposalForm::renew(&GrantView::of(self.state, id, grant));
+                notice.offer("Propose renewal", renewal.link());
+            }
+        }
+        Some(notice)
+    }
+
+    fn renewal_advice(&self, expiry: &Event<'_>) -> String {
+        if self.successor(expiry.proposal.id).is_some() {
+            return "As it stands, the vote to replace that approval will not pass in time."
+                .to_owned();
+        }
+        let vote_ends = self.end_of_vote(expiry.proposal, Seconds::ZERO);
+        let spare = expiry.at.as_micros().checked_sub(vote_ends.as_micros());
+        match spare.and_then(|spare| Timestamp::from_micros(self.now.as_micros() + spare)) {
+            Some(latest) => format!("To leave time for the vote, propose a renewal by {}.", moment(latest)),
+            None => "A renewal now leaves a gap, unless enough members approve it to end the vote early.".to_owned(),
+        }
+    }
+
+    pub(super) fn start(&self, event: &Event<'_>) -> Option<Notice> {
+        let grant = self.state.grants.get(event.proposal.id)?;
+        if event.is_past || !self.is_within(event, NEWS) {
+            return None;
+        }
+        let headline = format!("An approval of {} begins", self.name(&grant.terms.subject));
+        Some(Notice::new(Topic::Starting, "starts", event, headline))
+    }
+
+    pub(super) fn review(&self, event: &Event<'_>) -> Option<Notice> {
+        let id = event.proposal.id;
+        let grant = self.state.grants.get(id)?;
+        if event.at > self.end_of_vote(event.proposal, MEETING) {
+            return None;
+        }
+        let subject = &grant.terms.subject;
+        let label = if self.timeline.is_overdue(event) {
+            "overdue"
+        } else {
+            "due"
+        };
+        let mut notice = Notice::new(
+            Topic::ReviewDue,
+            label,
+            event,
+            format!("{} is due for review", self.name(subject)),
+        );
+        notice.detail = "It stays approved meanwhile.".to_owned();
+        let owner = approved_facts(self.state, grant.kind, subject, None).owner;
+        if !owner.is_empty() {
+            notice.detail += &format!(" Owner: {owner}.");
+        }
+
+        match self.successor(id) {
+            Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote.id)),
+            None => notice.offer("Review it", review::link(id)),
+        }
+        Some(notice)
+    }
+
+    /// The grants that the group keeps in force. A freeze or a block changes nothing about renewing or reviewing them.
+    fn approved(&self, subject: &Subject, at: Timestamp) -> impl Iterator<Item = GrantId> {
+        let live = live_grants(&self.standings, subject, at).into_iter();
+        live.filter(|grant| matches!(grant.decision, CheckReason::Granted | CheckReason::Frozen))
+            .map(|grant| grant.id)
+    }
+}

@@ -1,0 +1,56 @@
+//! Who asked for a vote, and why.
+
+use super::names::Names;
+use super::words::{shortened, suggested_title};
+use althing::Decision;
+use althing::authorization::{VoteBrief, VoterComment};
+
+/// How much of a reason a list repeats. The vote's own page has all of it.
+const REASON_CHARS: usize = 280;
+
+fn quoted(text: &str) -> String {
+    let line = Vec::from_iter(text.split_whitespace()).join(" ");
+    format!("“{}”", shortened(&line, REASON_CHARS))
+}
+
+/// "Proposed by ada: “Wrong dosages”". The reason may be in the description, in a ballot or in the title.
+pub fn proposed_by(names: &Names<'_>, subject: &str, vote: &VoteBrief) -> String {
+    let proposer = names.person(vote.proposer);
+    let mut approvals = vote
+        .comments
+        .iter()
+        .filter(|comment| comment.decision == Decision::Approve);
+    let own = approvals
+        .clone()
+        .find(|comment| comment.member == vote.proposer);
+
+    let mut reasons = vec![vote.description.as_str()];
+    reasons.extend(own.map(|comment| comment.reason.as_str()));
+    if suggested_title(subject, vote.title.as_str()).is_none() {
+        reasons.push(vote.title.as_str());
+    }
+
+    match (
+        reasons.into_iter().find(|reason| !reason.trim().is_empty()),
+        approvals.next(),
+    ) {
+        (Some(reason), _) => format!("Proposed by {proposer}: {}", quoted(reason)),
+        (None, Some(other)) => format!("Proposed by {proposer}. {}", comment(names, other)),
+        (None, None) => format!("Proposed by {proposer}."),
+    }
+}
+
+/// "bea rejects: Not tested on refunds".
+pub fn comment(names: &Names<'_>, comment: &VoterComment) -> String {
+    let person = names.person(comment.member);
+    let verb = match comment.decision {
+        Decision::Approve => "approves",
+        Decision::Reject => "rejects",
+        Decision::Abstain => "abstains",
+    };
+    let reason = Vec::from_iter(comment.reason.as_str().split_whitespace()).join(" ");
+    if reason.is_empty() {
+        return format!("{person} {verb}");
+    }
+    format!("{person} {verb}: {}", shortened(&reason, 4 * REASON_CHARS))
+}

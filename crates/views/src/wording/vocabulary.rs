@@ -1,0 +1,27 @@
+//! The two sets of terms for sentences that both programs and board members read.
+
+use super::names::Names;
+
+#[derive(Clone, Copy)]
+pub enum Vocabulary<'a> {
+    /// Exact identifiers and "grant", as in checks and logs.
+    Ledger,
+    /// Display names and "approval", as on the pages and in mail.
+    Board(&'a Names<'a>),
+}
+
+impl Vocabulary<'_> {
+    pub(crate) fn system(self, id: &str) -> String {
+        match self {
+            Self::Ledger => id.to_owned(),
+            Self::Board(names) => names.system(id),
+        }
+    }
+
+    pub(crate) const fn grant(self) -> &'static str {
+        match self {
+            Self::Ledger => "grant",
+            Self::Board(_) => "approval",
+        }
+    }
+}
