@@ -5,6 +5,7 @@
 //! which means that they can't both pass, and no voting rule has to change.
 
 use crate::authorization::{RevokedAgents, kinds_of};
+use crate::guards::is_leftover;
 use crate::rules::State;
 use crate::rules::action::Action;
 use crate::rules::grants::{CheckReason, Grant};
@@ -18,11 +19,10 @@ pub fn undone_by<'a>(
     state: &'a State,
     vote: &'a ProposalState,
 ) -> impl Iterator<Item = &'a ProposalState> {
-    crossed_by(state, vote).filter(|revocation| {
-        matches!(
-            revocation.status,
-            ProposalStatus::Open | ProposalStatus::Passed
-        )
+    crossed_by(state, vote).filter(|revocation| match revocation.status {
+        ProposalStatus::Passed => true,
+        ProposalStatus::Open => !is_leftover(state, &revocation.content),
+        _ => false,
     })
 }
 

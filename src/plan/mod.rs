@@ -31,7 +31,7 @@ pub use intent::Wish;
 #[doc(hidden)]
 pub use past::past_of;
 #[doc(hidden)]
-pub use planner::{PlanError, Planner, StopCounter};
+pub use planner::{PlanError, Planner, StopCounter, add_kept};
 pub use prospect::Prospect;
 
 /// What a member would sign, and what follows from it.
@@ -145,6 +145,10 @@ pub enum Caution {
     OtherGrant(ProposalId),
     /// This vote revokes the subject, and the member has not approved it.
     OpenRevocation(ProposalId),
+    /// This vote would freeze or revoke the subject of the grant.
+    OpenStop(ProposalId),
+    /// The host was unreachable at the last attempt, and only a stop takes effect without it.
+    HostUnreachable,
     /// The statement is dated ahead of the clock.
     DatedAhead,
     /// What the change of members means for a cluster.
@@ -191,6 +195,18 @@ impl Plan {
         let mut pairs = self.all_steps().zip(shown.all_steps());
         self.all_steps().count() == shown.all_steps().count()
             && pairs.all(|(new, old)| new.is_covered_by(old))
+    }
+
+    /// The step that tells what becomes of `step`'s action: itself, or the approval of an identical stop that passes in
+    /// its place.
+    #[must_use]
+    pub fn effective<'a>(&'a self, step: &'a PlanStep) -> &'a PlanStep {
+        let mut identical = self
+            .all_steps()
+            .filter(|other| other.action == step.action && other.action.is_stop());
+        identical
+            .find(|other| other.prospect == Prospect::DecidesNow)
+            .unwrap_or(step)
     }
 
     /// The steps, and then the extra ones.

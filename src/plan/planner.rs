@@ -84,8 +84,25 @@ fn apply(state: &mut State, command: &Command, now: Timestamp) -> Result<(), Ref
     Ok(())
 }
 
+/// Adds a statement that waits for the host. An approval among those crosses a revocation like any other.
+pub fn add_kept(state: &mut State, command: &Command, now: Timestamp) {
+    let action = match command {
+        Command::Propose(signed) => Some(&signed.content().action),
+        Command::Vote(signed) => {
+            let vote = state.proposals.named(&signed.content().proposal);
+            vote.map(|vote| &vote.content.action)
+        }
+        _ => None,
+    };
+    // The stops that still count are there already.
+    if action.is_some_and(|action| !action.is_stop()) {
+        // The host will refuse what the rules refuse here, so it changes no plan.
+        let _ = apply(state, command, now);
+    }
+}
+
 impl<'a> Planner<'a> {
-    /// `ledger` has its deadlines applied, and `signed` also has the pending stops as open votes.
+    /// `ledger` has its deadlines applied, and `signed` also has the pending stops and the kept statements.
     pub const fn new(
         member: NodeId,
         now: Timestamp,
@@ -104,25 +121,8 @@ impl<'a> Planner<'a> {
         }
     }
 
-    /// Adds a statement that waits for the host. An approval among those crosses a revocation like any other.
-    pub fn add_kept(&mut self, command: &Command) {
-        let action = match command {
-            Command::Propose(signed) => Some(&signed.content().action),
-            Command::Vote(signed) => {
-                let vote = self.signed.proposals.named(&signed.content().proposal);
-                vote.map(|vote| &vote.content.action)
-            }
-            _ => None,
-        };
-        // The stops that still count are there already.
-        if action.is_some_and(|action| !action.is_stop()) {
-            // The host will refuse what the rules refuse here, so it changes no plan.
-            let _ = apply(&mut self.signed, command, self.now);
-        }
-    }
-
-    /// The state that has every vote which a draft can name. Take it before planning.
-    pub const fn signing_state(&self) -> &State {
+    /// Everything that is signed or planned, with none of it decided yet.
+    pub const fn signed(&self) -> &State {
         &self.signed
     }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
+use super::crossing::undone_by;
 use crate::rules::State;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::rules::tally::OtherVotes;
@@ -29,9 +30,9 @@ pub enum Prospect {
         /// The members who can give them.
         from: Vec<NodeId>,
     },
-    /// The members who have not rejected it can't pass it.
+    /// Too few members are left who have neither rejected it nor approved a revocation that it would undo.
     CannotPass {
-        /// True if it could pass once rejections are taken back.
+        /// True if it could pass with the members who oppose it.
         is_opposed: bool,
     },
     /// It is over.
@@ -59,6 +60,13 @@ impl Prospect {
             };
         }
 
+        let revocations = Vec::from_iter(undone_by(state, vote));
+        let is_revoking = |node| {
+            revocations
+                .iter()
+                .any(|revocation| state.has_approved(revocation, node))
+        };
+
         // Members who count alike are tried once, which keeps this quick in a large group.
         let mut decides_alone = BTreeMap::new();
         let mut undecided = Vec::new();
@@ -67,7 +75,7 @@ impl Prospect {
             let Some(member) = state.members.present(*node) else {
                 continue;
             };
-            if elector.rejects() || state.has_approved(vote, *node) {
+            if elector.rejects() || is_revoking(*node) || state.has_approved(vote, *node) {
                 continue;
             }
             let weight = elector.weight.min(member.weight);

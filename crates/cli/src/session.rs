@@ -309,10 +309,15 @@ enum Answer {
     No,
 }
 
-/// Asks the person at the terminal. What was typed or pasted before the question appeared does not answer it.
+/// What was typed or pasted before a question appeared must not answer it.
+pub fn discard_typed_input() -> io::Result<()> {
+    Ok(tcflush(io::stdin(), QueueSelector::IFlush)?)
+}
+
+/// Asks the person at the terminal.
 fn ask_terminal(question: &str, usual: Answer) -> bool {
-    let is_flushed = tcflush(io::stdin(), QueueSelector::IFlush).is_ok();
-    is_flushed && ask(question, usual, io::stdin().lock(), io::stderr()).unwrap_or(false)
+    discard_typed_input().is_ok()
+        && ask(question, usual, io::stdin().lock(), io::stderr()).unwrap_or(false)
 }
 
 /// Asks a question. The end of the input counts as no.

@@ -1,7 +1,7 @@
 //! What a member also signs or is told, so that its votes don't work against each other.
 
 use super::Planner;
-use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, crossing, outgrown};
+use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, outgrown};
 use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::Decision;
 use crate::rules::state::ProposalState;
@@ -12,12 +12,26 @@ use crate::values::time::Seconds;
 impl Planner<'_> {
     /// `votes` are those that the plan's steps are about.
     pub(super) fn add_extras(&mut self, plan: &mut Plan, votes: &[ProposalId]) {
+        // These come first, because one of them may complete the stop.
+        while let Some(twin) = self.stops.unsigned_twin(&self.signed, self.member) {
+            if !self.add_ballot(
+                plan,
+                Purpose::IdenticalStop,
+                twin,
+                Decision::Approve,
+                &Prose::default(),
+            ) {
+                break;
+            }
+        }
         self.freeze_meanwhile(plan);
+
         for id in votes {
             let Some(vote) = self.signed.proposals.get(*id).cloned() else {
                 continue;
             };
             self.name_successor(plan, &vote);
+            self.name_open_stops(plan, &vote);
             if !self.signed.has_approved(&vote, self.member) {
                 continue;
             }
@@ -30,18 +44,6 @@ impl Planner<'_> {
                     self.name_open_revocations(plan, subject);
                 }
                 _ => self.keep_revoked(plan, &vote),
-            }
-        }
-
-        while let Some(twin) = self.stops.unsigned_twin(&self.signed, self.member) {
-            if !self.add_ballot(
-                plan,
-                Purpose::IdenticalStop,
-                twin,
-                Decision::Approve,
-                &Prose::default(),
-            ) {
-                break;
             }
         }
     }
@@ -78,7 +80,7 @@ impl Planner<'_> {
         let incomplete = plan
             .steps
             .iter()
-            .find(|step| step.prospect != Prospect::DecidesNow);
+            .find(|step| plan.effective(step).prospect != Prospect::DecidesNow);
         let Some((kind, terms)) = incomplete.and_then(|step| step.action.revokes()) else {
             return;
         };
@@ -141,9 +143,7 @@ impl Planner<'_> {
             votes.filter(|vote| vote.content.action.grants().is_some() && self.is_open(vote.id));
 
         for vote in Vec::from_iter(open.cloned()) {
-            let is_crossing =
-                crossing::undone_by(&self.signed, &vote).any(|undone| undone.id == revocation.id);
-            let restores = is_crossing && !self.was_done_before(revocation, &vote);
+            let restores = self.approved_revocation(&vote).is_some();
             if restores && self.signed.has_approved(&vote, self.member) {
                 // A rejection would be too strong: it would count against the grant even if the revocation lapsed.
                 self.add_ballot(
@@ -169,6 +169,25 @@ impl Planner<'_> {
                 plan.cautions.push(caution);
             }
         }
+    }
+
+    /// Someone who votes on a grant should know that a colleague wants its subject stopped.
+    fn name_open_stops(&self, plan: &mut Plan, vote: &ProposalState) {
+        let Some((_, terms)) = vote.content.action.grants() else {
+            return;
+        };
+        let stops = self
+            .signed
+            .proposals
+            .open()
+            .filter(|stop| match &stop.content.action {
+                Action::EmergencyFreeze { target, .. } => target.covers(&terms.subject),
+                other => other
+                    .revokes()
+                    .is_some_and(|(_, revoked)| revoked.subject == terms.subject),
+            });
+        plan.cautions
+            .extend(stops.map(|stop| Caution::OpenStop(stop.id)));
     }
 
     fn name_successor(&self, plan: &mut Plan, vote: &ProposalState) {

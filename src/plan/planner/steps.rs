@@ -93,14 +93,8 @@ impl Planner<'_> {
 
     /// Refuses the approval of a vote that would undo a revocation which the member has approved.
     fn check_crossing(&self, id: ProposalId) -> Result<(), Hazard> {
-        let Some(vote) = self.signed.proposals.get(id) else {
-            return Ok(());
-        };
-        let approved = crossing::undone_by(&self.signed, vote).find(|revocation| {
-            self.signed.has_approved(revocation, self.member)
-                && !self.was_done_before(revocation, vote)
-        });
-        let Some(revocation) = approved else {
+        let vote = self.signed.proposals.get(id);
+        let Some(revocation) = vote.and_then(|vote| self.approved_revocation(vote)) else {
             return Ok(());
         };
 
@@ -119,19 +113,21 @@ impl Planner<'_> {
         Err(Hazard::contested(message, hint))
     }
 
-    /// Returns whether a revocation was complete before `vote` was proposed, although its own vote is still open: it
-    /// waits for the host, or an identical one has passed in its place.
-    pub(super) fn was_done_before(&self, revocation: &ProposalState, vote: &ProposalState) -> bool {
-        let mut pending = self.local.into_iter().flat_map(Authorizer::pending);
-        let is_pending = pending.any(|stop| {
-            stop.proposal == revocation.id
-                && stop
-                    .since()
-                    .is_some_and(|since| since < vote.content.created_at)
-        });
-        is_pending
-            || revocation.ended.is_none()
-                && crate::guards::is_leftover(&self.signed, &revocation.content)
+    /// A revocation that the member has approved and that `vote` would undo.
+    pub(super) fn approved_revocation<'a>(
+        &'a self,
+        vote: &'a ProposalState,
+    ) -> Option<&'a ProposalState> {
+        // A revocation that only waits for the host has passed, although its vote is still open.
+        let pending = self.local.map(Authorizer::pending).unwrap_or_default();
+        let was_complete_before = |revocation: &ProposalState| {
+            let stop = pending.iter().find(|stop| stop.proposal == revocation.id);
+            stop.and_then(|stop| stop.since())
+                .is_some_and(|since| since < vote.content.created_at)
+        };
+        crossing::undone_by(&self.signed, vote).find(|revocation| {
+            self.signed.has_approved(revocation, self.member) && !was_complete_before(revocation)
+        })
     }
 
     pub(super) fn ballot_step(

@@ -246,8 +246,9 @@ fn ask<T>(
     let mut prompt = question.to_owned();
     loop {
         let mut answer = String::new();
-        let asked =
-            write!(io::stderr(), "{prompt} ").and_then(|()| io::stdin().read_line(&mut answer));
+        let asked = crate::session::discard_typed_input()
+            .and_then(|()| write!(io::stderr(), "{prompt} "))
+            .and_then(|()| io::stdin().read_line(&mut answer));
         if asked.unwrap_or(0) == 0 {
             return Err(CliError::new(
                 ExitReason::Failure,

@@ -61,7 +61,7 @@ impl ShownPlan {
 
 /// The state in which names are looked up.
 fn present_state(session: &CliSession) -> Result<State, CliError> {
-    let mut state = session.node()?.signing_state(session.now())?;
+    let mut state = Plans::of(session.node()?).known_votes(session.now())?;
     // Previews and renewals are about today, however long ago the last entry was.
     state.now = state.now.max(session.now());
     Ok(state)

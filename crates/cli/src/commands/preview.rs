@@ -30,7 +30,7 @@ pub fn plan(worded: &WordedPlan, state: &State, has_verdict: bool) -> String {
     let is_late = steps.iter().any(|step| step.consequences.is_none());
     let decides = steps
         .iter()
-        .all(|step| step.prospect == Prospect::DecidesNow);
+        .all(|step| worded.plan.effective(step).prospect == Prospect::DecidesNow);
     if has_verdict || is_late || decides {
         text += &lines("", &worded.verdict);
     }

@@ -88,10 +88,6 @@ impl<'a> BrowserDraft<'a> {
             .vote
             .as_ref()
             .and_then(|vote| state.proposals.get(vote.proposal));
-        // A proposal that this server only keeps for the host is on no page, so a browser does not vote on it.
-        if step.vote.is_some() && vote.is_none() {
-            return None;
-        }
         let last = vote.and_then(|vote| vote.electorate.get(&member)?.last_vote());
         Some(Self {
             draft: step.draft.as_ref()?,
@@ -120,7 +116,7 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
         let plans = Plans::of(node).prepare_each(member, &intents.collect::<Result<Vec<_>, _>>()?)?;
 
         // Taken after planning, so that it has every vote which the plans name.
-        let state = node.signing_state(now)?;
+        let state = Plans::of(node).known_votes(now)?;
         let invitations = Invitations::new(&service.dir, &state, now);
         let names = invitations.names();
         let describe = |plan: Result<Plan, NodeError>| {

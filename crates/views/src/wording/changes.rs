@@ -20,6 +20,13 @@ pub(super) fn is_loss(change: &GrantChange) -> bool {
     instants.any(|at| allows(&change.before, at) && !allows(&change.after, at))
 }
 
+/// Whether one grant allows everything that another did, right after the decision.
+fn takes_over(new: &GrantChange, old: &GrantChange, at: Timestamp) -> bool {
+    new.terms.subject == old.terms.subject
+        && allows(&new.after, at)
+        && covers(&new.terms.scope, &old.terms.scope)
+}
+
 fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
     let system = names.system(change.terms.subject.as_str());
     match change.terms.scope.is_unrestricted() {
@@ -33,9 +40,10 @@ pub(super) fn summary(
     names: &Names<'_>,
     action: &Action,
     change: &GrantChange,
-    decided_at: Timestamp,
+    found: &Consequences,
     decides_now: bool,
 ) -> String {
+    let decided_at = found.decided_at;
     let when = if decides_now {
         "now"
     } else {
@@ -54,6 +62,14 @@ pub(super) fn summary(
 
     let effect = match (change.after.first(), action) {
         (None, _) if change.grant.is_none() => "allows nothing".to_owned(),
+        (None, _)
+            if found
+                .changes
+                .iter()
+                .any(|new| takes_over(new, change, decided_at)) =>
+        {
+            "the old approval is replaced, with no gap".to_owned()
+        }
         (None, _) => format!("ends {when}"),
         (
             Some(_),
@@ -121,13 +137,16 @@ pub(super) fn warnings(
     }
 
     sentences.extend(stopped_delegates(names, action, found));
-    if let Some(votes) = listed(found.superseded.iter().map(|id| id.short())) {
-        let noun = if found.superseded.len() == 1 {
-            "vote"
-        } else {
-            "votes"
-        };
-        sentences.push(format!("This also ends the open {noun} {votes}."));
+    let superseded = found
+        .superseded
+        .iter()
+        .filter_map(|id| state.proposals.get(*id));
+    if let Some(votes) =
+        listed(superseded.map(|vote| format!("\"{}\" ({})", vote.content.title, vote.id.short())))
+    {
+        sentences.push(format!(
+            "If this passes, it also ends the voting on {votes}."
+        ));
     }
     sentences.dedup();
     sentences
@@ -169,12 +188,12 @@ fn interruption(
     if !new.terms.replaces.contains(&old.grant?) || !allows(&old.before, at) {
         return None;
     }
-    let takes_over = |other: &GrantChange| {
-        other.terms.subject == old.terms.subject
-            && allows(&other.after, at)
-            && covers(&other.terms.scope, &old.terms.scope)
-    };
-    if takes_over(new) || found.unchanged.iter().any(takes_over) {
+    if found
+        .unchanged
+        .iter()
+        .chain([new])
+        .any(|other| takes_over(other, old, at))
+    {
         return None;
     }
 

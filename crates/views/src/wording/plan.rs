@@ -10,7 +10,7 @@ use crate::text::plural;
 use althing::authorization::VoteBrief;
 use althing::plan::{Caution, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft};
 use althing::rules::action::FreezeTarget;
-use althing::{Action, Decision, ProposalId, ProposalStatus, State};
+use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State};
 
 /// Freezing everything changes every grant. The data lists them all.
 const SHOWN_CHANGES: usize = 12;
@@ -49,7 +49,7 @@ impl WordedPlan {
             hints: Vec::new(),
             other_votes: Vec::new(),
         };
-        for step in &plan.steps {
+        for step in plan.steps.iter().map(|step| plan.effective(step)) {
             worded.add_background(step, state, names);
             worded.verdict.extend(verdict(step, names));
             worded.add_changes(step, names);
@@ -99,8 +99,7 @@ impl WordedPlan {
         let decides_now = step.prospect == Prospect::DecidesNow;
         for change in found.changes.iter().take(SHOWN_CHANGES) {
             let sign = if changes::is_loss(change) { '-' } else { '+' };
-            let summary =
-                changes::summary(names, &step.action, change, found.decided_at, decides_now);
+            let summary = changes::summary(names, &step.action, change, found, decides_now);
             self.changes.push(format!("{sign} {summary}"));
         }
         if found.changes.len() > SHOWN_CHANGES {
@@ -150,7 +149,10 @@ impl WordedPlan {
                 ));
             }
         }
-        if step.decision() == Some(Decision::Reject) {
+        // Rejecting the grant of a system that has none leaves nothing running.
+        let is_first_grant =
+            found.unchanged.is_empty() && found.changes.iter().all(|change| change.grant.is_none());
+        if step.decision() == Some(Decision::Reject) && !is_first_grant {
             self.warnings
                 .push(consequences::of_rejecting(state, names, action, now));
         }
@@ -234,6 +236,12 @@ impl WordedPlan {
                 self.hints.push(format!("To approve the revocation too: althing vote {} approve", id.short()));
                 format!("Vote {} would revoke it. This does not approve that.", vote(id))
             }
+            Caution::OpenStop(id) => {
+                let Some(stop) = state.proposals.get(*id).map(VoteBrief::of) else { return };
+                let verb = if stop.kind == ProposalKind::EmergencyFreeze { "freeze" } else { "revoke" };
+                format!("Vote {} to {verb} it is open. {}", id.short(), introduction(&stop, names))
+            }
+            Caution::HostUnreachable => "The host is not answering. This takes effect only once the host has it.".to_owned(),
             Caution::DatedAhead => {
                 "This is dated ahead of the clock. It closes the votes that end before then, and no later entry can have an earlier date.".to_owned()
             }
@@ -242,7 +250,10 @@ impl WordedPlan {
         };
         if matches!(
             caution,
-            Caution::Restoring(_) | Caution::OtherGrant(_) | Caution::OpenRevocation(_)
+            Caution::Restoring(_)
+                | Caution::OtherGrant(_)
+                | Caution::OpenRevocation(_)
+                | Caution::OpenStop(_)
         ) {
             self.other_votes.push(warning.clone());
         }

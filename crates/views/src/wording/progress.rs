@@ -195,7 +195,7 @@ pub fn prospect(prospect: &Prospect, names: &Names<'_>) -> String {
         Prospect::DecidesNow => "It has enough approvals.".to_owned(),
         Prospect::PassesAtDeadline { deadline } => {
             format!(
-                "Passes on {} unless others object.",
+                "Passes on {} unless enough members object.",
                 words::moment(*deadline)
             )
         }
@@ -214,7 +214,7 @@ pub fn prospect(prospect: &Prospect, names: &Names<'_>) -> String {
             format!("Needs {count}, from {}.", from.unwrap_or_default())
         }
         Prospect::CannotPass { is_opposed: true } => {
-            "It can't pass unless a member takes back a rejection.".to_owned()
+            "Too many members oppose it, so it can't pass as things stand.".to_owned()
         }
         Prospect::CannotPass { is_opposed: false } => {
             "It can no longer pass, even if everyone approves.".to_owned()

@@ -6,13 +6,20 @@ use super::names::Names;
 use super::words::{self, ARTIFACT};
 use crate::model::review;
 use crate::uses::date;
-use althing::guards::has_own_server;
+use althing::guards::{has_own_server, is_misfiled};
 use althing::rules::preview::percent;
 use althing::{Action, GrantId, GrantTerms, Policy, ProposalKind, Scope, State, Timestamp};
 
 /// The warnings about an action's own terms.
 pub fn of_terms(state: &State, action: &Action, at: Timestamp) -> Vec<String> {
-    if let Some((_, terms)) = action.grants() {
+    if let Some((kind, terms)) = action.grants() {
+        if is_misfiled(kind, &terms.subject) {
+            return vec![format!(
+                "{} does not match the name {}, so this can't be approved.",
+                action.kind(),
+                terms.subject
+            )];
+        }
         let found = [
             revived(state, terms),
             escaped_revocation(state, terms),
@@ -21,7 +28,9 @@ pub fn of_terms(state: &State, action: &Action, at: Timestamp) -> Vec<String> {
         return found.into_iter().flatten().collect();
     }
     match action {
-        Action::EmergencyFreeze { .. } => vec![freeze_rule(state, at)],
+        Action::EmergencyFreeze { .. } if minority_can_freeze(state) => {
+            vec![freeze_rule(state, at)]
+        }
         Action::UpdatePolicy { policy } => evasions(policy),
         _ => Vec::from_iter(replica_warning(state, action)),
     }
@@ -86,7 +95,7 @@ pub(crate) fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
     };
     let short = terms.replaces.iter().find(has_ended)?.short();
     Some(format!(
-        "The approval {short} has already been revoked or replaced. This brings back what it allowed."
+        "The approval {short} has already been revoked or replaced. If this passes, it brings back what that allowed."
     ))
 }
 
@@ -175,6 +184,24 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
         }
     }
     found
+}
+
+/// Whether some members have more than a third of the weight and at most half. Among three equals, none have.
+fn minority_can_freeze(state: &State) -> bool {
+    // There are too many subsets of a large group to try, and one of them nearly always has.
+    const LARGE: usize = 8;
+    if state.members.iter().count() > LARGE {
+        return true;
+    }
+
+    let mut sums = vec![0];
+    for (_, member) in state.members.iter() {
+        let with_member = Vec::from_iter(sums.iter().map(|sum| sum + member.weight.get()));
+        sums.extend(with_member);
+    }
+    let total = state.members.total_weight();
+    sums.into_iter()
+        .any(|sum| sum > total / 3 && sum <= total / 2)
 }
 
 fn freeze_rule(state: &State, at: Timestamp) -> String {

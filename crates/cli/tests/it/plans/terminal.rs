@@ -126,3 +126,35 @@ fn a_time_ahead_of_the_clock_is_refused_on_a_served_ledger_and_warned_of_elsewhe
     let warned = run_now(&recent_group(), &line).exits(0).stderr;
     assert!(warned.contains("ahead of the clock"), "{warned}");
 }
+
+#[test]
+fn a_plan_knows_that_an_identical_stop_completes_the_revocation() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud");
+    place
+        .run("stop fraud --revoke --reason 'Leaks numbers' --as cid")
+        .exits(3);
+    let shown = place.ok("propose renew fraud --dry-run --as ada").stdout;
+    assert!(shown.contains("Leaks numbers"), "{shown}");
+    place.pass("renew fraud");
+
+    let stop = "stop fraud --revoke --reason Agreed --as dan";
+    let shown = place.ok(&format!("{stop} --dry-run")).stdout;
+    assert!(
+        shown.contains("Your vote decides it.") && shown.contains("- fraud: ends now"),
+        "{shown}"
+    );
+    place.ok(stop);
+}
+
+#[test]
+fn nobody_is_asked_for_an_approval_that_would_be_refused() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud");
+    place.propose("revoke-model fraud --approve");
+    let result = place.ok("propose renew fraud --approve --as dan").stdout;
+    assert!(
+        result.contains("Needs one more approval, from bea or cid."),
+        "{result}"
+    );
+}

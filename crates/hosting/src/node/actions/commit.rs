@@ -95,7 +95,7 @@ impl Node {
         plan: &Plan,
         draft: ProposalDraft,
     ) -> Result<Submission, NodeError> {
-        let signed = sign_proposal(key, plan, draft, &mut self.state_to_sign(plan)?)?;
+        let signed = sign_proposal(key, plan, draft, &mut Plans::of(self).known_votes(plan.at)?)?;
         let id = id_of(&signed.vote);
         let mut committed = Committed::default();
         self.submit_step(plan, signed, &mut |_| Ok(()), &mut committed)?;
@@ -189,19 +189,13 @@ impl Node {
         done
     }
 
-    fn state_to_sign(&self, plan: &Plan) -> Result<State, NodeError> {
-        self.with_planner(plan.member, plan.at, |planner| {
-            planner.signing_state().clone()
-        })
-    }
-
     fn sign_step(
         &self,
         key: &mut JournaledKey,
         plan: &Plan,
         step: &PlanStep,
     ) -> Result<SignedStep, NodeError> {
-        let mut state = self.state_to_sign(plan)?;
+        let mut state = Plans::of(self).known_votes(plan.at)?;
         if let Some(StatementDraft::Proposal { content, approval }) = &step.draft {
             let mut signed = sign_proposal(key, plan, ProposalDraft::clone(content), &mut state)?;
             if let Some(reason) = approval {

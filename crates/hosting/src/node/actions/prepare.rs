@@ -6,8 +6,9 @@ use crate::protocol::facts::Facts;
 use crate::protocol::stops::{KnownStops, unsigned_twins};
 use crate::store::queue;
 use crate::store::statements::sent;
+use althing::authorization::Fault;
 use althing::ledger::signing::SignError;
-use althing::plan::{Caution, Intent, Plan, PlanError, Planner};
+use althing::plan::{Caution, Intent, Plan, PlanError, Planner, add_kept};
 use althing::{LedgerError, NodeId, ProposalId, State, Timestamp};
 
 impl Node {
@@ -21,6 +22,13 @@ impl Node {
         Ok(queue::stops(self.dir()).overlay(Facts::new(&settled, now)))
     }
 
+    fn add_outbox(&self, state: &mut State, now: Timestamp) {
+        // A stop must be possible even if the outbox can't be read.
+        for kept in sent(self.dir()).unwrap_or_default() {
+            add_kept(state, &kept.command, now);
+        }
+    }
+
     pub(super) fn with_planner<T>(
         &self,
         member: NodeId,
@@ -30,7 +38,8 @@ impl Node {
         let view = self.latest_view()?;
         let ledger = view.state.settled(now).into_owned();
         let pool = queue::stops(self.dir());
-        let signed = pool.overlay(Facts::new(&ledger, now));
+        let mut signed = pool.overlay(Facts::new(&ledger, now));
+        self.add_outbox(&mut signed, now);
         let stops = KnownStops {
             pool: &pool,
             facts: Facts::new(&view.state, self.ledger.now()),
@@ -38,12 +47,8 @@ impl Node {
 
         // A stop must be possible even if the installation's other files can't be read.
         let authorizer = self.authorizer().ok();
-        let outbox = sent(self.dir()).unwrap_or_default();
 
         let mut planner = Planner::new(member, now, ledger, signed, &stops, authorizer.as_ref());
-        for kept in outbox {
-            planner.add_kept(&kept.command);
-        }
         Ok(work(&mut planner))
     }
 
@@ -53,12 +58,17 @@ impl Node {
         intent: &Intent,
     ) -> Result<Plan, NodeError> {
         let mut plan = planner.plan(intent)?;
+        if self.local().has(Fault::Unreachable)
+            && !intent.is_for_file
+            && plan.steps.iter().any(|step| !step.action.is_stop())
+        {
+            plan.cautions.push(Caution::HostUnreachable);
+        }
         if self.is_dated_ahead() {
             plan.cautions.push(Caution::DatedAhead);
         }
         for step in plan.steps.iter().filter(|step| step.consequences.is_some()) {
-            let warning =
-                ClusterRole::of(self).cluster_warning(planner.signing_state(), &step.action);
+            let warning = ClusterRole::of(self).cluster_warning(planner.signed(), &step.action);
             plan.cautions.extend(warning.map(Caution::Cluster));
         }
         Ok(plan)
@@ -80,6 +90,14 @@ impl Plans<'_> {
                 .map(|intent| node.plan(planner, intent))
                 .collect()
         })
+    }
+
+    /// The [`signing_state`](Node::signing_state) with the statements that wait for the host. It has every vote that a
+    /// plan can name.
+    pub fn known_votes(self, now: Timestamp) -> Result<State, NodeError> {
+        let mut state = self.node.signing_state(now)?;
+        self.node.add_outbox(&mut state, now);
+        Ok(state)
     }
 
     /// The open stops that `member`'s approval of an identical one covers, and that it has yet to sign.

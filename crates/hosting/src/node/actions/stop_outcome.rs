@@ -9,7 +9,7 @@ use crate::node::report::{NodeReport, remaining_grants};
 use crate::node::{ClusterRole, Node, NodeError};
 use crate::protocol::stops::{StopProgress, StopState, stops_to_sign};
 use althing::authorization::{NextChange, Standing};
-use althing::rules::action::FreezeTarget;
+use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::grants::CheckReason;
 use althing::{Action, GrantKind, ProposalId, ProposalKind, Seconds, Subject, Timestamp};
 
@@ -111,6 +111,14 @@ impl Node {
         };
         let remaining = remaining_grants(&subject, &authorizer);
         let stopped = left.iter().all(is_complete) && remaining.is_empty();
+        let has_only_votes = standing
+            .grants
+            .iter()
+            .all(|grant| grant.standing.has_ended())
+            && standing
+                .open_votes
+                .iter()
+                .any(|vote| vote.kind.matter() == Matter::Grant);
         let least = stops.iter().min_by_key(|stop| stop.state);
         let sentence = match least {
             None if stopped && authorizer.health().problem().is_some() => {
@@ -120,19 +128,22 @@ impl Node {
             Some(least) if revokes && least.state == StopState::Collecting && frozen_until(&standing).is_some() => {
                 format!("Frozen, but not revoked yet. {}.", least.needed())
             }
+            Some(least) if revokes && least.state == StopState::Collecting && has_only_votes => {
+                format!("Denied now, but a vote to allow it is open, which this revocation would end. {}.", least.needed())
+            }
             Some(least) if stopped || least.state == StopState::Collecting => least.to_string(),
             _ => "Not stopped: the vote has ended. Run this command again.".to_owned(),
         };
 
         let mut warnings = Vec::from_iter(also_signed.iter().map(ToString::to_string));
         let mut returns = None;
-        if revokes && stopped {
+        if revokes && (stopped || has_only_votes) {
             returns = standing.next_change.filter(|change| change.allows);
         }
         if let Some(change) = returns {
             let id = change.grant.short();
             warnings.push(format!(
-                "{subject} is allowed again at {} unless members act, because vote {id} has enough approvals. To prevent that: althing vote {id} reject",
+                "{subject} is allowed again at {} unless members act, because vote {id} has enough approvals. To prevent that, its approvers abstain on it, or a majority revokes the subject once more.",
                 change.at
             ));
         }

@@ -1,0 +1,63 @@
+"""The question before signing, on a real terminal. ALTHING names the program."""
+
+import json
+import os
+import pty
+import select
+import subprocess
+import tempfile
+import unittest
+
+ALTHING = os.path.abspath(os.environ["ALTHING"])
+
+
+class Prompt(unittest.TestCase):
+    def setUp(self):
+        home = tempfile.TemporaryDirectory()
+        self.addCleanup(home.cleanup)
+        self.place = {"cwd": home.name, "env": {"HOME": home.name}}
+        for member in ["ada", "bea", "cid"]:
+            self.althing(f"key new {member}")
+        self.althing("init --name Test --founder ada --founder bea --founder cid")
+        self.althing("propose authorize-model fraud --title Test --approve --as ada")
+
+        self.keyboard, self.terminal = pty.openpty()
+        self.addCleanup(os.close, self.keyboard)
+        self.addCleanup(os.close, self.terminal)
+
+    def althing(self, line):
+        return json.loads(subprocess.check_output([ALTHING, "--json", *line.split()], **self.place))
+
+    def start_vote(self):
+        streams = dict.fromkeys(["stdin", "stdout", "stderr"], self.terminal)
+        vote = subprocess.Popen([ALTHING, "vote", "fraud", "approve", "--as", "bea"], **streams, **self.place)
+        self.addCleanup(vote.kill)
+        return vote
+
+    def read_until(self, expected):
+        shown = b""
+        while expected not in shown:
+            self.assertTrue(select.select([self.keyboard], [], [], 60)[0], shown)
+            shown += os.read(self.keyboard, 4096)
+        return shown
+
+    def test_input_from_before_the_question_does_not_answer_it(self):
+        os.write(self.keyboard, b"y\n")
+        self.read_until(b"y")
+        vote = self.start_vote()
+        self.read_until(b"Sign this?")
+        os.write(self.keyboard, b"n\n")
+
+        self.assertEqual(vote.wait(60), 1)
+        self.assertEqual(self.althing("proposal show fraud")["status"], "open")
+
+    def test_an_objection_during_the_question_is_shown_before_signing(self):
+        vote = self.start_vote()
+        self.read_until(b"Sign this?")
+        self.althing("vote fraud reject --reason Untested --as cid")
+        os.write(self.keyboard, b"y\n")
+        self.assertIn(b"Untested", self.read_until(b"Sign this?"))
+        os.write(self.keyboard, b"y\n")
+
+        self.assertEqual(vote.wait(60), 0)
+        self.assertEqual(self.althing("proposal show fraud")["status"], "passed")
