@@ -234,7 +234,7 @@ impl Reader {
     /// Compares everything, and returns the statuses and the topics of notices that occurred.
     fn compare(&self) -> BTreeSet<String> {
         let status = self.command("status");
-        let served = self.json("/v1/status");
+        let served = self.json("/v1/status?node=member-0");
         let today = self.get("/");
         for field in ["needs_attention", "blocks", "freezes", "votes", "ending"] {
             assert_eq!(status[field], served[field], "{field}");
