@@ -341,6 +341,7 @@ impl<'a> Invitations<'a> {
         self.add(person, None, Some(Appointment::Invited), expires_at)
     }
 
+    #[expect(clippy::disallowed_methods, reason = "a link needs a random secret")]
     fn add(
         &self,
         person: &PersonName,

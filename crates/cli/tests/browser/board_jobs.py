@@ -108,7 +108,7 @@ def stop_at_night(site, operator, member):
     site.inspect(operator, "stop")
     operator.fill("[name=rationale]", "Two patients in one bed")
     site.sign_with_file(operator, "medicine")
-    says(operator, "Not frozen yet. Needs one more approval, from Ethics, nursing, privacy or visitor.")
+    says(operator, "Not frozen yet. Needs one more approval, from nursing, privacy, visitor or Ethics.")
     site.inspect(operator, "not-frozen-yet")
     check(reason() == "blocked", "an operator's Stop blocks at once")
     check(site.run("status")["blocks"][0]["reason"] == "Two patients in one bed", "the block keeps the typed reason")

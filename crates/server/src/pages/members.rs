@@ -110,7 +110,7 @@ pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     };
     let name = person.shown();
     let link = source.asker.service.url.of(&path).unwrap_or(path);
-    let body = markup::invitation_link(&name, &link, end, cancels_link, earlier);
+    let body = markup::invitation_link(name, &link, end, cancels_link, earlier);
     Ok(PageContent::titled(
         format!("Invitation for {name}"),
         NavItem::Nodes,
