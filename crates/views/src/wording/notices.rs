@@ -8,6 +8,8 @@ mod freezes;
 mod grants;
 mod votes;
 
+use std::collections::BTreeMap;
+
 use crate::SettledState;
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
@@ -22,7 +24,7 @@ use althing::authorization::Standings;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Subject, Timestamp};
+use althing::{GrantId, ProposalId, State, Subject, Timestamp};
 
 impl Timeline<'_> {
     /// Everything that people should know now, the most urgent first.
@@ -37,6 +39,7 @@ impl Timeline<'_> {
             state: self.state,
             now: self.now,
             standings: self.standings(),
+            successors: successors(self.state),
             names,
         };
 
@@ -74,11 +77,26 @@ impl Timeline<'_> {
     }
 }
 
+/// For each grant, the first open vote that would take its place. A thousand reviews can be due at once, so the open
+/// votes are read only once.
+fn successors(state: &State) -> BTreeMap<GrantId, ProposalId> {
+    let mut successors = BTreeMap::new();
+    for vote in state.proposals.open() {
+        if let Some((_, terms)) = vote.content.action.grants() {
+            for replaced in &terms.replaces {
+                successors.entry(*replaced).or_insert(vote.id);
+            }
+        }
+    }
+    successors
+}
+
 struct Notifier<'a> {
     timeline: &'a Timeline<'a>,
     state: &'a SettledState<'a>,
     now: Timestamp,
     standings: Standings<'a>,
+    successors: BTreeMap<GrantId, ProposalId>,
     names: &'a Names<'a>,
 }
 

@@ -18,7 +18,7 @@ use crate::wording::words::moment;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{Grant, GrantId, ProposalId, Subject, Timestamp};
+use althing::{Grant, GrantId, Subject, Timestamp};
 
 /// The longest gap between two monthly meetings.
 const MEETING: Seconds = Seconds::days(35);
@@ -26,7 +26,7 @@ const MEETING: Seconds = Seconds::days(35);
 /// The time that the last call for a renewal leaves to propose it.
 const LAST_CALL: Seconds = Seconds::days(3);
 
-impl<'a> Notifier<'a> {
+impl Notifier<'_> {
     /// Rejecting a review ends no grant, so the notice stays until the group has decided what to do instead.
     pub(super) fn failed_review(&self, event: &Event<'_>, outcome: Outcome) -> Option<Notice> {
         let (state, proposal) = (self.state, event.proposal);
@@ -95,14 +95,6 @@ impl<'a> Notifier<'a> {
         self.state.terms_of_vote(&proposal.content, proposed_at).1
     }
 
-    /// An open vote that would take the place of a grant.
-    fn successor(&self, grant: ProposalId) -> Option<&'a ProposalState> {
-        self.state.proposals.open().find(|vote| {
-            let granted = vote.content.action.grants();
-            granted.is_some_and(|(_, terms)| terms.replaces.contains(&grant))
-        })
-    }
-
     pub(super) fn expiry(&self, event: &Event<'_>) -> Option<Notice> {
         let id = event.proposal.id;
         let grant = self.state.grants.get(id)?;
@@ -155,8 +147,8 @@ impl<'a> Notifier<'a> {
             }
         }
 
-        match self.successor(id) {
-            Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote.id)),
+        match self.successors.get(&id) {
+            Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(*vote)),
             None => {
                 let renewal = ProposalForm::renew(&GrantView::of(self.state, id, grant));
                 notice.offer("Propose renewal", renewal.link());
@@ -166,7 +158,7 @@ impl<'a> Notifier<'a> {
     }
 
     fn renewal_advice(&self, expiry: &Event<'_>) -> String {
-        if self.successor(expiry.proposal.id).is_some() {
+        if self.successors.contains_key(&expiry.proposal.id) {
             return "As it stands, the vote to replace that approval will not pass in time."
                 .to_owned();
         }
@@ -211,8 +203,8 @@ impl<'a> Notifier<'a> {
             notice.detail += &format!(" Owner: {owner}.");
         }
 
-        match self.successor(id) {
-            Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote.id)),
+        match self.successors.get(&id) {
+            Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(*vote)),
             None => notice.offer("Review it", review::link(id)),
         }
         Some(notice)
