@@ -37,6 +37,7 @@ JOB_NOTICE = re.compile(r"^\[\d+\][+-]? +(Done|Exit|Terminated).*\n", re.M)
 
 ID = r"\b[0-9a-f]{8,}(?:-[0-9a-f]{4,12})*\b"
 VARYING = [
+    r"\b\d\d? [A-Z][a-z]+ \d{4}(?: at \d\d:\d\d UTC)?",
     r"\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?)?",
     r"\d\d:\d\d:\d\d",
     r"\b\d+(?:\.\d+)? m?s\b",
