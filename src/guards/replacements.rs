@@ -106,7 +106,15 @@ fn rivals<'a>(
     parameters: &Map<String, Value>,
 ) -> impl Iterator<Item = &'a ProposalState> {
     let restates = restated(state, action, parameters).is_some();
-    state.proposals.open().filter(move |open| {
+    // Lists ask this for every open vote, and most of those replace nothing.
+    let replaces = action
+        .grants()
+        .is_some_and(|(_, terms)| !terms.replaces.is_empty());
+    let candidates = replaces
+        .then(|| state.proposals.open())
+        .into_iter()
+        .flatten();
+    candidates.filter(move |open| {
         let other = &open.content;
         let both = action.grants().zip(other.action.grants());
         both.is_some_and(|((_, one), (_, other))| !one.replaces.is_disjoint(&other.replaces))

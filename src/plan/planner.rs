@@ -15,7 +15,7 @@ use crate::names::NameError;
 use crate::replay::UncheckedSignatures;
 use crate::rules::action::Action;
 use crate::rules::kind::{Decision, GrantKind};
-use crate::rules::state::ProposalState;
+use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::rules::statement::{Signed, Statement, StatementContent, StatementError};
 use crate::rules::statements::Proposal;
 use crate::rules::{Command, Refusal, State, decide};
@@ -263,10 +263,10 @@ impl<'a> Planner<'a> {
         draft: &ProposalDraft,
         reason: &Prose,
     ) -> Result<ProposalId, PlanError> {
-        let Some(id) = self
+        let joinable = self
             .stops
-            .vote_to_join(&self.signed, &draft.action, self.member)
-        else {
+            .vote_to_join(&self.signed, &draft.action, self.member);
+        let Some(id) = joinable.or_else(|| self.deciding_twin(draft, reason)) else {
             let (id, step) = self.proposal_step(draft, Some(reason), false)?;
             plan.steps.push(step);
             return Ok(id);
@@ -280,6 +280,26 @@ impl<'a> Planner<'a> {
                 .push(self.ballot_step(id, Decision::Approve, reason, false)?);
         }
         Ok(id)
+    }
+
+    /// A recorded stop that the member would approve right after proposing `draft`, and that would pass at once. A new
+    /// proposal would then only be left open.
+    fn deciding_twin(&self, draft: &ProposalDraft, reason: &Prose) -> Option<ProposalId> {
+        self.ledger
+            .proposals
+            .identical(&draft.action)
+            .find(|vote| vote.ended.is_none())?;
+        let mut copy = self.clone();
+        copy.proposal_step(draft, Some(reason), false).ok()?;
+
+        let twin = self.stops.unsigned_twin(&copy.signed, self.member)?;
+        copy.check_ballot(twin, Decision::Approve).ok()?;
+        let step = copy
+            .ballot_step(twin, Decision::Approve, reason, false)
+            .ok()?;
+        let has_passed = copy.ledger.proposals.get(twin)?.status == ProposalStatus::Passed;
+        (has_passed && step.prospect == Prospect::DecidesNow && step.action == draft.action)
+            .then_some(twin)
     }
 
     /// The state in which votes on an action are counted.

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::crossing::undone_by;
+use crate::guards::{Hazard, match_urn};
 use crate::rules::State;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::rules::tally::OtherVotes;
@@ -35,11 +36,22 @@ pub enum Prospect {
         /// True if it could pass with the members who oppose it.
         is_opposed: bool,
     },
+    /// It lacks approvals, and the guards refuse any more.
+    Refused {
+        /// The code of that refusal.
+        code: &'static str,
+    },
     /// It is over.
     Ended {
         /// How it ended.
         status: ProposalStatus,
     },
+}
+
+/// The guards on anyone's approval. Signing and prospects share them, so nobody is asked for what would be refused.
+pub(super) fn check_approval(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
+    Hazard::check_approval(state, vote)?;
+    match_urn(&vote.content.action)
 }
 
 impl Prospect {
@@ -60,6 +72,9 @@ impl Prospect {
             };
         }
 
+        if let Err(hazard) = check_approval(state, vote) {
+            return Self::Refused { code: hazard.code };
+        }
         let revocations = Vec::from_iter(undone_by(state, vote));
         let is_revoking = |node| {
             revocations

@@ -352,7 +352,11 @@ impl StatusView {
             let decisions = self.ended.iter().rev().map(|vote| {
                 let mut item = StatusItem::from(vote);
                 if let Some(proposal) = state.proposals.get(vote.proposal.proposal_id) {
-                    item.sentence = words::headline(state, names, proposal);
+                    let effect = words::headline(state, names, proposal);
+                    item.sentence = match proposal.status {
+                        althing::ProposalStatus::Passed => effect,
+                        _ => format!("Not adopted: {effect}"),
+                    };
                 }
                 item
             });

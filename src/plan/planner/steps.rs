@@ -4,6 +4,7 @@ use super::{PlanError, Planner, apply, imagined};
 use crate::authorization::{Authorizer, VoteBrief};
 use crate::guards::{Hazard, match_urn};
 use crate::ledger::signing::ProposalDraft;
+use crate::plan::prospect::check_approval;
 use crate::plan::{Consequences, PlanStep, Prospect, StatementDraft, crossing, past_of};
 use crate::rules::event::Event;
 use crate::rules::kind::Decision;
@@ -82,10 +83,9 @@ impl Planner<'_> {
             return Err(Refusal::VoteOver.into());
         }
         if decision == Decision::Approve && vote.ended.is_none() {
+            check_approval(state, vote)?;
             // A pending revocation contests a grant as a recorded one does.
-            Hazard::check_approval(state, vote)?;
-            Hazard::check_approval(&self.signed, vote)?;
-            match_urn(&vote.content.action)?;
+            check_approval(&self.signed, vote)?;
             self.check_crossing(id)?;
         }
         Ok(())

@@ -18,6 +18,7 @@ use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
 use althing_views::wording::consequences;
 use althing_views::wording::names::{Names, spelled_out};
+use althing_views::wording::progress;
 use althing_views::{View, text};
 
 /// Look at proposals.
@@ -107,6 +108,8 @@ struct ShownProposal {
     #[serde(flatten)]
     view: ProposalView,
     consequences: Vec<String>,
+    /// What the vote still needs, if it is open.
+    next_step: Option<String>,
 }
 
 impl CommandReport for ShownProposal {
@@ -117,7 +120,11 @@ impl CommandReport for ShownProposal {
             .consequences
             .iter()
             .map(|line| format!("\n! {}\n", escaped(line)));
-        self.view.text() + &String::from_iter(lines)
+        let next_step = self
+            .next_step
+            .iter()
+            .map(|step| format!("\n{}\n", escaped(step)));
+        self.view.text() + &String::from_iter(next_step) + &String::from_iter(lines)
     }
 }
 
@@ -186,14 +193,10 @@ fn standing(view: &ProposalView) -> Vec<(&'static str, String)> {
             lines.extend(needs);
             let unmet = view.shortfalls.iter().map(|it| ("not met", escaped(it)));
             lines.extend(unmet);
-            if !view.can_pass {
-                let lost = "It can no longer pass, even if everyone approves. Propose it again.";
-                lines.push(("", bold(lost)));
-            }
             let silent = view.votes.iter().filter(|vote| vote.is_awaited);
             let silent: Vec<&str> = silent.map(|vote| vote.voter.name.as_str()).collect();
             if !silent.is_empty() {
-                lines.push(("waits for", escaped(&silent.join(", "))));
+                lines.push(("not voted", escaped(&silent.join(", "))));
             }
         }
     }
@@ -241,15 +244,11 @@ pub fn run(
             let state = found.settled();
             let proposal = resolve::proposal(&state, &show.proposal)?;
             let local = found.authorizer().map(|(authorizer, _)| authorizer);
+            let names = Names::of(&state);
             output.show(&ShownProposal {
+                next_step: progress::next_step(&state, &names, proposal),
                 view: ProposalView::of(&state, proposal),
-                consequences: consequences::all(
-                    &state,
-                    &Names::of(&state),
-                    local,
-                    proposal,
-                    state.at,
-                ),
+                consequences: consequences::all(&state, &names, local, proposal, state.at),
             })?;
         }
     }

@@ -16,7 +16,7 @@ use althing::chain::entry::Entry;
 use althing::guards::Hazard;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::signing::JournaledKey;
-use althing::plan::{Prospect, Purpose};
+use althing::plan::Purpose;
 use althing::rules::event::Event;
 use althing::rules::statements::hash_of;
 use althing::rules::{Command, State, decide};
@@ -138,9 +138,8 @@ impl StatementReport {
             _ => None,
         };
         let proposal = hash.and_then(|hash| state.proposals.named(&hash));
-        let open = proposal.filter(|proposal| proposal.ended.is_none());
         let next_step =
-            open.map(|vote| progress::prospect(&Prospect::of(&state, vote), &Names::of(&state)));
+            proposal.and_then(|vote| progress::next_step(&state, &Names::of(&state), vote));
         let proposal = proposal.map(|proposal| ProposalView::of(&state, proposal));
         let ballot = match command {
             Command::Vote(signed) => Some(signed),

@@ -308,7 +308,7 @@ fn whoever_signs_sees_what_it_does() {
         ),
         (
             "revoke-model did:example:x",
-            "This ends nothing that is allowed now",
+            "This stops nothing that is allowed now",
         ),
         (
             "emergency-freeze * --duration 12h",

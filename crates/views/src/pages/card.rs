@@ -119,7 +119,7 @@ impl Card {
                 consequences::of_passing(state, names, state.denials.as_ref(), proposal, state.at);
             consequences.extend(consequences::of_the_past(state, names, action));
             if_rejected = Some(consequences::of_rejecting(state, names, action, state.at));
-            outlook = Some(progress::outlook(state, proposal));
+            outlook = Some(progress::outlook(state, names, proposal));
         }
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
         let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);

@@ -62,6 +62,7 @@ pub(super) fn summary(
 
     let effect = match (change.after.first(), action) {
         (None, _) if change.grant.is_none() => "allows nothing".to_owned(),
+        (None, Action::EmergencyFreeze { .. }) => "frozen until its approval expires".to_owned(),
         (None, _)
             if found
                 .changes

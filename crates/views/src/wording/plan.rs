@@ -131,13 +131,14 @@ impl WordedPlan {
         self.warnings
             .extend(consequences::worded(state, names, action, &found, now));
         self.warnings.extend(warnings::of_terms(state, action, now));
-        if action.revokes().is_some()
+        if action.is_stop()
             && is_proposed
+            && (action.revokes().is_some() || found.unchanged.is_empty())
             && self.plan.steps.len() == 1
             && found.changes.is_empty()
         {
             self.warnings
-                .push("This ends nothing that is allowed now.".to_owned());
+                .push("This stops nothing that is allowed now.".to_owned());
         }
         if !is_proposed || action.grants().is_some() {
             let subject = action.subject().and_then(|subject| subject.parse().ok());
@@ -185,8 +186,6 @@ impl WordedPlan {
                     duration_seconds, ..
                 },
             ) => {
-                self.background
-                    .extend(step.vote.iter().map(|vote| introduction(vote, names)));
                 self.warnings
                     .extend(warnings::of_terms(state, &step.action, self.plan.at));
                 let effect = match step.prospect {
@@ -201,7 +200,12 @@ impl WordedPlan {
                         althing::rules::preview::duration(*duration_seconds)
                     ),
                 };
-                format!("You also approve the open freeze {id}. {effect}")
+                let asked = step
+                    .vote
+                    .as_ref()
+                    .map(|vote| introduction(vote, names))
+                    .unwrap_or_default();
+                format!("You also approve the open freeze {id} ({asked}). {effect}")
             }
             (Purpose::RepeatAdmission, _) => format!(
                 "{OUTGROWN} This ledger shows no objection, so you also propose the same admission to today's members, and approve it."

@@ -85,7 +85,18 @@ pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
 }
 
 /// What becomes of an open vote if nobody else votes, and why it is still open if it has enough approvals.
-pub fn outlook(state: &State, proposal: &ProposalState) -> String {
+pub fn outlook(state: &State, names: &Names<'_>, proposal: &ProposalState) -> String {
+    match Prospect::of(state, proposal) {
+        Prospect::DecidesNow | Prospect::PassesAtDeadline { .. } => by_count(state, proposal),
+        lacking => format!(
+            "{} {}",
+            by_count(state, proposal),
+            prospect(&lacking, names)
+        ),
+    }
+}
+
+fn by_count(state: &State, proposal: &ProposalState) -> String {
     let tally = state.tally(proposal);
     let (needed, decisive) = thresholds(state, proposal, tally.total);
     let shortfalls = state.shortfalls(proposal, OtherVotes::AsCast);
@@ -219,6 +230,16 @@ pub fn prospect(prospect: &Prospect, names: &Names<'_>) -> String {
         Prospect::CannotPass { is_opposed: false } => {
             "It can no longer pass, even if everyone approves.".to_owned()
         }
+        Prospect::Refused { .. } => {
+            "It can't pass, because further approvals are refused.".to_owned()
+        }
         _ => "This is already decided.".to_owned(),
     }
+}
+
+/// The [`prospect`] of a vote that is open.
+pub fn next_step(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
+    vote.ended
+        .is_none()
+        .then(|| prospect(&Prospect::of(state, vote), names))
 }

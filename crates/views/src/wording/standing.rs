@@ -61,11 +61,13 @@ pub fn grant(state: &State, names: &Names<'_>, outlook: &GrantOutlook) -> Vec<St
         Status::from(standing).name()
     };
     let end = match grant.expires_at {
-        Some(end) => format!("until {}", moment(end)),
-        None => "with no end date".to_owned(),
+        // The next line says when it ended.
+        _ if standing.has_ended() => String::new(),
+        Some(end) => format!(", until {}", moment(end)),
+        None => ", with no end date".to_owned(),
     };
     let mut lines = vec![format!(
-        "{status}: {}, {end}",
+        "{status}: {}{end}",
         words::limits(&grant.terms.scope)
     )];
 

@@ -145,6 +145,10 @@ fn a_plan_knows_that_an_identical_stop_completes_the_revocation() {
         "{shown}"
     );
     place.ok(stop);
+    assert_eq!(
+        place.ok("proposal list --status open").stdout,
+        "no proposals\n"
+    );
 }
 
 #[test]
@@ -156,5 +160,32 @@ fn nobody_is_asked_for_an_approval_that_would_be_refused() {
     assert!(
         result.contains("Needs one more approval, from bea or cid."),
         "{result}"
+    );
+}
+
+#[test]
+fn a_lapsed_vote_is_not_worded_as_a_fact() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud");
+    place.propose("revoke-model fraud --approve");
+    place.ok("status");
+    place.wait_days(2);
+    let status = place.ok("status").stdout;
+    assert!(
+        status.contains("Not adopted: fraud may no longer run."),
+        "{status}"
+    );
+}
+
+#[test]
+fn a_freeze_does_not_claim_to_end_a_grant_that_expires_meanwhile() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud --duration 2d");
+    let shown = place
+        .ok("stop fraud --reason Test --dry-run --as dan")
+        .stdout;
+    assert!(
+        shown.contains("- fraud: frozen until its approval expires"),
+        "{shown}"
     );
 }

@@ -137,7 +137,7 @@ impl Node {
 
         let mut warnings = Vec::from_iter(also_signed.iter().map(ToString::to_string));
         let mut returns = None;
-        if revokes && (stopped || has_only_votes) {
+        if revokes && stopped {
             returns = standing.next_change.filter(|change| change.allows);
         }
         if let Some(change) = returns {

@@ -58,7 +58,7 @@ impl StopCounter for KnownStops<'_> {
 
         // Only a count of one is exact there. For more, the ledger's rules know whether it depends on who approves.
         match (count.missing(&approvals), Prospect::of(state, vote)) {
-            (_, lost @ Prospect::CannotPass { .. }) => lost,
+            (_, lost @ (Prospect::CannotPass { .. } | Prospect::Refused { .. })) => lost,
             ((from, 1), _) => Prospect::NeedsMore {
                 approvals: Some(1),
                 from,

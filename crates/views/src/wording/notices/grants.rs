@@ -120,9 +120,12 @@ impl Notifier<'_> {
         }
 
         let extent = if remaining.is_empty() {
-            "its approval"
+            "its approval".to_owned()
         } else {
-            "one of its approvals"
+            format!(
+                "the approval that holds {}",
+                crate::wording::words::limits(&grant.terms.scope)
+            )
         };
         let mut notice;
         if event.is_past {
