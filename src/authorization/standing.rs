@@ -81,13 +81,36 @@ impl Authorizer {
     /// This is for telling people. To decide a request, call [`authorize`](Self::authorize) with its context.
     #[must_use]
     pub fn standing(&self, kind: GrantKind, subject: &Subject) -> Standing {
+        self.standing_with(
+            kind,
+            subject,
+            self.standings().grants(kind, subject, self.now()),
+        )
+    }
+
+    /// As [`standing`](Self::standing), without the grants that have ended, which take time to read.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn live_standing(&self, kind: GrantKind, subject: &Subject) -> Standing {
+        self.standing_with(
+            kind,
+            subject,
+            self.standings().live_grants(kind, subject, self.now()),
+        )
+    }
+
+    fn standing_with(
+        &self,
+        kind: GrantKind,
+        subject: &Subject,
+        grants: impl Iterator<Item = GrantStanding>,
+    ) -> Standing {
         let state = self.state();
         let now = self.now().max(state.now);
         let forecast = state.forecast([subject]);
         let future = Standings::of(&forecast).with_denials(self);
         let present = self.standings();
 
-        let grants = present.grants(kind, subject, self.now());
         let grants = grants.map(|standing| GrantOutlook {
             next_change: future.next_change(&[standing.id], now),
             standing,
@@ -104,9 +127,19 @@ impl Authorizer {
 
         let mut unrecorded_stops = [self.pending(), self.dropped()].concat();
         unrecorded_stops.retain(|stop| stop.target.covers(subject));
-        let own_votes = state.proposals.about(subject.as_str());
-        let votes = own_votes.chain(state.proposals.about_target(&FreezeTarget::Everything));
-        let open_votes = votes.filter(|vote| vote.ended.is_none());
+        let votes = [subject.as_str(), "*"].map(|target| state.proposals.open_about(target));
+        let open_votes = Vec::from_iter(votes.into_iter().flatten().map(VoteBrief::of));
+
+        let live = present
+            .live_grants(kind, subject, self.now())
+            .map(|grant| grant.id);
+        let coming = open_votes.iter().map(|vote| vote.proposal).filter(|id| {
+            forecast
+                .grants
+                .get(*id)
+                .is_some_and(|grant| kinds_of(kind).contains(&grant.kind))
+        });
+        let next_change = future.next_change(&Vec::from_iter(live.chain(coming)), now);
 
         Standing {
             subject: subject.clone(),
@@ -114,8 +147,8 @@ impl Authorizer {
             grants: grants.collect(),
             freezes: freezes.collect(),
             unrecorded_stops,
-            open_votes: open_votes.map(VoteBrief::of).collect(),
-            next_change: future.next_change(&future.grant_ids(kind, subject), now),
+            open_votes,
+            next_change,
         }
     }
 }

@@ -13,6 +13,11 @@ use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{GrantId, NodeId};
 use crate::values::scope::{Scope, ScopeDimension};
+use crate::values::time::Seconds;
+
+/// How long before a vote a revocation that crosses it can have opened. Its own vote lasts a day, but stays open for as
+/// long as there is no host.
+const LOOKBACK: Seconds = Seconds::days(30);
 
 /// The revocations that a vote would undo: those that are open, and those that passed after it opened.
 pub fn undone_by<'a>(
@@ -57,10 +62,12 @@ fn crossed_by<'a>(
 ) -> impl Iterator<Item = &'a ProposalState> {
     let action = &vote.content.action;
     let subject = action.grants().map(|(_, terms)| terms.subject.as_str());
-    let subject = subject.filter(|subject| state.proposals.has_revocation_proposal(subject));
-    let others = subject
-        .into_iter()
-        .flat_map(|subject| state.proposals.about(subject));
+    let others = subject.into_iter().flat_map(|subject| {
+        let revocations = state.proposals.revocations_of(subject);
+        revocations.take_while(|other| {
+            other.ended.is_none() || other.opened_at.saturating_add(LOOKBACK) >= vote.opened_at
+        })
+    });
     others.filter(move |other| {
         other
             .ended
@@ -94,7 +101,7 @@ fn restores(state: &State, action: &Action, revocation: &ProposalState) -> bool 
     };
     let mut ids = kinds_of(kind)
         .iter()
-        .flat_map(|kind| state.grants.of(*kind, &revoked.subject));
+        .flat_map(|kind| state.grants.of(*kind, &revoked.subject).iter().rev());
     ids.any(|id| {
         state.grants.get(*id).is_some_and(|old| {
             is_ended_by_it(*id, old)

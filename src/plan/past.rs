@@ -10,6 +10,9 @@ use crate::rules::state::{Elector, ProposalState, ProposalStatus};
 /// More than this would bury the proposal itself.
 const SHOWN: usize = 5;
 
+/// How many proposals of each sort are read, so that a vote does not get slower with its subject's history.
+const SEARCHED: usize = 20;
+
 /// The latest rejections, freezes and revocations of an action's subject, the newest first.
 #[must_use]
 pub fn past_of(state: &State, action: &Action) -> Vec<VoteBrief> {
@@ -20,10 +23,11 @@ pub fn past_of(state: &State, action: &Action) -> Vec<VoteBrief> {
     let mut votes = Vec::from_iter(
         state
             .proposals
-            .about(&subject)
+            .notable_about(&subject, SEARCHED)
             .filter(|vote| is_adverse(vote)),
     );
     votes.sort_by_key(|vote| Reverse(vote.ended.as_ref().map(|end| end.entry)));
+    votes.dedup_by_key(|vote| vote.id);
     votes.into_iter().take(SHOWN).map(VoteBrief::of).collect()
 }
 

@@ -189,7 +189,11 @@ impl<'a> Planner<'a> {
         draft: &ProposalDraft,
         approval: Option<&Prose>,
     ) -> Result<ProposalId, PlanError> {
-        let identical = self.signed.proposals.identical(&draft.action);
+        let identical = self
+            .signed
+            .proposals
+            .open()
+            .filter(|vote| vote.content.action == draft.action);
         let open = Vec::from_iter(identical.filter(|vote| self.is_open(vote.id)));
         let own = open
             .iter()
@@ -287,8 +291,8 @@ impl<'a> Planner<'a> {
     fn deciding_twin(&self, draft: &ProposalDraft, reason: &Prose) -> Option<ProposalId> {
         self.ledger
             .proposals
-            .identical(&draft.action)
-            .find(|vote| vote.ended.is_none())?;
+            .open()
+            .find(|vote| vote.content.action == draft.action)?;
         let mut copy = self.clone();
         copy.proposal_step(draft, Some(reason), false).ok()?;
 

@@ -122,10 +122,9 @@ impl Planner<'_> {
         let awaited = self
             .signed
             .proposals
-            .about(subject.as_str())
+            .open_about(subject.as_str())
             .filter(|vote| {
-                vote.ended.is_none()
-                    && vote.content.action.revokes().is_some()
+                vote.content.action.revokes().is_some()
                     && vote.electorate.contains_key(&self.member)
                     && !self.signed.has_approved(vote, self.member)
             });
@@ -138,7 +137,7 @@ impl Planner<'_> {
         let Some((_, terms)) = revocation.content.action.revokes() else {
             return;
         };
-        let votes = self.signed.proposals.about(terms.subject.as_str());
+        let votes = self.signed.proposals.open_about(terms.subject.as_str());
         let open =
             votes.filter(|vote| vote.content.action.grants().is_some() && self.is_open(vote.id));
 
@@ -191,13 +190,14 @@ impl Planner<'_> {
     }
 
     fn name_successor(&self, plan: &mut Plan, vote: &ProposalState) {
-        let mut identical = self.ledger.proposals.identical(&vote.content.action);
-        if let Some(later) =
-            identical.find(|other| other.entry > vote.entry && other.ended.is_none())
-            && outgrown::is_outgrown(&self.signed, vote)
-        {
-            plan.cautions.push(Caution::ProposedAgain(later.id));
+        if !outgrown::is_outgrown(&self.signed, vote) {
+            return;
         }
+        let mut open = self.ledger.proposals.open();
+        let later = open
+            .find(|other| other.entry > vote.entry && other.content.action == vote.content.action);
+        plan.cautions
+            .extend(later.map(|later| Caution::ProposedAgain(later.id)));
     }
 
     fn repeat_admission(&mut self, plan: &mut Plan, vote: &ProposalState) {

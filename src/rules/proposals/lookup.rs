@@ -92,6 +92,56 @@ impl Proposals {
         self.tagged_about("subject", subject)
     }
 
+    /// Starting from the newest lets a caller stop before it has read a subject's whole history.
+    fn newest_about(
+        &self,
+        field: &str,
+        subject: &str,
+    ) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        let tag = tag(field, subject);
+        let subject = subject.to_owned();
+        let entries = self.tags.before((tag, usize::MAX));
+        let places =
+            entries.map_while(move |((other, place), ())| (*other == tag).then_some(*place));
+        let votes = places.filter_map(|place| self.at(place));
+        votes.filter(move |vote| subject_of(&vote.content.action) == subject)
+    }
+
+    /// The revocations of a subject, whatever became of them, newest first.
+    pub(crate) fn revocations_of(
+        &self,
+        subject: &str,
+    ) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        self.newest_about("revocation", subject)
+            .filter(|vote| vote.content.action.revokes().is_some())
+    }
+
+    /// The newest `count` about a subject, and as many of its newest revocations and rejections. One may come twice.
+    pub(crate) fn notable_about(
+        &self,
+        subject: &str,
+        count: usize,
+    ) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        let lists = ["subject", "revocation", "rejected"]
+            .map(|field| self.newest_about(field, subject).take(count));
+        lists.into_iter().flatten()
+    }
+
+    /// The open ones about a subject, oldest first.
+    pub(crate) fn open_about(
+        &self,
+        subject: &str,
+    ) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        let tag = tag("subject", subject);
+        let subject = subject.to_owned();
+        let places = self
+            .open
+            .keys()
+            .filter(move |place| self.tags.contains(&(tag, **place)));
+        let votes = places.filter_map(|place| self.at(*place));
+        votes.filter(move |vote| subject_of(&vote.content.action) == subject)
+    }
+
     /// Those about a subject that have parameters, oldest first.
     pub fn described_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let tagged = self.tagged_about("described", subject);

@@ -229,7 +229,7 @@ fn ballots_tell_of_a_failed_review_until_another_passes() {
     let grant = group.pass(&[0, 1], actions::authorize("sepsis"));
     let again = same_again(grant, group.state.grants.get(grant).unwrap());
     let is_told = |group: &TestGroup| {
-        let told = told_of(&group, actions::authorize("sepsis"));
+        let told = told_of(group, actions::authorize("sepsis"));
         told.iter()
             .any(|text| text.contains("failed its review on"))
     };

@@ -84,7 +84,7 @@ impl Node {
     ) -> Result<StopOutcome, NodeError> {
         let report = self.report()?;
         let authorizer = self.authorizer()?;
-        let standing = authorizer.standing(kind, &subject);
+        let standing = authorizer.live_standing(kind, &subject);
         let left = stops_to_sign(
             kind,
             &subject,
@@ -111,10 +111,7 @@ impl Node {
         };
         let remaining = remaining_grants(&subject, &authorizer);
         let stopped = left.iter().all(is_complete) && remaining.is_empty();
-        let has_only_votes = standing
-            .grants
-            .iter()
-            .all(|grant| grant.standing.has_ended())
+        let has_only_votes = standing.grants.is_empty()
             && standing
                 .open_votes
                 .iter()
