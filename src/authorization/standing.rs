@@ -139,11 +139,24 @@ impl Authorizer {
                 .get(*id)
                 .is_some_and(|grant| kinds_of(kind).contains(&grant.kind))
         });
-        let next_change = future.next_change(&Vec::from_iter(live.chain(coming)), now);
+        let candidates = Vec::from_iter(live.chain(coming));
+        // A deadline that has passed counts only once the host has recorded it, and then its grant allows at once.
+        let permission = present.permission(kind, subject, self.now());
+        let overdue = candidates
+            .iter()
+            .find(|id| state.grants.get(**id).is_none() && future.allows(**id, now));
+        let next_change = match overdue {
+            Some(grant) if permission == Permission::Denied => Some(NextChange {
+                at: now,
+                allows: true,
+                grant: *grant,
+            }),
+            _ => future.next_change(&candidates, now),
+        };
 
         Standing {
             subject: subject.clone(),
-            permission: present.permission(kind, subject, self.now()),
+            permission,
             grants: grants.collect(),
             freezes: freezes.collect(),
             unrecorded_stops,

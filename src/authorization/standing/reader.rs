@@ -216,7 +216,7 @@ impl<'a> Standings<'a> {
         }
     }
 
-    fn allows(&self, id: GrantId, at: Timestamp) -> bool {
+    pub(super) fn allows(&self, id: GrantId, at: Timestamp) -> bool {
         let standing = self.grant(id, at);
         standing.is_some_and(|standing| standing.permission == Permission::Allowed)
     }

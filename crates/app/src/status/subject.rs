@@ -29,6 +29,7 @@ pub struct SubjectStatus<'a> {
     #[serde(skip)]
     dropped: Vec<DroppedDecision>,
     health: Health,
+    awaits_replicas: bool,
     pub notices: Vec<Notice>,
     pub warnings: Vec<String>,
 }
@@ -61,7 +62,8 @@ impl<'a> SubjectStatus<'a> {
                 .as_ref()
                 .is_some_and(|blocked| holders.contains(&blocked))
         });
-        let mut pending_stops = PendingStop::all(node, &node.report()?)?;
+        let report = node.report()?;
+        let mut pending_stops = PendingStop::all(node, &report)?;
         pending_stops.retain(|stop| holders.iter().any(|holder| stop.covers(holder)));
         let mut dropped = authorizer.dropped();
         dropped.retain(|stop| holders.iter().any(|holder| stop.target.covers(holder)));
@@ -78,6 +80,7 @@ impl<'a> SubjectStatus<'a> {
             blocks,
             dropped,
             health: authorizer.health(),
+            awaits_replicas: report.awaits_replicas,
             notices,
             warnings: misfiled_grants(&state, subject),
             standing,
@@ -92,6 +95,9 @@ impl<'a> SubjectStatus<'a> {
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
         alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
+        if self.awaits_replicas {
+            alerts.push(Alert::AwaitsReplicas);
+        }
         alerts
     }
 }

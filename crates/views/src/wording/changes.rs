@@ -69,7 +69,7 @@ pub(super) fn summary(
                 .iter()
                 .any(|new| takes_over(new, change, decided_at)) =>
         {
-            "the old approval is replaced, with no gap".to_owned()
+            format!("the old approval is replaced {when}")
         }
         (None, _) => format!("ends {when}"),
         (
@@ -277,5 +277,18 @@ fn stopped_delegates(names: &Names<'_>, action: &Action, found: &Consequences) -
             "Delegations from the replaced approval stop until they are renewed too: {delegates}."
         ),
         None => format!("This also stops those who act under its delegations: {delegates}."),
+    })
+}
+
+/// Consequences assume the earliest decision. One at the deadline comes too late for a grant that expires before.
+pub(super) fn gap(found: &Consequences, deadline: Timestamp) -> Option<String> {
+    let new = found.changes.iter().find(|change| change.grant.is_none())?;
+    let replaced = found
+        .changes
+        .iter()
+        .filter(|old| old.grant.is_some_and(|id| new.terms.replaces.contains(&id)));
+    let end = replaced.filter_map(|old| old.before.last()?.until).min()?;
+    (end < deadline).then(|| {
+        format!("The old approval ends on {}, before this vote does. Unless enough members approve to decide it early, there is a gap.", moment(end))
     })
 }

@@ -103,7 +103,14 @@ struct Notifier<'a> {
 impl<'a> Notifier<'a> {
     /// The status of a subject's best grant; `None` if all have ended.
     fn status(&self, subject: &Subject, at: Timestamp) -> Option<Status> {
-        live_grants(&self.standings, subject, at)
+        // The forecast has applied deadlines that the host may still be holding back, so it can't speak for the present.
+        let present = self.timeline.state.standings();
+        let standings = if at <= self.now {
+            &present
+        } else {
+            &self.standings
+        };
+        live_grants(standings, subject, at)
             .iter()
             .map(Status::from)
             .min()

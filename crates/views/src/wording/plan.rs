@@ -10,7 +10,7 @@ use crate::text::plural;
 use althing::authorization::VoteBrief;
 use althing::plan::{Caution, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft};
 use althing::rules::action::FreezeTarget;
-use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State};
+use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State, Timestamp};
 
 /// Freezing everything changes every grant. The data lists them all.
 const SHOWN_CHANGES: usize = 12;
@@ -131,6 +131,11 @@ impl WordedPlan {
         self.warnings
             .extend(consequences::worded(state, names, action, &found, now));
         self.warnings.extend(warnings::of_terms(state, action, now));
+        if step.prospect != Prospect::DecidesNow {
+            self.warnings
+                .extend(changes::gap(&found, deadline(step, state, now)));
+        }
+
         if action.is_stop()
             && is_proposed
             && (action.revokes().is_some() || found.unchanged.is_empty())
@@ -263,6 +268,18 @@ impl WordedPlan {
         }
         self.warnings.push(warning);
     }
+}
+
+fn deadline(step: &PlanStep, state: &State, now: Timestamp) -> Timestamp {
+    if let Some(vote) = &step.vote {
+        return vote.ends_at;
+    }
+    let rules = state.constitution.rules(&state.policy, &step.action);
+    rules
+        .iter()
+        .map(|rule| now.saturating_add(rule.voting))
+        .max()
+        .unwrap_or(now)
 }
 
 fn introduction(vote: &VoteBrief, names: &Names<'_>) -> String {

@@ -222,7 +222,7 @@ fn peers_text(node: &NodeReport) -> String {
     }
     if !node.outdated_replicas.is_empty() {
         lines.push(format!(
-            "outdated, so please upgrade: {}",
+            "may need an upgrade: {}",
             node.outdated_replicas.join(", ")
         ));
     }

@@ -189,3 +189,36 @@ fn a_freeze_does_not_claim_to_end_a_grant_that_expires_meanwhile() {
         "{shown}"
     );
 }
+
+#[test]
+fn a_renewal_warns_of_a_gap_unless_it_is_decided_in_time() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud --duration 5d");
+    place.propose("renew fraud --approve");
+    let warns = |member| {
+        place
+            .ok(&format!("vote fraud approve --as {member}"))
+            .stderr
+            .contains("there is a gap")
+    };
+    assert_eq!(["dan", "bea"].map(warns), [true, false]);
+}
+
+#[test]
+fn status_does_not_count_a_deadline_that_the_host_is_holding_back() {
+    let place = Place::founded();
+    place.pass("authorize-model fraud --duration 5d");
+    place.ok("stop fraud --reason Test --as dan");
+    place.propose("renew fraud --approve");
+    place.ok("vote fraud approve --as dan");
+    // A host that has replicas waits for their ballots.
+    place.file("althing-ledger/replicas.json", "{}");
+    place.wait_days(8);
+
+    place.run("check fraud").exits(3);
+    let status = place.ok("status").stdout;
+    assert!(!status.contains("may run again"), "{status}");
+    let standing = place.json("status fraud");
+    assert_eq!(standing["permission"], "denied");
+    assert_eq!(standing["next_change"]["allows"], true);
+}

@@ -206,7 +206,10 @@ impl Roster {
             if unversioned_at.is_some_and(|at| seconds(now) < seconds(at) + STILL_RUNNING) {
                 return Some(format!("{name} (a process of 0.1.0 beside a newer one)"));
             }
-            let version = version.as_deref().unwrap_or("0.1.0");
+            // 0.1.0 reports no version, but neither does a newer replica that has only fetched entries so far.
+            let Some(version) = version else {
+                return Some(format!("{name} (version not reported)"));
+            };
             (parts(version) < parts(VERSION)).then(|| format!("{name} ({version})"))
         });
         named.collect()
