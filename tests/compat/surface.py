@@ -47,7 +47,7 @@ def commands(program, path=()):
         for listed in re.findall(r"\[possible\s+values:([^]]*)", description):
             values += listed.replace(",", " ").split()
         yield from (f"{name} {flag}={value}" for value in values)
-    for command in re.findall(r"^  ([a-z][\w-]*)  ", text, re.M) + re.findall(r"\[alias: ([\w-]+)]", text):
+    for command in re.findall(r"^  ([a-z][\w-]*)  ", text, re.M) + re.findall(r"\[alias: (\w[\w-]*)]", text):
         if command == "cluster":  # A program of its own, with its own snapshot.
             yield "command cluster"
         elif command != "help":
