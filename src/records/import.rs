@@ -6,11 +6,13 @@
 pub(crate) mod amounts;
 pub(crate) mod calls;
 pub(crate) mod governance_export;
+pub(crate) mod intervals;
 pub(crate) mod layout;
 pub(crate) mod log_form;
 pub(crate) mod log_line;
 pub(crate) mod log_reader;
 pub(crate) mod mapping;
+pub(crate) mod missing_amounts;
 pub(crate) mod obstacles;
 pub(crate) mod older_log;
 pub(crate) mod options;

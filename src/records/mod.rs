@@ -28,6 +28,8 @@ pub use import::positions::{PositionLock, Positions};
 pub use import::presets::Preset;
 #[doc(hidden)]
 pub use import::preview::{MappingDraft, RecordSurvey, Survey};
+#[doc(hidden)]
+pub use import::repeats::Route;
 pub use import::report::{CallGroup, LogReport, LogWarning};
 pub use import::reported::{Prediction, PredictionLog, RecordedPrediction};
 #[doc(hidden)]
@@ -47,7 +49,9 @@ pub use store::stored::StoredRecord;
 pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
 pub use store::writer::{RecordResult, Records};
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
-pub use usage::uses::{DailyUses, SetAside, USED_DAYS, UseCounts, UsedName, day_before};
+pub use usage::uses::{
+    DailyUses, RefusedBatches, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
+};
 
 /// The name that a member gives to its records where it keeps only one log.
 pub const LOG: &str = "records";

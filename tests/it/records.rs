@@ -1,6 +1,8 @@
 //! Records through the library: many writers, many persons, any bytes, any history.
 
 mod counts;
+mod duplicates;
+mod intervals;
 mod mapping;
 mod reading;
 

@@ -14,7 +14,7 @@ use crate::{Access, blocks};
 use althing::NodeId;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
 use althing::plan::outgrown::is_outgrown;
-use althing::records::UseCounts;
+use althing::records::{RefusedBatches, UseCounts};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_hosting::{Node, NodeError, NodeReport};
 use althing_views::SettledState;
@@ -55,6 +55,7 @@ pub struct Status<'a> {
     pub conflicts: Vec<EvidenceSummary>,
     pub unauthorized: Vec<UnauthorizedUse>,
     pub unjudged: Vec<UnjudgedCalls>,
+    refused_batches: Option<RefusedBatches>,
     pub node: NodeReport,
     pub blocks: Vec<Block>,
     pub confirmations: Vec<ConfirmedStop>,
@@ -96,6 +97,9 @@ impl<'a> Status<'a> {
             conflicts: open_conflicts(state, names),
             unauthorized,
             unjudged,
+            refused_batches: inquiry
+                .uses
+                .and_then(|uses| uses.ok()?.refused_batches(state.at)),
             pending_stops: PendingStop::all(node, &report)?,
             node: report,
             blocks: blocks::visible(authorizer, inquiry.access),

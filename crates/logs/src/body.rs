@@ -4,9 +4,9 @@ use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
-use althing::Timestamp;
 use althing::records::{LogOptions, LogReport};
 use althing::rules::State;
+use althing::{Records, Timestamp};
 
 use crate::check::{refuse, require_subject};
 use crate::decoder::{Decoder, Notes};
@@ -116,4 +116,48 @@ impl Rows {
         report.add(recorded, self.notes, 0);
         report
     }
+}
+
+/// Records the calls in an export of spans, given as one line of JSON.
+///
+/// Rows are larger than their spans, so they are written in parts. If a part fails, options that
+/// [skip duplicates](LogOptions::skip_duplicates) let the sender repeat the whole export.
+///
+/// # Errors
+/// [`LogError`] for a malformed export or a failed write.
+pub fn record_export(
+    records: &Records,
+    json: &[u8],
+    options: &Arc<LogOptions>,
+) -> Result<LogReport> {
+    const PART_BYTES: usize = 4 << 20;
+    // Each call repeats the names of its resource and ancestors, so an enormous name could cause endless work.
+    let mut budget = MAX_BYTES + 16 * json.len();
+
+    let mut report = LogReport::default();
+    let mut part = Vec::new();
+    let mut take_row = |_, row: &[u8]| -> Result {
+        budget = budget.checked_sub(row.len()).ok_or_else(|| {
+            LogError::new(
+                "record.too-large",
+                "the spans share an enormous name of a service, agent or user; shorten it",
+            )
+        })?;
+        part.extend_from_slice(row);
+        part.push(b'\n');
+        if part.len() >= PART_BYTES {
+            report.add(records.append_with(Arc::clone(options), std::mem::take(&mut part))?);
+        }
+        Ok(())
+    };
+
+    let mut decoder = Decoder::new(options, Format::JsonLines, Origin::Stream);
+    for chunk in json.chunks(CHUNK_BYTES) {
+        decoder.push(chunk, Flow::More, &mut take_row)?;
+    }
+    decoder.push(&[], Flow::End, &mut take_row)?;
+    if !part.trim_ascii().is_empty() {
+        report.add(records.append_with(Arc::clone(options), part)?);
+    }
+    Ok(report)
 }

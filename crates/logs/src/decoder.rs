@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use althing::records::LogOptions;
 use serde::de::IgnoredAny;
-use serde_json::Value;
 
 use crate::csv::{CsvReader, JsonRows};
 use crate::detect::{Flow, Origin, SAMPLE_BYTES, Sample, Shape};
@@ -84,18 +83,25 @@ impl Output<'_> {
     }
 
     pub(crate) fn raw(&mut self, row: &[u8]) -> Result {
+        LogError::check_memory(row)?;
         (self.sink)(self.format, row)
     }
 
     /// Emits a row, or the calls in the spans that it holds.
     pub(crate) fn row(&mut self, row: &str) -> Result {
-        if may_hold_spans(row) {
-            if is_export(row.as_bytes()) && serde_json::from_str::<IgnoredAny>(row).is_ok() {
-                return Export::default().finish(row.as_bytes(), self);
-            }
-            if let Some(spans) = spans_of(row, self.options) {
-                return spans.into_iter().try_for_each(|span| self.add(span));
-            }
+        let may_hold_spans = may_hold_spans(row);
+        if may_hold_spans
+            && is_export(row.as_bytes())
+            && serde_json::from_str::<IgnoredAny>(row).is_ok()
+        {
+            return Export::default().finish(row.as_bytes(), self);
+        }
+        if let Err(error) = LogError::check_value_count(row.as_bytes()) {
+            return self.skip(error);
+        }
+
+        if may_hold_spans && let Some(spans) = spans_of(row, self.options) {
+            return spans.into_iter().try_for_each(|span| self.add(span));
         }
         if !self.traces.is_waiting() {
             return self.raw(row.as_bytes());
@@ -104,11 +110,7 @@ impl Output<'_> {
         self.release(Flow::More)
     }
 
-    pub(crate) fn span(&mut self, span: serde_json::Map<String, Value>) -> Result {
-        self.add(Span::read(span.into()))
-    }
-
-    fn add(&mut self, span: Span) -> Result {
+    pub(crate) fn add(&mut self, span: Span) -> Result {
         let mut calls = self.traces.calls_in(span).into_iter();
         calls.try_for_each(|span| self.add_call(span))
     }
@@ -156,6 +158,10 @@ struct RowSplitter {
 
 impl Decoder {
     pub(crate) fn new(options: &Arc<LogOptions>, format: Format, origin: Origin) -> Self {
+        let format = match format {
+            Format::Auto if options.has_pattern() => Format::JsonLines,
+            given => given,
+        };
         let rows = RowSplitter {
             options: Arc::clone(options),
             format,

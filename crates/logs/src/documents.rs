@@ -10,6 +10,9 @@ use crate::{LogError, Result};
 
 const MAX_NESTING: usize = 128;
 
+/// The most memory that a frame may take once it is parsed.
+const MAX_PARSED_BYTES: usize = 600 << 20;
+
 /// The fields under which exports and APIs wrap their rows.
 const WRAPPERS: [&str; 6] = ["data", "rows", "records", "items", "logs", "results"];
 
@@ -161,6 +164,10 @@ pub(crate) struct Split<'a> {
 
 impl<'a> Frame<'a> {
     pub(crate) fn read(text: &'a str, is_known: &dyn Fn(&str) -> bool) -> Option<Self> {
+        // It is then refused as a row with too many values.
+        if parsed_bytes(text.as_bytes()) > MAX_PARSED_BYTES {
+            return None;
+        }
         if let Ok(split) = serde_json::from_str::<Split<'a>>(text) {
             return split
                 .data
@@ -241,6 +248,14 @@ impl<'a> Frame<'a> {
                 }),
         }
     }
+}
+
+/// Estimates the memory that the tables of a frame take.
+fn parsed_bytes(json: &[u8]) -> usize {
+    let values = memchr::memchr_iter(b',', json).count();
+    let names = memchr::memmem::find_iter(json, "\":").count();
+    let containers = memchr::memchr2_iter(b'{', b'[', json).count();
+    24 * values + 112 * names + 256 * containers
 }
 
 /// Emits a row of a frame. An index that is more than a row number, such as a time, is kept.

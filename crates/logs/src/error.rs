@@ -48,6 +48,42 @@ impl LogError {
         Ok(())
     }
 
+    /// A parsed value takes far more memory than its text. Strings are searched too, because paths enter JSON in them.
+    #[inline]
+    pub(crate) fn check_value_count(row: &[u8]) -> crate::Result {
+        const MAX_VALUES: usize = 2_000_000;
+        const MAX_OBJECTS: usize = 200_000;
+        if row.len() > MAX_OBJECTS
+            && (memchr::memchr2_iter(b',', b'[', row).count() > MAX_VALUES
+                || memchr::memchr_iter(b'{', row).count() > MAX_OBJECTS)
+        {
+            return Err(Self::unreadable(
+                "a row has more than 2 million values or 200,000 objects; write the log as JSON Lines with smaller rows, or pass --lenient to skip such rows",
+            ));
+        }
+        Self::check_memory(row)
+    }
+
+    /// Asks once for the memory that a large row will need, because an allocation that fails later aborts the process.
+    /// Such a row is never skipped: a saved position must not depend on the free memory.
+    #[inline]
+    pub(crate) fn check_memory(row: &[u8]) -> crate::Result {
+        if row.len() < 1 << 20 {
+            return Ok(());
+        }
+        let needed = 12 * row.len() + 400 * memchr::memchr_iter(b',', row).count();
+        let mut probe = Vec::<u8>::new();
+        let reserved = probe.try_reserve_exact(needed);
+        std::hint::black_box(probe);
+        reserved.map_err(|_| {
+            let message = format!(
+                "a row needs about {} MiB of memory, which this process may not use; raise its limit, or shorten the row",
+                needed >> 20
+            );
+            Self::new("record.too-large", message)
+        })
+    }
+
     pub(crate) fn in_file(mut self, path: &Path) -> Self {
         self.message = format!("{}: {}", path.display(), self.message);
         self

@@ -37,6 +37,14 @@ pub struct ImportReport {
     pub unjudged: u64,
     /// Recorded calls that had been refused, and are not uses.
     pub denied_attempts: u64,
+    /// Recorded calls whose time has no offset, and was read as UTC because no zone was given.
+    pub assumed_utc: u64,
+    /// Those of them whose verdict would differ in another zone.
+    pub zone_dependent: u64,
+    /// The ignored lines that do not match the mapping's pattern.
+    pub unmatched: u64,
+    /// Recorded calls that equal an earlier record, but have neither an id nor a precise time.
+    pub possible_duplicates: u64,
     /// The id of the mapping that the records name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mapping: Option<String>,
@@ -68,6 +76,10 @@ impl ImportReport {
         self.already_recorded += already_recorded + recorded.repeated();
         self.unjudged += recorded.unjudged();
         self.denied_attempts += recorded.denied_attempts();
+        self.assumed_utc += recorded.assumed_utc();
+        self.zone_dependent += recorded.zone_dependent();
+        self.unmatched += recorded.unmatched();
+        self.possible_duplicates += recorded.possible_duplicates();
         self.first_record = self.first_record.or(recorded.first_record());
         if let Some(last) = recorded.last_record() {
             self.mapping = recorded.mapping().map(str::to_owned);
@@ -88,7 +100,7 @@ impl ImportReport {
         let other = self
             .warnings
             .iter()
-            .find(|warning| warning.code() == OTHER_KIND);
+            .find(|warning| [OTHER_KIND, "record.unmatched"].contains(&warning.code()));
         let advice = other.map_or_else(
             || "check any --where and --tool, or `where` and [[calls]] in the mapping; `--mapping NEW-FILE --dry-run` drafts one".to_owned(),
             ToString::to_string,
@@ -104,7 +116,7 @@ impl ImportReport {
 /// What the check of a file found.
 struct Checked {
     length: u64,
-    /// Every call has a time and a request id.
+    /// Every call would be recognized if it is already recorded.
     is_identified: bool,
 }
 
@@ -221,6 +233,17 @@ impl Importer {
                 let skipped = report.ignored;
                 (self.warn)(&format!("rows and spans that would be skipped: {skipped}"));
             }
+            for (what, count) in [
+                ("lines that do not match the pattern", report.unmatched),
+                (
+                    "verdicts that depend on the time zone",
+                    report.zone_dependent,
+                ),
+            ] {
+                if count > 0 {
+                    (self.warn)(&format!("{what}: {count}"));
+                }
+            }
             if notes.doubled > 0 {
                 (self.warn)(&format!(
                     "spans of calls that repeat or wrap another one: {}; each counts as a call, unless the mapping leaves it out",
@@ -306,7 +329,7 @@ impl Importer {
         let checker = self.is_strict().then(|| Checker::new(self)).transpose()?;
         let (report, _, length) = self.read_through(path, checker)?;
         let counts = report.counts();
-        let is_identified = counts.recorded > 0 && counts.undated + counts.without_request == 0;
+        let is_identified = counts.recorded > 0 && report.unidentified() == 0;
         Ok(Some(Checked {
             length,
             is_identified,
@@ -419,10 +442,10 @@ impl Importer {
         let count = notes.unreadable;
         match notes.unreadable_line {
             Some(line) => (self.warn)(&format!(
-                "rows that are longer than 64 MiB or do not fit the table's columns are skipped: {count} so far, the last at line {line}"
+                "rows that are longer than 64 MiB, have too many values or do not fit the table's columns are skipped: {count} so far, the last at line {line}"
             )),
             None if count > 0 => (self.warn)(&format!(
-                "rows that are longer than 64 MiB or hold a broken export of spans are skipped: {count} so far"
+                "rows that are longer than 64 MiB, have too many values or hold a broken export of spans are skipped: {count} so far"
             )),
             None => {}
         }

@@ -32,6 +32,8 @@ mod workbook;
 mod zone;
 
 pub use body::Rows;
+#[doc(hidden)]
+pub use body::record_export;
 pub use detect::Format;
 pub use error::LogError;
 pub use importer::{ImportReport, Importer};

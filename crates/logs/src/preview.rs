@@ -28,7 +28,7 @@ impl Importer {
     pub fn draft_mapping(&self, paths: &[PathBuf]) -> Result<String> {
         let state = self.ledger.state().map_err(RecordsError::Ledger)?;
         let mut survey = Survey::default();
-        self.each_chunk(paths, |lines| survey.add(lines))?;
+        self.each_chunk(paths, |lines| survey.add(lines, &self.options))?;
         let mut draft = MappingDraft::new(&survey, &self.options, &state, self.ledger.now());
         self.each_chunk(paths, |lines| draft.add(lines))?;
         Ok(draft.finish())
@@ -43,7 +43,7 @@ impl Importer {
         let mut survey = Survey::default();
         let mut records = RecordSurvey::default();
         self.each_chunk(paths, |lines| {
-            survey.add(lines);
+            survey.add(lines, &self.options);
             records.add(lines, &self.options, self.ledger.now());
         })?;
         let mut hints = survey.hints(&self.options, &state);

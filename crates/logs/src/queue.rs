@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
-use althing::records::{LogOptions, LogReport, RecordsError};
+use althing::records::{LogOptions, LogReport, RecordsError, Route};
 
 use crate::check::require_subject;
 use crate::source::Source;
@@ -123,17 +123,16 @@ impl<'a> Queue<'a> {
             let state = ledger.state().map_err(RecordsError::Ledger)?;
             require_subject(options, &self.lines, &state, ledger.now())?;
         }
-        let options = match &self.source {
-            Some(source) if !is_repeated => {
-                let recorded = std::mem::take(&mut self.recorded);
-                Arc::new(options.without_repeats(
-                    ledger,
-                    &recorded,
-                    &self.lines,
-                    source.is_rewritten(),
-                )?)
-            }
-            _ => Arc::clone(options),
+        let route = match &self.source {
+            Some(source) if source.is_rewritten() => Route::RewrittenFile,
+            Some(_) => Route::File,
+            None => Route::Stream,
+        };
+        let options = if *is_repeated {
+            Arc::clone(options)
+        } else {
+            let recorded = std::mem::take(&mut self.recorded);
+            Arc::new(options.without_repeats(ledger, &recorded, &self.lines, route)?)
         };
         Ok(Arc::clone(self.options.insert(options)))
     }

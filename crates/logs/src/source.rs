@@ -212,7 +212,7 @@ pub(crate) struct Sources<'a> {
     retractions: Vec<Retraction>,
     /// Positions that other files of the same rotation set have matched.
     pub(crate) claimed: Vec<String>,
-    /// Every call has a time and a request id, so a changed file repeats no record.
+    /// Every call has an identity, so a changed file repeats no record.
     pub(crate) is_identified: bool,
 }
 

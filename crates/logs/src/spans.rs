@@ -1,6 +1,7 @@
 //! What a span stands for, in the conventions of OpenTelemetry, OpenInference, MLflow and Langfuse.
 
 pub(crate) mod export;
+mod mlflow;
 pub(crate) mod traces;
 mod values;
 
@@ -389,7 +390,7 @@ pub(crate) fn spans_of(row: &str, options: &LogOptions) -> Option<Vec<Span>> {
         return None;
     }
     if has("info") && row["data"]["spans"].is_array() {
-        return mlflow_spans(&row);
+        return mlflow::spans_of(&row);
     }
     // A row with a subject of its own is a call that only carries its spans along.
     let is_call = ["model", "agent", "tool"].into_iter().any(has);
@@ -440,42 +441,6 @@ fn is_observation(row: &Value) -> bool {
         && [TRACES, STARTS]
             .iter()
             .all(|paths| first(row, paths).is_some())
-}
-
-/// Returns `None` for a trace without any call inside: it is then one prediction as a whole.
-fn mlflow_spans(trace: &Value) -> Option<Vec<Span>> {
-    let info = &trace["info"];
-    let listed = list(&trace["data"]["spans"])
-        .iter()
-        .filter(|span| span.is_object());
-    let mut spans: Vec<_> = listed.cloned().map(Span::read).collect();
-    let is_typed =
-        |span: &Span| text(&span.row, OPERATIONS).is_some_and(|stated| stated != "UNKNOWN");
-    let typed = spans
-        .iter()
-        .filter(|span| span.operation == Operation::Model && is_typed(span));
-    let typed: std::collections::BTreeSet<_> = typed.map(|span| span.model.clone()).collect();
-    let start = first(info, &["request_time", "timestamp_ms"]);
-    let request = first(info, &["client_request_id", "trace_id", "request_id"]);
-    let person = first(info, &["trace_metadata.mlflow.trace.user"]);
-    for span in &mut spans {
-        // A plain function that passes its `model` on to a traced client is not a second call.
-        if span.operation == Operation::Model && !is_typed(span) && typed.contains(&span.model) {
-            span.operation = Operation::Other;
-        }
-        if span.parent.is_none() || span.start.is_none() {
-            span.start = start.clone().or(span.start.take());
-        }
-        if span.operation == Operation::Model && span.model.is_none() {
-            span.model = text(info, &["trace_metadata.mlflow.modelId"]);
-        }
-        span.request.clone_from(&request);
-        span.person = person.clone().or(span.person.take());
-        if span.is_call() {
-            span.row = json!({"info": info, "data": {"spans": [span.row]}});
-        }
-    }
-    spans.iter().any(Span::is_call).then_some(spans)
 }
 
 /// Returns the part of an export's resource that may say who made its calls, and in which environment.

@@ -85,6 +85,16 @@ impl<'a> CallReader<'a> {
         mut see: impl FnMut(&mut Row<'_>, &mut LogReport) -> Result<bool, E>,
     ) -> Result<(), E> {
         report.rows += 1;
+        let Some(line) = self.options.row_of(line) else {
+            report.skipped += 1;
+            report.unmatched += 1;
+            report.note(Problem::Unmatched, "", || {
+                "this line does not match the mapping's `pattern`; such lines are skipped, and calls in them are not judged".to_owned()
+            });
+            return Ok(());
+        };
+
+        let line = &*line;
         let parsed = fields_of(line);
         let fields = parsed.as_deref().unwrap_or_default();
         let row_type = self.type_of(fields);

@@ -72,7 +72,8 @@ impl ExportedHistory {
         let at = TimeReader::default()
             .read(&entry.timestamp, false, Timestamp::MAX)
             .ok()
-            .ok_or("its time can't be read")?;
+            .ok_or("its time can't be read")?
+            .start;
         require(
             self.last.replace(at) <= Some(at),
             "it is older than the entry before",

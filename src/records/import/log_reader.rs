@@ -11,7 +11,7 @@ use super::calls::CallReader;
 use super::log_form::short;
 use super::log_line::{lines_of, unquoted};
 use super::mapping;
-use super::repeats::Repeats;
+use super::repeats::{Match, Repeats, Route};
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::row_context::{ContextReader, Question};
@@ -214,6 +214,8 @@ pub(crate) struct LogReader<'a> {
     /// The last record on disk when the lock was taken.
     written: u64,
     requests: &'a mut RequestIndex,
+    /// What the submissions that skip duplicates are compared with. It outlasts the turn.
+    pub(crate) recent: &'a mut Option<Box<Repeats>>,
     sealer: Sealer,
     output: String,
 }
@@ -223,6 +225,7 @@ impl<'a> LogReader<'a> {
         ledger: &'a Path,
         written: u64,
         requests: &'a mut RequestIndex,
+        recent: &'a mut Option<Box<Repeats>>,
     ) -> Result<Self, RecordsError> {
         requests.begin_turn(written);
         let settings = Settings::load(ledger)?;
@@ -233,6 +236,7 @@ impl<'a> LogReader<'a> {
             drafts: RecordDrafts::default(),
             settings,
             requests,
+            recent,
             sealer: Sealer::default(),
             output: String::new(),
         })
@@ -246,9 +250,33 @@ impl<'a> LogReader<'a> {
         authorizer: &Authorizer,
         tip: u64,
     ) -> Result<LogReport, RecordsError> {
+        if let Some(repeats) = &options.repeats {
+            let mut repeats = repeats.lock().unwrap_or_else(PoisonError::into_inner);
+            return self.read_new(options, log, authorizer, tip, Some(&mut repeats));
+        }
+        if !options.skips_duplicates {
+            return self.read_new(options, log, authorizer, tip, None);
+        }
+
+        let mut recent = self
+            .recent
+            .take()
+            .unwrap_or_else(|| Box::new(Repeats::new(self.ledger, Route::Requests, self.written)));
+        let report = self.read_new(options, log, authorizer, tip, Some(&mut recent));
+        *self.recent = Some(recent);
+        report
+    }
+
+    /// As [`read`](Self::read), for the calls that are not among `repeats`.
+    fn read_new(
+        &mut self,
+        options: &LogOptions,
+        log: &[u8],
+        authorizer: &Authorizer,
+        tip: u64,
+        mut repeats: Option<&mut Repeats>,
+    ) -> Result<LogReport, RecordsError> {
         let (count, bytes) = (self.drafts.count(), self.drafts.bytes());
-        let mut repeats = (options.repeats.as_ref())
-            .map(|repeats| repeats.lock().unwrap_or_else(PoisonError::into_inner));
         if let Some(repeats) = &mut repeats {
             repeats.catch_up(tip + count as u64, self.written, &self.persons)?;
         }
@@ -286,7 +314,7 @@ impl<'a> LogReader<'a> {
         &mut self,
         row: &mut Row<'_>,
         submission: &mut Submission<'_>,
-        repeats: Option<&mut Repeats>,
+        mut repeats: Option<&mut Repeats>,
         report: &mut LogReport,
     ) -> Result<bool, RecordsError> {
         let (options, now) = (submission.options, submission.now);
@@ -294,12 +322,29 @@ impl<'a> LogReader<'a> {
             return Ok(false);
         };
         let owner = self.request_owner(row)?;
-        if let Some(repeats) = repeats
-            && repeats.take(row, &question, &options.form.context, &mut self.persons)?
-        {
-            report.repeated += 1;
-            return Ok(true);
+        if let Some(repeats) = &mut repeats {
+            match repeats.take(
+                row,
+                &question,
+                &options.form.context,
+                &mut self.persons,
+                now,
+            )? {
+                Match::Same => {
+                    report.repeated += 1;
+                    return Ok(true);
+                }
+                Match::Lookalike => {
+                    report.possible_duplicates += 1;
+                    report.note(Problem::Lookalike, "", || {
+                        "an equal row is already recorded, but without a request id or a time in microseconds this may be another call, so it counts too; \
+                         if the files overlap, retract this import and remove the shared rows".to_owned()
+                    });
+                }
+                Match::None => {}
+            }
         }
+
         row.count(report);
         let (person, key) = self.protect(row, owner, options, now, report)?;
         row.marks = row.marks.with(RecordMark::Erasable, key.is_some());
@@ -326,6 +371,9 @@ impl<'a> LogReader<'a> {
             self.requests.add(draft.request, key.slot);
         }
         is_kept &= self.drafts.push(&draft);
+        if let Some(repeats) = repeats {
+            repeats.note_draft(&draft, report.counts.recorded, key.map(|key| key.slot), now);
+        }
 
         if judged.is_unjudged {
             report.unjudged += 1;
@@ -411,6 +459,10 @@ impl<'a> LogReader<'a> {
             Some(person) => {
                 let key = (is_wanted || owner.is_some()).then(|| self.persons.key(&person));
                 (Some(self.persons.pseudonym(&person)?), key.transpose()?)
+            }
+            // The span that names the person may arrive later, when this record can no longer be linked to them.
+            None if is_wanted && row.is_span() => {
+                (None, Some(PersonKey::random(PersonKey::NO_SLOT)?))
             }
             None => (None, inherited.flatten()),
         };

@@ -1,6 +1,7 @@
 //! A mapping says where a log keeps each field, and what its names mean.
 
 pub(crate) mod flags;
+pub(crate) mod pattern;
 pub(crate) mod placeholders;
 pub(crate) mod rules;
 pub(crate) mod text;
@@ -16,6 +17,7 @@ use crate::records::store::book::records_dir;
 use crate::records::store::disk;
 use crate::storage::files;
 use crate::values::digest::Digest;
+use pattern::Pattern;
 use placeholders::Choices;
 use rules::Rules;
 
@@ -31,6 +33,7 @@ pub struct Mapping {
     pub(crate) text: Arc<str>,
     pub(super) rules: Arc<Rules>,
     pub(crate) zone: Option<Offsets>,
+    pub(crate) pattern: Option<Pattern>,
 }
 
 impl std::fmt::Debug for Mapping {
@@ -97,9 +100,14 @@ impl Mapping {
             find_zone(name.get_ref())
                 .ok_or_else(|| MappingError::at(text, name.span().start, message))
         });
+        let pattern = rules.pattern.as_ref().map(|pattern| {
+            Pattern::new(pattern.get_ref())
+                .map_err(|message| MappingError::at(text, pattern.span().start, &message))
+        });
         let mapping = Self {
             text: text.into(),
             zone: zone.transpose()?,
+            pattern: pattern.transpose()?,
             rules: Arc::new(rules),
         };
         Ok((mapping, placeholder))

@@ -1,5 +1,6 @@
 //! Options for reading the rows of a log.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fmt;
@@ -14,13 +15,14 @@ use super::log_reader::Judge;
 use super::mapping::rules::Rules;
 use super::mapping::values::{Constant, List};
 use super::paths::{is_named, step};
-use super::repeats::Repeats;
+use super::repeats::{Repeats, Route};
 use super::row::Row;
 use super::row_context::ContextReader;
 use super::times::{Offsets, TimeReader};
 use crate::authorization::Authorizer;
 use crate::ledger::Ledger;
 use crate::records::privacy::persons::PersonKeys;
+use crate::records::store::book::RecordBook;
 use crate::records::{LogForm, LogMember, LogReport, Mapping, Preset, RecordsError};
 use crate::rules::state::State;
 use crate::values::scope::ScopeKey;
@@ -48,7 +50,11 @@ pub struct LogOptions {
     pub(crate) takes_all_calls: bool,
     /// The rows come from a file or a pipe, so one without a time may be of any age.
     pub(crate) is_imported: bool,
+    /// The rows come from a table or a document, which no program writes about its own call.
+    pub(crate) is_export: bool,
+    /// What one file or stream is compared with.
     pub(crate) repeats: Option<Arc<Mutex<Repeats>>>,
+    pub(crate) skips_duplicates: bool,
 }
 
 impl fmt::Debug for LogOptions {
@@ -78,6 +84,8 @@ impl LogOptions {
             takes_all_calls: false,
             is_imported: false,
             repeats: None,
+            is_export: false,
+            skips_duplicates: false,
         }
     }
 
@@ -164,6 +172,14 @@ impl LogOptions {
         self
     }
 
+    /// Leaves out the calls that are among the latest 250,000 records, so that a submission can be retried. A call
+    /// is recognized by its content together with a request id and a time, or with a time in microseconds.
+    #[must_use]
+    pub const fn skip_duplicates(mut self) -> Self {
+        self.skips_duplicates = true;
+        self
+    }
+
     /// Returns the form that these options extend.
     #[must_use]
     pub fn form(&self) -> &LogForm {
@@ -203,6 +219,15 @@ impl LogOptions {
             || is_named(name, &["model", "model_name", "agent", "tool"])
             || is_named(name, &INPUT_NAMES)
             || Preset::is_trigger(name)
+    }
+
+    /// Returns the row that a line stands for, or `None` if the line does not match the mapping's pattern.
+    #[inline]
+    pub(crate) fn row_of<'a>(&self, line: &'a str) -> Option<Cow<'a, str>> {
+        match self.mapping.as_ref().and_then(|file| file.pattern.as_ref()) {
+            Some(pattern) => pattern.row_of(line).map(Cow::Owned),
+            None => Some(Cow::Borrowed(line)),
+        }
     }
 
     pub(crate) fn is_erasable(&self) -> bool {
@@ -319,6 +344,19 @@ impl LogOptions {
     }
 
     #[must_use]
+    pub const fn exported(mut self) -> Self {
+        self.is_export = true;
+        self
+    }
+
+    #[must_use]
+    pub fn has_pattern(&self) -> bool {
+        self.mapping
+            .as_ref()
+            .is_some_and(|file| file.pattern.is_some())
+    }
+
+    #[must_use]
     pub const fn taking_all_calls(mut self) -> Self {
         self.takes_all_calls = true;
         self
@@ -354,16 +392,20 @@ impl LogOptions {
         self.preset != Preset::None
     }
 
-    /// Returns options for the rest of one file, which skip the calls that are already on the chain.
+    /// Returns options for the rest of one file or stream, which skip the calls that are already on the chain.
     /// `recorded` are the file's last rows before `next`; their records excuse no further call.
     pub fn without_repeats(
         &self,
         ledger: &Ledger,
         recorded: &[u8],
         next: &[u8],
-        is_rewritten: bool,
+        route: Route,
     ) -> Result<Self, RecordsError> {
-        let mut repeats = Repeats::new(ledger, is_rewritten)?;
+        let last = RecordBook::open(ledger.dir(), ledger.options().wait)?
+            .tip()
+            .head
+            .seq;
+        let mut repeats = Repeats::new(ledger.dir(), route, last);
         let mut persons = PersonKeys::open(ledger.dir(), false)?;
         let authorizer = ledger.authorizer_or_last();
         let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;
@@ -373,7 +415,7 @@ impl LogOptions {
             let question = contexts.read(row, report)?;
             if result.is_ok() {
                 result = repeats
-                    .take(row, &question, &self.form.context, &mut persons)
+                    .take(row, &question, &self.form.context, &mut persons, now)
                     .map(drop);
             }
             Some(())
@@ -381,7 +423,7 @@ impl LogOptions {
         // Reading the chain now keeps the write lock free meanwhile.
         self.each_call(next, now, |row, _| {
             if result.is_ok() {
-                result = repeats.prepare(row);
+                result = repeats.prepare(row, &persons, now);
             }
             Some(())
         });

@@ -30,6 +30,9 @@ pub struct Survey {
     fields: IndexMap<String, Field>,
     /// The number of rows that each preset would read.
     presets: [u64; DISTINCT.len()],
+    /// The number of rows that are JSON objects, and of those that have one after other text.
+    objects: u64,
+    prefixed: u64,
 }
 
 struct Field {
@@ -97,9 +100,14 @@ fn joined(at: &str, path: &str) -> String {
 
 impl Survey {
     /// Takes note of the paths in some JSON Lines.
-    pub fn add(&mut self, lines: &[u8]) {
+    pub fn add(&mut self, lines: &[u8], options: &LogOptions) {
         for line in lines_of(lines) {
+            let Some(line) = options.row_of(&line) else {
+                continue;
+            };
             let fields = fields_of(&line).unwrap_or_default();
+            self.objects += u64::from(!fields.is_empty());
+            self.prefixed += u64::from(!line.starts_with('{') && line.contains("{\""));
             let mut preset = Preset::None;
             if fields.iter().any(|field| Preset::is_trigger(&field.name)) {
                 preset = Preset::detect(&fields);

@@ -24,8 +24,13 @@ pub(crate) enum Problem {
     Time,
     Conflict,
     Amount,
-    /// A tool call has no amount at a preset's paths.
-    NoAmount,
+    /// The verdict changes within the interval of a time. No option can correct that, so a file is not refused.
+    CoarseTime,
+    AssumedZone,
+    /// A line does not match the mapping's pattern.
+    Unmatched,
+    /// A row equals a record, but nothing shows that they are one call.
+    Lookalike,
     /// A mapping file lacks a name or a value that a verdict needs.
     Unjudged,
     /// A name is not listed, and there is no mapping file.
@@ -52,9 +57,13 @@ impl Problem {
         match self {
             Self::Malformed | Self::Shape => "record.malformed",
             Self::TooDeep => "record.too-deep",
-            Self::MissingField | Self::UnusedOption | Self::NoAmount => "record.missing-field",
+            Self::MissingField | Self::UnusedOption => "record.missing-field",
             Self::Stray => "record.stray-row",
             Self::Time => "record.time",
+            Self::CoarseTime => "record.coarse-time",
+            Self::AssumedZone => "record.assumed-zone",
+            Self::Unmatched => "record.unmatched",
+            Self::Lookalike => "record.possible-duplicate",
             Self::Unjudged => "record.unjudged",
             Self::Name => "record.name",
             Self::Conflict => "record.conflict",
@@ -126,6 +135,11 @@ pub struct LogReport {
     pub(crate) repeated: u64,
     pub(crate) unjudged: u64,
     pub(crate) attempts: u64,
+    pub(crate) assumed_utc: u64,
+    pub(crate) zone_dependent: u64,
+    pub(crate) unmatched: u64,
+    pub(crate) possible_duplicates: u64,
+    pub(crate) unidentified: u64,
     pub(crate) first_record: Option<u64>,
     pub(crate) mapping: Option<String>,
     pub(crate) last_record: Option<Head>,
@@ -184,6 +198,36 @@ impl LogReport {
     #[must_use]
     pub const fn denied_attempts(&self) -> u64 {
         self.attempts
+    }
+
+    /// Returns the number of calls whose time has no offset, and was read as UTC because no zone was given.
+    #[must_use]
+    pub const fn assumed_utc(&self) -> u64 {
+        self.assumed_utc
+    }
+
+    /// Returns the number of [those calls](Self::assumed_utc) whose verdict would differ in another zone.
+    #[must_use]
+    pub const fn zone_dependent(&self) -> u64 {
+        self.zone_dependent
+    }
+
+    /// Returns the number of [skipped](Self::skipped) lines that do not match the mapping's pattern.
+    #[must_use]
+    pub const fn unmatched(&self) -> u64 {
+        self.unmatched
+    }
+
+    /// Returns the number of calls that equal an earlier record, but were recorded because they may be other calls.
+    #[must_use]
+    pub const fn possible_duplicates(&self) -> u64 {
+        self.possible_duplicates
+    }
+
+    /// Returns the number of calls that would not be recognized if they arrived again.
+    #[must_use]
+    pub const fn unidentified(&self) -> u64 {
+        self.unidentified
     }
 
     /// Returns the id of the mapping that the records carry.
@@ -250,7 +294,10 @@ impl LogReport {
                 is_complete && warning.rows >= self.counts.recorded
             }
             Problem::Readable
-            | Problem::NoAmount
+            | Problem::CoarseTime
+            | Problem::AssumedZone
+            | Problem::Unmatched
+            | Problem::Lookalike
             | Problem::Name
             | Problem::Forgotten
             | Problem::OtherSubject
@@ -279,6 +326,11 @@ impl LogReport {
         self.repeated += next.repeated;
         self.unjudged += next.unjudged;
         self.attempts += next.attempts;
+        self.assumed_utc += next.assumed_utc;
+        self.zone_dependent += next.zone_dependent;
+        self.unmatched += next.unmatched;
+        self.possible_duplicates += next.possible_duplicates;
+        self.unidentified += next.unidentified;
         self.first_record = self.first_record.or(next.first_record);
         self.last_record = next.last_record.or(self.last_record);
         self.mapping = next.mapping.or(self.mapping.take());

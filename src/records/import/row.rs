@@ -1,7 +1,7 @@
 //! Takes the fields of a record from one call, at the paths of its mapping.
 
 mod privacy;
-mod time;
+pub(super) mod time;
 
 use std::borrow::Cow;
 
@@ -13,6 +13,7 @@ use super::obstacles::{Text, is_blocked, is_damaged, is_serialized};
 use super::paths::{self, Filter, first, is_named, list_of, select, write_object};
 use super::presets::{ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
+use super::times::Precision;
 use crate::records::LogMember::{self, About, Input, Model, Person, Request, Time, Tool, Version};
 use crate::records::store::marks::Marks;
 use crate::records::{LogOptions, LogReport, Preset, RecordEvent, RecordKind, RecordMark};
@@ -107,7 +108,11 @@ pub(crate) struct Row<'a> {
     /// The event that is recorded in place of a call that was refused.
     event: Option<String>,
     now: Timestamp,
+    /// The start of the interval that the row's time stands for.
     pub(crate) time: Option<Timestamp>,
+    pub(crate) precision: Precision,
+    /// The time was taken for UTC, and another zone would change the verdict.
+    pub(crate) depends_on_zone: bool,
     time_doubt: Option<String>,
     /// The value that was tried last is certainly a time, but has several readings.
     is_ambiguous: bool,
@@ -145,6 +150,8 @@ impl<'a> Row<'a> {
             event: None,
             now,
             time: None,
+            precision: Precision::EXACT,
+            depends_on_zone: false,
             time_doubt: None,
             is_ambiguous: false,
             readable: None,
@@ -167,6 +174,16 @@ impl<'a> Row<'a> {
             && self.row_type.layout.preset == Preset::None
             && !self.is_span()
             && !self.is_option(Model)
+    }
+
+    /// Returns whether a program reports its own call. It then states the subject and the context, as in a check.
+    pub(crate) fn is_self_reported(&self) -> bool {
+        let options = self.options;
+        let is_log = options.is_imported
+            || options.is_export
+            || self.is_span()
+            || self.row_type.layout.preset != Preset::None;
+        !is_log && options.form.subject.is_some()
     }
 
     /// Takes the values at the mapped paths, and notes any problems.
@@ -226,7 +243,7 @@ impl<'a> Row<'a> {
                 || !rules.names_of(self.kind).is_empty())
         {
             let why = "this is not a JSON object, so the mapping's paths can't be read";
-            let advice = r#"it may be cut off, have a prefix, or be a comment; in a log of plain text, select the calls with where = { "." = "*TEXT*" }"#;
+            let advice = r#"it may be cut off, have a prefix, or be a comment; in a log of text, read the lines with `pattern`, or select the calls with where = { "." = "*TEXT*" }"#;
             self.doubt(Doubt::Subject, Problem::Malformed, why, advice, report);
         } else if !is_object && self.text.starts_with('{') {
             let why = "this is not valid JSON";
@@ -245,8 +262,13 @@ impl<'a> Row<'a> {
         }
     }
 
+    /// Returns whether this is a tool call whose agent is in a missing part of its trace.
+    pub(crate) fn is_orphan(&self) -> bool {
+        self.get(Model).is_none() && self.fields.iter().any(|field| field.name == ORPHAN)
+    }
+
     fn check_parent(&mut self, report: &mut LogReport) {
-        if self.get(Model).is_none() && self.fields.iter().any(|field| field.name == ORPHAN) {
+        if self.is_orphan() {
             self.marks =
                 (self.marks.with(RecordMark::MissingField, true)).with(RecordMark::Conflict, true);
             let why = "the parent span of this tool call is missing, and with it the agent";
@@ -278,6 +300,14 @@ impl<'a> Row<'a> {
         report.counts.without_person += u64::from(self.get(Person).is_none() && !self.is_event());
         report.counts.without_request += u64::from(self.get(Request).or(self.get(About)).is_none());
         report.attempts += u64::from(self.is_event());
+        report.unidentified += u64::from(!self.is_identified());
+        if self.precision.is_zone_assumed {
+            report.assumed_utc += 1;
+            report.zone_dependent += u64::from(self.depends_on_zone);
+            report.note(Problem::AssumedZone, "", || {
+                "times without an offset are read as UTC; name the log's zone with --timezone, or with `timezone` in a mapping".to_owned()
+            });
+        }
     }
 
     /// Returns whether the person is only the row's `user`, who may have written a follow-up about someone else.

@@ -5,12 +5,14 @@ use std::rc::Rc;
 
 use indexmap::IndexMap;
 
+use super::intervals::Intervals;
 use super::log_line::unquoted;
 use super::mapping::values::UNAPPROVED;
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::subject_keys::{RowValues, SubjectKeys};
 use super::subjects::{Names, Standing};
+use super::times::Precision;
 use super::unmapped_names::{self, UnmappedName};
 use crate::authorization::Authorizer;
 use crate::records::usage::judgement::question;
@@ -36,6 +38,7 @@ struct Known {
 }
 
 /// The subject that a call is judged under, and the values that matter for it.
+#[derive(Clone)]
 pub(crate) struct Question {
     pub(crate) keys: Rc<SubjectKeys>,
     pub(crate) values: RowValues,
@@ -57,6 +60,7 @@ pub(crate) struct ContextReader<'a> {
     now: Timestamp,
     /// `None` if the rows are only checked.
     authorizer: Option<&'a Authorizer>,
+    intervals: Option<Intervals<'a>>,
     /// Of models, and of agents.
     known: [Option<Known>; 2],
 }
@@ -68,6 +72,7 @@ impl<'a> ContextReader<'a> {
             state,
             now,
             authorizer: None,
+            intervals: None,
             known: Default::default(),
         }
     }
@@ -75,6 +80,7 @@ impl<'a> ContextReader<'a> {
     pub(crate) fn judging(options: &'a LogOptions, authorizer: &'a Authorizer) -> Self {
         Self {
             authorizer: Some(authorizer),
+            intervals: Some(Intervals::new(authorizer, &options.form.context)),
             ..Self::new(options, authorizer.state(), authorizer.now())
         }
     }
@@ -155,7 +161,7 @@ impl<'a> ContextReader<'a> {
         if is_stand_in && unmapped_names::has_assignment(row) {
             report.note(Problem::Name, "", || {
                 "text in this row may name its model or agent, but only fields are read, so --subject stands for it; \
-                 convert the log to JSON or CSV to judge each row by its own name".to_owned()
+                 to judge each row by its own name, give a mapping a `pattern`".to_owned()
             });
         }
         for found in unmapped {
@@ -438,9 +444,21 @@ impl<'a> ContextReader<'a> {
     }
 
     #[inline]
-    fn ask(&self, row: &mut Row<'_>, keys: Rc<SubjectKeys>, report: &mut LogReport) -> Question {
+    fn ask(
+        &mut self,
+        row: &mut Row<'_>,
+        keys: Rc<SubjectKeys>,
+        report: &mut LogReport,
+    ) -> Question {
         let values = keys.values(self.options, row, self.now, report);
-        Question { keys, values }
+        let question = Question { keys, values };
+        if row.precision != Precision::EXACT
+            && row.kind.is_judged()
+            && let Some(intervals) = &mut self.intervals
+        {
+            intervals.check(row, &question, report);
+        }
+        question
     }
 }
 

@@ -1,12 +1,16 @@
 //! The context keys that matter for a subject, and a call's values for them.
 
 use std::borrow::Cow;
+use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use super::amounts;
+use super::intervals::interval_of;
 use super::log_line::unquoted;
 use super::mapping::rules::ContextPaths;
 use super::mapping::values::List;
+use super::missing_amounts;
 use super::obstacles::{Text, is_blocked, is_blocked_in, is_serialized};
 use super::paths::{list_of, select, select_in};
 use super::report::{Problem, excerpt};
@@ -32,6 +36,10 @@ pub(crate) struct SubjectKeys {
     /// The keys in the scopes of its grants, each with the time of its first grant.
     granted: BTreeMap<ScopeKey, Timestamp>,
     sources: BTreeMap<ScopeKey, Source>,
+    /// The times at which one of its grants begins, pauses or ends.
+    changes: Vec<Timestamp>,
+    /// A period in which no verdict about it is known to change.
+    pub(crate) quiet_period: RefCell<Range<Timestamp>>,
 }
 
 /// Where a call may have the value of a key.
@@ -134,6 +142,20 @@ impl Source {
         Some(value)
     }
 
+    /// Returns whether a call may have a limited value although none was read.
+    fn may_be_overlooked(&self, key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool {
+        if !self.is_limit || options.mapping.is_some() || options.form.context.get(key).is_some() {
+            return false;
+        }
+        // The user has said where the value is, if the call has one.
+        if !self.paths.is_empty() {
+            return false;
+        }
+        let mut empty_fields = Vec::new();
+        self.find_by_name(row, false, &mut empty_fields);
+        !missing_amounts::has_none(row, bare_name(key), !empty_fields.is_empty())
+    }
+
     fn agrees(&self, key: &ScopeKey, given: &str, logged: &str) -> bool {
         match (given.parse::<f64>(), logged.parse::<f64>()) {
             (Ok(given), Ok(logged)) if key.is_limit() => logged <= given,
@@ -188,24 +210,6 @@ fn read_amount(
         row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
         row.doubt(Doubt::Grant, Problem::Amount, &why, &advice, report);
         return largest.or_else(|| Some(INVALID.to_owned()));
-    }
-    if largest.is_none()
-        && !is_given
-        && options.mapping.is_none()
-        && options.is_imported
-        && row.kind == RecordKind::Action
-    {
-        let tool = unquoted(row.get(LogMember::Tool).unwrap_or_default());
-        report.note(Problem::NoAmount, &tool, || {
-            let call = match &*tool {
-                "" => "this call".to_owned(),
-                tool => format!("a call of {}", excerpt(tool)),
-            };
-            format!(
-                "a grant limits {name}, but none was found in {call}, which therefore satisfies the limit; \
-                 if it is logged, draft a mapping with --mapping FILE --dry-run"
-            )
-        });
     }
     largest
 }
@@ -367,7 +371,15 @@ impl SubjectKeys {
             let source = sources.entry(key).or_default();
             source.paths = source.paths.and(paths);
         }
+        let mut changes = Vec::new();
+        if let Some(subject) = &subject {
+            for kind in grant_kinds(row.kind) {
+                changes.extend(state.grants.changes(*kind, subject));
+            }
+        }
         Self {
+            changes,
+            quiet_period: RefCell::new(Timestamp::EARLIEST..Timestamp::EARLIEST),
             subject,
             grants,
             granted,
@@ -384,6 +396,7 @@ impl SubjectKeys {
         report: &mut LogReport,
     ) -> RowValues {
         let (mut values, mut is_incomplete) = (Vec::new(), false);
+        let mut unknown_amounts = Vec::new();
         for (key, source) in &self.sources {
             let is_absent = source.names.is_empty()
                 && source.paths.is_empty()
@@ -393,6 +406,9 @@ impl SubjectKeys {
                 .flatten()
             else {
                 is_incomplete |= source.is_required;
+                if source.may_be_overlooked(key, options, row) {
+                    unknown_amounts.push(bare_name(key));
+                }
                 continue;
             };
             is_incomplete |= value == INVALID;
@@ -416,7 +432,47 @@ impl SubjectKeys {
         if is_incomplete {
             self.check_scope(options, row, &values, now, report);
         }
+        if !unknown_amounts.is_empty() {
+            let (context, _) = self.merge(&options.form.context, &values, false);
+            let interval = interval_of(row, now);
+            let changes = self.changes.iter().filter(|at| interval.contains(at));
+            let mut moments = changes.chain([interval.start()]);
+            if let Some(name) =
+                moments.find_map(|at| self.needed_amount(&unknown_amounts, &context, *at))
+            {
+                missing_amounts::doubt(row, name, report);
+            }
+        }
         values
+    }
+
+    /// Returns one of some unknown amounts if every grant that would allow a call limits one of them.
+    fn needed_amount(&self, unknown: &[&str], context: &Context, at: Timestamp) -> Option<&str> {
+        let mut needed = None;
+        for grant in self.grants.iter().filter(|grant| is_live(grant, at)) {
+            let scope = &grant.terms.scope;
+            if scope.keys_outside(context).next().is_none() {
+                let mut names = scope.dimensions().map(|(key, _)| bare_name(key));
+                needed = Some(names.find(|name| unknown.contains(name))?);
+            }
+        }
+        needed
+    }
+
+    /// Returns the fewest missing or unreadable values that alone keep a context outside a grant.
+    pub(crate) fn open_keys<'a>(
+        &'a self,
+        context: &'a Context,
+        at: Timestamp,
+    ) -> Option<Vec<&'a ScopeKey>> {
+        let is_open = |key: &&ScopeKey| {
+            context
+                .about(key)
+                .is_none_or(|value| key.is_limit() && value == INVALID)
+        };
+        self.keys_outside(context, at)
+            .filter(|keys| keys.iter().all(is_open))
+            .min_by_key(Vec::len)
     }
 
     /// Notes a doubt if nothing but a missing or unreadable value keeps a call outside a grant.
@@ -429,16 +485,7 @@ impl SubjectKeys {
         report: &mut LogReport,
     ) {
         let (context, _) = self.merge(&options.form.context, values, false);
-        let is_open = |key: &&ScopeKey| {
-            context
-                .about(key)
-                .is_none_or(|value| key.is_limit() && value == INVALID)
-        };
-        let outside = self.keys_outside(&context, row.time.unwrap_or(now));
-        let Some(open) = outside
-            .filter(|keys| keys.iter().all(is_open))
-            .min_by_key(Vec::len)
-        else {
+        let Some(open) = self.open_keys(&context, row.time.unwrap_or(now)) else {
             return;
         };
         let is_from_a_log = options.is_imported || options.mapping.is_some() || row.is_span();

@@ -10,6 +10,10 @@ use super::paths::first;
 use crate::values::time::{Seconds, Timestamp};
 
 const MICROS: i64 = 1_000_000;
+pub(crate) const SECOND: u64 = 1_000_000;
+const MINUTE: u64 = 60 * SECOND;
+pub(crate) const HOUR: u64 = 60 * MINUTE;
+const DAY: u64 = 24 * HOUR;
 const YEAR_2000: u64 = 946_684_800_000_000;
 const MAX_AHEAD: Seconds = Seconds::days(3_653);
 const MAX_BYTES: usize = 128;
@@ -53,21 +57,61 @@ pub(crate) enum Doubt {
     Zone,
     /// Holds one of the two readings.
     #[error("is repeated or skipped by daylight saving time; add UTC offsets to the log")]
-    ClockChange(Timestamp),
+    ClockChange(Reading),
+}
+
+/// What a written time leaves open. The more precise of two is the lesser.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Precision {
+    /// The microseconds that it covers: a whole day for a bare date.
+    pub(crate) width: u64,
+    /// Neither the log nor the options give a zone, so it was read as UTC.
+    pub(crate) is_zone_assumed: bool,
+}
+
+impl Precision {
+    pub(crate) const EXACT: Self = Self {
+        width: 1,
+        is_zone_assumed: false,
+    };
+}
+
+/// The interval that a written time stands for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Reading {
+    pub(crate) start: Timestamp,
+    pub(crate) precision: Precision,
 }
 
 /// A time as written, before the log's time zone is applied.
-enum Written {
-    Instant(i64),
-    Local(NaiveDateTime),
+struct Written {
+    micros: i64,
+    is_local: bool,
+    width: u64,
 }
 
 impl Written {
-    fn new(time: NaiveDateTime, offset: Option<i32>) -> Self {
-        let instant =
-            |offset| Self::Instant(time.and_utc().timestamp_micros() - i64::from(offset) * MICROS);
-        offset.map_or(Self::Local(time), instant)
+    fn new(time: NaiveDateTime, offset: Option<i32>, width: u64) -> Self {
+        Self {
+            micros: time.and_utc().timestamp_micros() - i64::from(offset.unwrap_or(0)) * MICROS,
+            is_local: offset.is_none(),
+            width,
+        }
     }
+
+    const fn instant(micros: i64, width: u64) -> Self {
+        Self {
+            micros,
+            is_local: false,
+            width,
+        }
+    }
+}
+
+/// Returns the microseconds in the last place of a fraction of `unit`. Text after the digits is ignored.
+fn last_place(unit: u64, fraction: &str) -> u64 {
+    let digits = fraction.bytes().take_while(u8::is_ascii_digit);
+    digits.fold(unit, |width, _| width / 10).max(1)
 }
 
 /// Returns the possible UTC offsets of a local time.
@@ -105,7 +149,7 @@ impl TimeReader {
         value: &str,
         allows_serial: bool,
         now: Timestamp,
-    ) -> Result<Timestamp, Doubt> {
+    ) -> Result<Reading, Doubt> {
         if value.len() > MAX_BYTES {
             return Err(Doubt::Unreadable);
         }
@@ -114,25 +158,36 @@ impl TimeReader {
             let inner = ["$date", "$numberLong", "seconds"]
                 .iter()
                 .find_map(|name| first(&fields, name));
-            let at = self.read(&inner.ok_or(Doubt::Unreadable)?, false, now)?;
-            let nanos = first(&fields, "nanos").and_then(|nanos| nanos.parse::<u32>().ok());
-            return Timestamp::from_micros(at.as_micros() + u64::from(nanos.unwrap_or(0) / 1_000))
-                .ok_or(Doubt::Year);
-        }
-        let (micros, is_certain) = match self.parse(unquoted(value).trim(), allows_serial, now)? {
-            Written::Instant(micros) => (micros, true),
-            Written::Local(time) => {
-                let time = time.and_utc();
-                let [one, other] = self
-                    .zone
-                    .as_ref()
-                    .map_or([0; 2], |zone| zone(time.timestamp()));
-                (
-                    time.timestamp_micros() - i64::from(one) * MICROS,
-                    one == other,
-                )
+            let mut reading = self.read(&inner.ok_or(Doubt::Unreadable)?, false, now)?;
+            if let Some(nanos) = first(&fields, "nanos").and_then(|nanos| nanos.parse::<u32>().ok())
+            {
+                let micros = reading.start.as_micros() + u64::from(nanos / 1_000);
+                reading.start = Timestamp::from_micros(micros).ok_or(Doubt::Year)?;
+                reading.precision.width = 1;
             }
-        };
+            return Ok(reading);
+        }
+
+        let Written {
+            mut micros,
+            is_local,
+            mut width,
+        } = self.parse(unquoted(value).trim(), allows_serial, now)?;
+        let mut is_certain = true;
+        if is_local && let Some(zone) = &self.zone {
+            let seconds = micros.div_euclid(MICROS);
+            let [offset, other] = zone(seconds);
+            micros -= i64::from(offset) * MICROS;
+            is_certain = offset == other;
+            if width == DAY {
+                // The day on which the clocks change is longer or shorter.
+                let [next, _] = zone(seconds + 86_400);
+                width = width
+                    .saturating_add_signed((i64::from(offset) - i64::from(next)) * MICROS)
+                    .max(1);
+            }
+        }
+
         // Simulations may set the clock before 2000.
         let earliest = if now.as_micros() < YEAR_2000 {
             0
@@ -143,11 +198,17 @@ impl TimeReader {
         let micros = u64::try_from(micros)
             .ok()
             .filter(|micros| plausible.contains(micros));
-        let at = micros.and_then(Timestamp::from_micros).ok_or(Doubt::Year)?;
+        let reading = Reading {
+            start: micros.and_then(Timestamp::from_micros).ok_or(Doubt::Year)?,
+            precision: Precision {
+                width,
+                is_zone_assumed: is_local && self.zone.is_none(),
+            },
+        };
         if is_certain {
-            Ok(at)
+            Ok(reading)
         } else {
-            Err(Doubt::ClockChange(at))
+            Err(Doubt::ClockChange(reading))
         }
     }
 
@@ -159,7 +220,11 @@ impl TimeReader {
             Some(pattern) => return by_pattern(text, pattern).ok_or(Doubt::Unreadable),
         };
         if let Ok(time) = DateTime::parse_from_rfc3339(text) {
-            return Ok(Written::Instant(time.timestamp_micros()));
+            let fraction = text
+                .get("2026-03-04T10:15:30".len()..)
+                .and_then(|rest| rest.strip_prefix('.'));
+            let width = last_place(SECOND, fraction.unwrap_or_default());
+            return Ok(Written::instant(time.timestamp_micros(), width));
         }
         // .NET writes /Date(milliseconds+offset)/, where the offset is only informative.
         let dotnet = text
@@ -177,6 +242,7 @@ impl TimeReader {
         Ok(Written::new(
             parts.date(is_day_first)?.and_time(clock),
             offset,
+            parts.width(),
         ))
     }
 }
@@ -188,10 +254,12 @@ fn by_pattern(text: &str, pattern: &str) -> Option<Written> {
         Parsed::new(),
     );
     chrono::format::parse(&mut parsed, text, StrftimeItems::new(&pattern)).ok()?;
+    let width = parsed_width(&parsed, text);
     if parsed.timestamp().is_some() {
         return Some(Written::new(
             parsed.to_naive_datetime_with_offset(0).ok()?,
             Some(0),
+            width,
         ));
     }
     if parsed.hour_mod_12().is_none() {
@@ -209,7 +277,26 @@ fn by_pattern(text: &str, pattern: &str) -> Option<Written> {
     Some(Written::new(
         parsed.to_naive_datetime_with_offset(0).ok()?,
         offset,
+        width,
     ))
+}
+
+/// Returns the microseconds in the smallest unit that a pattern has read from a text.
+fn parsed_width(parsed: &Parsed, text: &str) -> u64 {
+    if let Some(nanos) = parsed.nanosecond() {
+        // chrono does not say how many digits it has read.
+        let has_micros = text.contains(&format!("{:06}", nanos / 1_000));
+        return if has_micros { 1 } else { 1_000 };
+    }
+    if parsed.second().is_some() || parsed.timestamp().is_some() {
+        SECOND
+    } else if parsed.minute().is_some() {
+        MINUTE
+    } else if parsed.hour_mod_12().is_some() {
+        HOUR
+    } else {
+        DAY
+    }
 }
 
 /// Reads a Unix time, whose size gives its unit, or a spreadsheet's day number.
@@ -231,11 +318,16 @@ fn by_number(text: &str, allows_serial: bool, now: Timestamp) -> Option<Written>
         return None;
     }
     let number: i64 = whole.parse().ok()?;
-    let micros = match whole.len() {
+    let (micros, unit) = match whole.len() {
         5 if allows_serial => {
             let seconds = (scaled(fraction, 9) * 86_400 + 500_000_000) / 1_000_000_000;
             let time = DateTime::from_timestamp((number - 25_569) * 86_400 + seconds, 0)?;
-            return Some(Written::Local(time.naive_utc()));
+            let width = if scaled(fraction, 9) == 0 {
+                DAY
+            } else {
+                SECOND
+            };
+            return Some(Written::new(time.naive_utc(), None, width));
         }
         // 2026030410 is more likely an hour in 2026 than a second in 2034.
         10 if whole.starts_with("20")
@@ -243,13 +335,13 @@ fn by_number(text: &str, allows_serial: bool, now: Timestamp) -> Option<Written>
         {
             return None;
         }
-        10 => number * MICROS + scaled(fraction, 6),
-        13 => number * 1_000 + scaled(fraction, 3),
-        16 => number,
-        19 => number / 1_000,
+        10 => (number * MICROS + scaled(fraction, 6), SECOND),
+        13 => (number * 1_000 + scaled(fraction, 3), 1_000),
+        16 => (number, 1),
+        19 => (number / 1_000, 1),
         _ => return None,
     };
-    Some(Written::Instant(micros))
+    Some(Written::instant(micros, last_place(unit, fraction)))
 }
 
 /// Returns the first `places` digits of a fraction as an integer.
@@ -373,6 +465,14 @@ impl<'a> Parts<'a> {
         let offset = sign * i32::try_from(hours * 3_600 + minutes * 60).ok()?;
         // Go repeats the offset in place of a missing zone name.
         (*self.offset.get_or_insert(offset) == offset).then_some(())
+    }
+
+    fn width(&self) -> u64 {
+        match self.clock {
+            None => DAY,
+            Some([_, _, "", _]) => MINUTE,
+            Some([.., fraction]) => last_place(SECOND, fraction),
+        }
     }
 
     fn time_of_day(&self) -> Option<NaiveTime> {

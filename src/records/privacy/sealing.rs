@@ -245,6 +245,15 @@ impl<'a> OpenedRecord<'a> {
         }
     }
 
+    /// Returns the hash of the input, unless there was none or it was erased.
+    pub(crate) fn input(&self) -> Option<Digest> {
+        let hash = match &self.content {
+            Some(content) => content.fields.get("input")?.as_str()?,
+            None => self.stored.input?.trim_matches('"'),
+        };
+        hash.parse().ok()
+    }
+
     /// Returns [`StoredRecord::to_json`] with the decrypted content, or with `"erased": true`.
     #[must_use]
     pub fn to_json(&self) -> String {

@@ -45,6 +45,8 @@ named_enum! {
         /// A name or value that the verdict needs is missing or doubtful. The call is neither granted nor a violation,
         /// whatever the stored reason.
         Unjudged = "unjudged",
+        /// The verdict changes within the day, minute or second that the row's time names.
+        CoarseTime = "coarse-time",
     }
 }
 

@@ -35,6 +35,8 @@ pub struct StoredRecord<'a> {
     pub(crate) request: Option<&'a str>,
     pub(crate) subject: Option<&'a str>,
     pub(crate) tool: Option<&'a str>,
+    pub(crate) input: Option<&'a str>,
+    pub(crate) version: Option<&'a str>,
 }
 
 impl<'a> StoredRecord<'a> {
@@ -55,7 +57,7 @@ impl<'a> StoredRecord<'a> {
         let (about, context) = (data.string("about"), data.value("context"));
         data.string("cut");
         let happened_at = data.string("happened_at")?.trim_matches('"');
-        data.string("input");
+        let input = data.string("input");
         let (mut grant, mut reason) = (None, None);
         if kind.is_judged() {
             data.enter("judgement")?;
@@ -83,8 +85,9 @@ impl<'a> StoredRecord<'a> {
             request: data.string("request"),
             subject: data.string("subject"),
             tool: data.string("tool"),
+            input,
+            version: data.string("version"),
         };
-        data.string("version");
         data.end().map(|()| record)
     }
 

@@ -20,12 +20,13 @@ use crate::chain::verify::DatedHead;
 use crate::ledger::Ledger;
 use crate::records::import::log_reader::LogReader;
 use crate::records::import::positions;
+use crate::records::import::repeats::Repeats;
 use crate::records::privacy::follow_ups::RequestIndex;
 use crate::records::{
     LogForm, LogOptions, LogReport, PositionLock, Positions, RecordEvent, RecordLog, RecordedLog,
     RecordsError,
 };
-use crate::storage::LockTimeout;
+use crate::storage::{AppendError, LockTimeout};
 
 /// Time after which a busy writer lets other programs write, and after which an idle one does.
 const TURN: Duration = Duration::from_millis(250);
@@ -252,9 +253,10 @@ struct RecordWriter {
 impl RecordWriter {
     fn run(mut self) {
         let (mut book, mut requests) = (None, RequestIndex::default());
+        let mut recent = None;
         let dir = self.ledger.dir().to_owned();
         while let Some(first) = self.next_within(Duration::MAX) {
-            match self.begin_turn(&dir, &mut book, &mut requests) {
+            match self.begin_turn(&dir, &mut book, &mut requests, &mut recent) {
                 Ok((book, turn)) => turn.write_all(first, book),
                 Err(error) => {
                     // Those who waited meanwhile don't wait as long again, one after the other.
@@ -279,6 +281,7 @@ impl RecordWriter {
         dir: &'a Path,
         book: &'a mut Option<RecordBook>,
         requests: &'a mut RequestIndex,
+        recent: &'a mut Option<Box<Repeats>>,
     ) -> Result<(&'a mut RecordBook, WriterTurn<'a>), RecordsError> {
         let wait = self.ledger.options().wait;
         let book = match book {
@@ -287,7 +290,7 @@ impl RecordWriter {
         };
         book.take_turn()?;
         let turn = WriterTurn {
-            reader: LogReader::open(dir, book.tip().head.seq, requests)?,
+            reader: LogReader::open(dir, book.tip().head.seq, requests, recent)?,
             tip: book.tip(),
             begun: Instant::now(),
             writer: self,
@@ -322,6 +325,10 @@ impl WriterTurn<'_> {
                     .then(|| self.next_batch())
                     .flatten()
             };
+        }
+        // A call whose record was not written must not count as a duplicate when it is retried.
+        if book.tip() != self.tip {
+            *self.reader.recent = None;
         }
     }
 
@@ -374,6 +381,9 @@ impl WriterTurn<'_> {
         }
         let synced = self.reader.persons.sync().map_err(RecordsError::from);
         let lines = synced.and_then(|()| self.reader.drafts.chain(&mut self.tip, now));
+        if lines.is_err() {
+            *self.reader.recent = None;
+        }
         if let Ok(Some(lines)) = &lines {
             let mut entries = lines.entries().iter();
             for report in answers
@@ -396,6 +406,7 @@ impl WriterTurn<'_> {
             }
         }
         RecordBatch {
+            tip: self.tip,
             lines,
             positions,
             answers,
@@ -405,6 +416,8 @@ impl WriterTurn<'_> {
 
 /// The lines of one write, if there are any, and those who wait for it.
 struct RecordBatch {
+    /// The end of the chain after this write.
+    tip: DatedHead,
     lines: Result<Option<EncodedBatch>, RecordsError>,
     positions: BTreeMap<PathBuf, String>,
     answers: Vec<(Answer, Outcome)>,
@@ -421,6 +434,10 @@ impl RecordBatch {
             Ok(Some(lines)) => (self.positions.into_iter())
                 .try_for_each(|(path, value)| positions::prepare(&path, value, lines.head()))
                 .and_then(|()| book.write(&lines)),
+            // Calls may have been skipped as duplicates of those in the write before this one.
+            Ok(None) if book.tip() != self.tip => {
+                Err(AppendError::Io(std::io::Error::other("the previous write failed")).into())
+            }
             nothing => nothing.map(drop),
         };
         let written = written.map_err(Arc::new);

@@ -48,6 +48,8 @@ named_enum! {
         Retracted = "retracted",
         /// The records were restored from a backup. See [`RecordRestore`](crate::records::RecordRestore).
         Restored = "restored",
+        /// The server refused a batch of spans, so its calls may be missing. The detail is the error code.
+        BatchRefused = "batch-refused",
     }
 }
 

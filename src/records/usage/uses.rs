@@ -14,7 +14,9 @@ use serde::{Deserialize, Serialize};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
 use crate::records::import::log_line::unquoted;
 use crate::records::store::book::records_dir;
-use crate::records::{Enforcement, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord};
+use crate::records::{
+    Enforcement, EventKind, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
+};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::storage::{LedgerFiles, SegmentInfo};
@@ -66,6 +68,20 @@ pub struct UseCounts {
     enforcement: BTreeMap<Subject, Enforcement>,
     set_aside: BTreeMap<UsedName, BTreeMap<Timestamp, SetAside>>,
     retractions: Vec<Retraction>,
+    /// By day.
+    refused_batches: BTreeMap<Timestamp, RefusedBatches>,
+}
+
+/// Batches of spans that the server refused, and that their exporters have therefore dropped.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct RefusedBatches {
+    /// Their number.
+    pub count: u64,
+    /// When the last one was refused.
+    pub last_at: Timestamp,
+    /// The error code of the last one.
+    pub last_code: String,
 }
 
 /// The calls of one day that count neither as granted nor as violations.
@@ -119,6 +135,7 @@ impl UseCounts {
             days.retain(|day, calls| *day >= first_day || calls.last_recorded >= Some(first_day));
             !days.is_empty()
         });
+        self.refused_batches = self.refused_batches.split_off(&first_day);
         for uses in self.names.values_mut() {
             uses.days = uses.days.split_off(&first_day);
         }
@@ -161,6 +178,17 @@ impl UseCounts {
     /// [`names`](Self::names) does not count them.
     pub fn set_aside(&self) -> impl Iterator<Item = (&UsedName, &BTreeMap<Timestamp, SetAside>)> {
         self.set_aside.iter()
+    }
+
+    /// Returns the batches of spans that were refused in the 30 days up to a time, if there are any.
+    #[must_use]
+    pub fn refused_batches(&self, at: Timestamp) -> Option<RefusedBatches> {
+        let days = self.refused_batches.range(day_before(at, 29)..=at);
+        let (_, last) = days.clone().next_back()?;
+        Some(RefusedBatches {
+            count: days.map(|(_, day)| day.count).sum(),
+            ..last.clone()
+        })
     }
 
     /// Returns the retractions among the records that were read.
@@ -315,6 +343,19 @@ impl UseCounts {
     }
 
     fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
+        if event.kind() == EventKind::BatchRefused {
+            let day = day_before(event.at(), 0);
+            let refused = RefusedBatches {
+                count: self
+                    .refused_batches
+                    .get(&day)
+                    .map_or(0, |earlier| earlier.count)
+                    + 1,
+                last_at: event.at(),
+                last_code: event.detail().unwrap_or_default().to_owned(),
+            };
+            self.refused_batches.insert(day, refused);
+        }
         if let Some(subject) = event.subject()
             && days.contains(&day_before(event.at(), 0))
             && (self.enforcement.len() < MOST_NAMES || self.enforcement.contains_key(subject))

@@ -2,6 +2,7 @@
 
 use super::{PendingStop, Status};
 use althing::authorization::{Block, DroppedDecision, Health, Role};
+use althing::records::RefusedBatches;
 use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
 use althing_hosting::{SentStatement, StopProgress, StopState};
@@ -22,6 +23,7 @@ pub enum Alert<'a> {
     DroppedStatement(&'a str),
     /// An installation in this role can't deliver the statement yet.
     Kept(&'a SentStatement, Role),
+    RefusedBatches(&'a RefusedBatches),
 }
 
 impl Status<'_> {
@@ -55,6 +57,7 @@ impl Status<'_> {
                 Alert::Missing(sent)
             });
         }
+        alerts.extend(self.refused_batches.iter().map(Alert::RefusedBatches));
         alerts
     }
 }
@@ -72,6 +75,7 @@ impl Alert<'_> {
             Self::KeptEvidence(_) | Self::Kept(..) => "Kept:",
             Self::AwaitsReplicas => "WAITING:",
             Self::Missing(_) => "MISSING:",
+            Self::RefusedBatches(_) => "REFUSED:",
         }
     }
 
@@ -116,6 +120,18 @@ impl Alert<'_> {
                 statement(sent, state, names, reader)
             ),
             Self::DroppedStatement(dropped) => format!("{dropped}."),
+            Self::RefusedBatches(refused) => format!(
+                "the server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
+                 The last error was {}, on {} UTC.",
+                refused.count,
+                if refused.count == 1 {
+                    "batch"
+                } else {
+                    "batches"
+                },
+                refused.last_code,
+                time(refused.last_at)
+            ),
             Self::Kept(sent, role) => {
                 let condition = match role {
                     Role::ClusterNode => "the cluster has its quorum",

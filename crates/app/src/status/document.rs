@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::alerts::statement;
 use super::{Inquiry, Status};
 use althing::authorization::{Block, DroppedDecision, Health};
+use althing::records::RefusedBatches;
 use althing_hosting::NodeReport;
 use althing_hosting::internal::{ConfirmedStop, OpenLease};
 use althing_views::View;
@@ -36,6 +37,8 @@ pub struct StatusDocument<'a> {
     pub leases: Vec<OpenLease>,
     notices: Vec<Notice>,
     unjudged: &'a [UnjudgedCalls],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refused_batches: Option<&'a RefusedBatches>,
 }
 
 impl View for StatusDocument<'_> {
@@ -93,6 +96,7 @@ impl Status<'_> {
                 .map(|notice| notice.with_warnings(state, names))
                 .collect(),
             unjudged: &self.unjudged,
+            refused_batches: self.refused_batches.as_ref(),
         }
     }
 }

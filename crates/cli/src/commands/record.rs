@@ -103,6 +103,8 @@ impl CommandReport for ImportReport {
         for (name, count) in [
             ("already recorded", self.already_recorded),
             ("skipped", self.ignored),
+            ("not matching the pattern", self.unmatched),
+            ("possible duplicates", self.possible_duplicates),
             ("unjudged", self.unjudged),
             ("denied attempts", self.denied_attempts),
             ("late", counts.late),
@@ -115,6 +117,16 @@ impl CommandReport for ImportReport {
             if count > 0 {
                 lines.push((name, count.to_string()));
             }
+        }
+        if self.assumed_utc > 0 {
+            let dependent = plural(self.zone_dependent as usize, "verdict");
+            lines.push((
+                "read as UTC",
+                format!(
+                    "{}; another time zone could change {dependent}",
+                    self.assumed_utc
+                ),
+            ));
         }
         let reasons = counts.reasons.iter();
         let reasons = reasons.map(|(reason, count)| ("not allowed", format!("{count}, {reason}")));

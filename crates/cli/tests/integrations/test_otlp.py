@@ -1,5 +1,10 @@
 """OpenTelemetry's own exporter delivers traces to a member's server."""
 
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from typing import Any
+from urllib.request import Request, urlopen
+
 import pytest
 from opentelemetry.exporter.otlp.proto.http import Compression
 from opentelemetry.exporter.otlp.proto.http.trace_exporter import OTLPSpanExporter
@@ -49,3 +54,26 @@ def test_the_calls_in_a_trace_are_recorded(clinic, compression):
     assert (refund["subject"], refund["judgement"]["reason"]) == ("urn:agent:booker", "out-of-scope")
     assert (attempt["model"], attempt["marks"]) == ("shadow", ["event"])
     assert "private prompt" not in str(records)
+
+
+def test_a_batch_that_the_exporter_retries_counts_once(clinic: Any) -> None:
+    headers = {"Authorization": f"Bearer {clinic.token('record')}", "Content-Type": "application/x-protobuf"}
+    delivered: list[int] = []
+
+    class Proxy(BaseHTTPRequestHandler):
+        """Delivers every request, but loses the first response."""
+
+        def do_POST(self) -> None:
+            body = self.rfile.read(int(self.headers["Content-Length"]))
+            with urlopen(Request(f"{clinic.url}/v1/traces", body, headers)) as response:
+                delivered.append(response.status)
+            self.send_response(504 if len(delivered) == 1 else 200)
+            self.end_headers()
+
+    with HTTPServer(("127.0.0.1", 0), Proxy) as proxy:
+        threading.Thread(target=proxy.serve_forever, daemon=True).start()
+        result = OTLPSpanExporter(f"http://127.0.0.1:{proxy.server_port}", timeout=60).export(traced_run())
+        proxy.shutdown()
+
+    assert (result, delivered) == (SpanExportResult.SUCCESS, [200, 200])
+    assert len(clinic.run("records", "find")) == 3

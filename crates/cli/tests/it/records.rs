@@ -2,11 +2,13 @@
 
 mod amounts;
 mod calls;
+mod drafts;
 mod erasure;
 mod formats;
 mod lasting;
 mod mapping;
 mod once;
+mod overlaps;
 mod retraction;
 mod saved;
 mod traces;

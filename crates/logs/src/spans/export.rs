@@ -3,12 +3,15 @@
 use memchr::memmem::find;
 use serde_json::{Map, Value};
 
-use super::origin_in;
+use super::{Span, mlflow, origin_in};
 use crate::decoder::Output;
 use crate::{LogError, Result};
 
 /// A value of this size is read piece by piece if it is an export.
 pub(crate) const STREAMED_BYTES: usize = 1 << 20;
+
+/// The most bytes of MLflow's spans that are compared with each other.
+const MAX_MLFLOW_BYTES: usize = 16 << 20;
 
 const LIST: &[u8] = b"\"spans\":";
 const RESOURCE: &[u8] = b"\"resource\":";
@@ -38,6 +41,9 @@ pub(crate) struct Export {
     within_resource: Option<usize>,
     /// The last resource, and the depth of the object whose spans it describes.
     resource: Option<(Value, usize)>,
+    /// Whether one of MLflow's spans is a call depends on the others, so they wait for the end of the export.
+    mlflow: Vec<Span>,
+    mlflow_bytes: usize,
     is_in_string: bool,
     is_escaped: bool,
 }
@@ -86,12 +92,13 @@ impl Export {
             (b',', _) if is_between_spans => {}
             (b'}', Some(list)) if list == self.depth => {
                 self.held.push(byte);
+                LogError::check_value_count(&self.held)?;
                 let mut span: Map<String, Value> =
                     serde_json::from_str(&output.repair(&self.held)).map_err(|_| malformed())?;
                 if let Some((resource, _)) = &self.resource {
                     span.entry("resource").or_insert_with(|| resource.clone());
                 }
-                output.span(span)?;
+                self.add(Span::read(span.into()), output)?;
             }
             _ => {
                 self.held.push(byte);
@@ -102,12 +109,30 @@ impl Export {
         Ok(())
     }
 
+    fn add(&mut self, span: Span, output: &mut Output<'_>) -> Result {
+        if mlflow::trace_of(&span).is_none() || !output.options.has_preset() {
+            return output.add(span);
+        }
+        self.mlflow.push(span);
+        self.mlflow_bytes += self.held.len();
+        if self.mlflow_bytes > MAX_MLFLOW_BYTES {
+            self.release(output)?;
+        }
+        Ok(())
+    }
+
+    fn release(&mut self, output: &mut Output<'_>) -> Result {
+        mlflow::complete_exported(&mut self.mlflow);
+        self.mlflow_bytes = 0;
+        self.mlflow.drain(..).try_for_each(|span| output.add(span))
+    }
+
     pub(crate) fn finish(mut self, rest: &[u8], output: &mut Output<'_>) -> Result {
         self.push(rest, output)?;
         if self.depth > 0 {
             Err(malformed())
         } else {
-            Ok(())
+            self.release(output)
         }
     }
 }

@@ -49,7 +49,7 @@ fn questions() -> Vec<Endpoint> {
         "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean?";
     let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
                   outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean \
-        confirmations:array leases:array notices:array unjudged:array \
+        confirmations:array leases:array notices:array unjudged:array refused_batches:object? \
         needs_attention:boolean kept:strings missing:strings stops:array";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
@@ -65,6 +65,7 @@ fn questions() -> Vec<Endpoint> {
                 "recorded:integer denied:integer reasons:object late:integer undated:integer \
                  without_person:integer without_request:integer cut:integer latin1:integer \
                  already_recorded:integer ignored:integer unjudged:integer denied_attempts:integer mapping:string? \
+                 assumed_utc:integer zone_dependent:integer unmatched:integer possible_duplicates:integer \
                  first_record:integer? last_record:integer? last_hash:string? warnings:array",
             ),
         records::traces::endpoint(),

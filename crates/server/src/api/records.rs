@@ -219,7 +219,7 @@ pub(crate) async fn record(
                     rows.check_subject(&options, &view.state, view.time())?;
                 }
                 if !rows.is_live() && !is_lenient {
-                    rows.check(&options, &view.state, view.time())?;
+                    rows.check(&options_for(&rows, options), &view.state, view.time())?;
                 }
                 Ok((rows, permit.zip(Some(bytes.len()))))
             };
@@ -231,12 +231,23 @@ pub(crate) async fn record(
     let permit = permit
         .filter(|(_, received)| lines.len() > received + INLINE_BYTES)
         .map(|(permit, _)| permit);
-    let recorded = desk.record(options, lines, room, permit).await;
+    let recorded = desk
+        .record(options_for(&rows, options), lines, room, permit)
+        .await;
     let report = rows.report(&recorded.map_err(|error| HttpError::from(&*error))?);
     if !is_lenient {
         report.require_calls()?;
     }
     Ok(Json(report))
+}
+
+/// A table or a document is somebody's log, and not a program's report of its own call.
+fn options_for(rows: &Rows, options: Arc<LogOptions>) -> Arc<LogOptions> {
+    if rows.is_live() {
+        options
+    } else {
+        Arc::new(Arc::unwrap_or_clone(options).exported())
+    }
 }
 
 async fn options(
@@ -246,6 +257,7 @@ async fn options(
     parameters: &mut Parameters,
 ) -> Result<LogOptions, HttpError> {
     let mut options = LogOptions::new(form)
+        .skip_duplicates()
         .preset(
             parameters
                 .take("preset")?
@@ -398,6 +410,9 @@ impl From<&RecordsError> for HttpError {
 
 impl From<LogError> for HttpError {
     fn from(error: LogError) -> Self {
+        if let Some(cause) = error.clone().into_records_error() {
+            return Self::from(&*cause);
+        }
         match error.code() {
             "record.too-large" => Self::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", error),
             "record.subject" => bad("subject", error),

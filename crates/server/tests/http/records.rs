@@ -3,7 +3,10 @@
 use std::thread::sleep;
 use std::time::Duration;
 
+use althing::records::{RecordLog, RecordQuery, RecordsError};
+use althing::storage::LockTimeout;
 use althing::testing::actions;
+use serde_json::{Value, json};
 
 use crate::harness::{Answer, Group, Server};
 
@@ -293,4 +296,135 @@ fn traces_arrive_in_both_encodings_and_get_the_responses_of_otlp() {
     drop(server);
     let server = Server::start(&group, "signs tokens");
     assert!(export(&server, JSON, b"{}").is(401).json()["message"].is_string());
+}
+
+fn span(id: usize, parent: &str, attributes: &[(&str, &str)]) -> Value {
+    let pairs = attributes
+        .iter()
+        .map(|(key, value)| json!({"key": key, "value": {"stringValue": value}}));
+    json!({
+        "traceId": "ab", "spanId": id.to_string(), "parentSpanId": parent,
+        "startTimeUnixNano": "1741082400000000000", "attributes": Vec::from_iter(pairs),
+    })
+}
+
+fn export_spans(server: &Server, spans: &[Value]) {
+    let body = json!({"resourceSpans": [{"scopeSpans": [{"spans": spans}]}]});
+    export(server, "application/json", body.to_string().as_bytes()).is(200);
+}
+
+fn outputs(group: &Group) -> Vec<String> {
+    let mut outputs = Vec::new();
+    let log = RecordLog::at(group.dir.join("ledger"));
+    let searched = log.search::<RecordsError>(&RecordQuery::default(), None, |record| {
+        outputs.push(record.output().into_owned());
+        Ok(())
+    });
+    searched.map(|()| outputs).unwrap()
+}
+
+#[test]
+fn a_span_counts_once_and_is_never_readable_without_its_person() {
+    let group = Group::new();
+    RecordLog::at(group.dir.join("ledger"))
+        .set_erasable(true, LockTimeout::No)
+        .unwrap();
+    let chat = |id, answer| {
+        span(
+            id,
+            "9",
+            &[
+                ("gen_ai.request.model", "triage"),
+                ("gen_ai.output.messages", answer),
+            ],
+        )
+    };
+    let spans = [
+        chat(1, "early"),
+        chat(2, "on time"),
+        span(3, "9", &[("gen_ai.tool.name", "refund")]),
+        span(
+            9,
+            "",
+            &[("user.id", "ines"), ("gen_ai.agent.name", "booker")],
+        ),
+    ];
+
+    // The second server knows only what is on disk.
+    for _ in 0..2 {
+        let server = Server::start(&group, "signs");
+        for batch in [0..1, 1..4, 0..4, 0..3] {
+            export_spans(&server, &spans[batch]);
+        }
+        let outputs = outputs(&group);
+        assert_eq!(outputs.len(), 3, "{outputs:?}");
+        assert!(
+            outputs[0].is_empty() && outputs[1].contains("on time"),
+            "{outputs:?}"
+        );
+    }
+}
+
+#[test]
+fn a_large_batch_is_recorded_and_a_refused_one_is_counted() {
+    let group = Group::new();
+    let server = Server::start(&group, "signs");
+    let prompt = "x".repeat(1 << 20);
+    let attributes = [
+        ("gen_ai.request.model", "triage"),
+        ("gen_ai.input.messages", &prompt),
+    ];
+    export_spans(
+        &server,
+        &Vec::from_iter((0..17).map(|id| span(id, "", &attributes))),
+    );
+    assert_eq!(outputs(&group).len(), 17);
+    assert!(server.get("/v1/status")["refused_batches"].is_null());
+
+    let empty_resources = [1 << 3 | 2, 0].repeat(7 << 20);
+    export(&server, "application/x-protobuf", &empty_resources).is(400);
+    let head = format!(
+        "POST /v1/traces HTTP/1.0\r\nhost: localhost\r\ncontent-type: application/json\r\ncontent-length: {}\r\n\r\n",
+        (64 << 20) + 1
+    );
+    server.send(head.as_bytes()).unwrap().is(413);
+    let refused = &server.get("/v1/status")["refused_batches"];
+    assert_eq!(
+        json!([refused["count"], refused["last_code"]]),
+        json!([2, "body.too-long"])
+    );
+}
+
+#[test]
+fn only_a_program_that_reports_its_own_call_may_leave_out_the_amount() {
+    let mut group = Group::new();
+    let limited = json!({"kind": "authorize-agent", "subject": "urn:agent:booker", "scope": {"max_amount": 5000}});
+    group.pass(serde_json::from_value(limited).unwrap());
+    let server = Server::start(&group, "signs");
+    for (query, body, unjudged) in [
+        ("subject=booker", r#"{"input":{"order":9000}}"#, 0),
+        (
+            "subject=booker&input=unread_content",
+            r#"{"input":{"order":9000}}"#,
+            0,
+        ),
+        ("subject=booker", r#"{"Amount (EUR)":9000}"#, 1),
+        (
+            "subject=booker&lenient=true",
+            "tool,user,Betrag\npay,ana,9000\n",
+            1,
+        ),
+        ("lenient=true", r#"{"agent":"booker","Betrag":9000}"#, 1),
+    ] {
+        let path = format!("/v1/records/action?{query}");
+        let report = server
+            .ask("POST", &path, &[("content-type", "application/json")], body)
+            .is(200)
+            .json();
+        assert_eq!(
+            json!([report["denied"], report["unjudged"]]),
+            json!([0, unjudged]),
+            "{query} {body}"
+        );
+    }
 }

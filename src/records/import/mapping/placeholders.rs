@@ -19,6 +19,12 @@ pub(in crate::records) const NAME: &str = "NAME";
 /// Stands for the value of a constant.
 pub(in crate::records) const VALUE: &str = "VALUE";
 
+/// Stands for the zone of times without an offset.
+pub(in crate::records) const ZONE: &str = "ZONE";
+
+/// Stands for the pattern of a text log.
+pub(in crate::records) const PATTERN: &str = "PATTERN";
+
 /// The entries that may have a placeholder, with their places in the text.
 #[derive(Default, Deserialize)]
 #[serde(default)]
@@ -41,6 +47,22 @@ impl Choices {
                 *entry = None;
                 let advice = "the model or agent that made the calls without a name".to_owned();
                 open.insert(offset, advice);
+            }
+        }
+        for (entry, placeholder, advice) in [
+            (
+                &mut rules.timezone,
+                ZONE,
+                "the time zone in which the log was written, such as Europe/Berlin or UTC",
+            ),
+            (
+                &mut rules.pattern,
+                PATTERN,
+                "a regular expression with a named group for each field of a line",
+            ),
+        ] {
+            if let Some(choice) = entry.take_if(|choice| choice.get_ref() == placeholder) {
+                open.insert(choice.span().start, advice.to_owned());
             }
         }
         for (key, choice) in &self.constants {

@@ -21,6 +21,7 @@ pub(in crate::records) struct Rules {
     pub version: Option<u64>,
     /// A preset reads the rows that have all paths of one of these lists.
     pub detect: Vec<List>,
+    pub pattern: Option<Spanned<String>>,
     pub time: List,
     pub model: List,
     /// Names at these paths count only if they are listed.

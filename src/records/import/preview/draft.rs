@@ -2,6 +2,7 @@
 
 mod names;
 mod paths;
+mod questions;
 mod scopes;
 
 use std::collections::BTreeMap;
@@ -37,6 +38,8 @@ pub struct MappingDraft<'a> {
     names: BTreeMap<(RecordKind, String), u64>,
     /// The arguments of each tool.
     tools: BTreeMap<String, Survey>,
+    /// Some time has no offset, and no option gives a zone.
+    needs_zone: bool,
 }
 
 impl<'a> MappingDraft<'a> {
@@ -54,12 +57,14 @@ impl<'a> MappingDraft<'a> {
             remarks: Vec::new(),
             names: BTreeMap::new(),
             tools: BTreeMap::new(),
+            needs_zone: false,
         };
         draft.choose_paths(layout.preset);
         draft.options.mapping = Some(Mapping {
             text: "".into(),
             rules: Arc::new(draft.rules.clone()),
             zone: None,
+            pattern: None,
         });
         draft
     }
@@ -67,6 +72,7 @@ impl<'a> MappingDraft<'a> {
     /// Takes note of the names and tools in some JSON Lines.
     pub fn add(&mut self, lines: &[u8]) {
         self.options.each_call(lines, self.now, |row, _| {
+            self.needs_zone |= row.precision.is_zone_assumed;
             let first = row.get(LogMember::Model).unwrap_or_default();
             for name in row.other_names.iter().map(AsRef::as_ref).chain([first]) {
                 let key = (row.kind, unquoted(name).into_owned());
@@ -91,7 +97,13 @@ impl<'a> MappingDraft<'a> {
     /// Returns the text of the mapping file.
     #[must_use]
     pub fn finish(mut self) -> String {
-        let names = self.list_names();
+        let mut names = self.list_names();
+        if self.needs_pattern() {
+            // A default subject would stand in for the names inside the lines.
+            names.defaults.clear();
+            self.assume_groups();
+        }
+        let questions = self.questions();
         let scopes = self.list_scopes(&names.subjects);
         let given = &self.options.form.context;
         let mut constants = Vec::new();
@@ -107,7 +119,7 @@ impl<'a> MappingDraft<'a> {
             text += &format!("# {remark}\n");
         }
         text += "version = 1\n";
-        for line in &names.defaults {
+        for line in names.defaults.iter().chain(&questions) {
             text += &format!("{line}\n");
         }
         text += &self.rules.to_toml(&self.notes);

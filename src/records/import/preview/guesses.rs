@@ -9,7 +9,7 @@ use crate::records::import::mapping::flags::ARGUMENTS;
 use crate::records::import::mapping::rules::{CallRule, Rules};
 use crate::records::import::mapping::values::{Conditions, List, whole_number};
 use crate::records::import::subjects::{Names, Standing};
-use crate::records::import::times::{TimeReader, is_time_name};
+use crate::records::import::times::{Precision, SECOND, TimeReader, is_time_name};
 use crate::rules::state::State;
 use crate::values::time::Timestamp;
 
@@ -75,15 +75,39 @@ pub(super) fn time(
         let is_time = |value: &String| times.may_be_time(field.name(), value, now);
         !field.key.contains("birth") && field.values.first().is_some_and(is_time)
     });
-    // A call is dated by its start.
+    // A call is dated by its start, so a fraction of a second does not make up for a worse name.
     let best = candidates.into_iter().min_by_key(|field| {
+        let precision = precision(field, times, now).unwrap_or(Precision::EXACT);
         (
             field.is_in_list(),
+            precision.width.max(SECOND),
             !is_time_name(field.name()),
             field.key.contains("end"),
+            precision,
         )
     });
     best.map(|field| field.path.clone())
+}
+
+/// Returns the precision of a field's most precise value, unless none can be read as a time.
+pub(super) fn precision(field: &Field, times: &TimeReader, now: Timestamp) -> Option<Precision> {
+    // The order of day and month makes no difference here.
+    let day_first = TimeReader {
+        format: Some("day-first".to_owned()),
+        ..times.clone()
+    };
+    let read = |value: &String| {
+        times
+            .read(value, true, now)
+            .or_else(|_| day_first.read(value, true, now))
+            .ok()
+    };
+    field
+        .values
+        .iter()
+        .filter_map(read)
+        .map(|reading| reading.precision)
+        .min()
 }
 
 /// Returns the outermost paths that usually hold a prompt.

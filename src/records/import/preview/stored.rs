@@ -40,7 +40,8 @@ impl RecordSurvey {
                 let is_new = self.identities.insert(identity);
                 self.repeats += u64::from(!is_new);
             }
-            let is_encrypted = options.is_erasable() && row.get(Person).is_some();
+            let is_encrypted =
+                options.is_erasable() && (row.get(Person).is_some() || row.is_span());
             if !is_encrypted && !row.rules().denied.any_holds(row.text, row.fields) {
                 match children(output) {
                     Some(fields) => self.readable.add_fields("", &fields, 0),

@@ -6,7 +6,7 @@ use super::{Row, SEARCHED_ROWS};
 use crate::records::import::layout::INPUT_NAMES;
 use crate::records::import::paths;
 use crate::records::import::report::{Problem, excerpt};
-use crate::records::{LogReport, RecordKind, RecordMark};
+use crate::records::{LogMember, LogReport, RecordKind, RecordMark};
 
 impl Row<'_> {
     /// Warns of content that will stay readable although the caller may not expect it.
@@ -17,6 +17,12 @@ impl Row<'_> {
         report: &mut LogReport,
     ) {
         if self.is_event() {
+            return;
+        }
+        if wants_erasable && self.is_span() && self.get(LogMember::Person).is_none() {
+            report.note(Problem::NoPerson, "span", || {
+                "no person was found for this span, so its content is erased at once; to keep the content, set user.id on the span, or name the field with --person".into()
+            });
             return;
         }
         if is_encrypted {
@@ -43,7 +49,7 @@ impl Row<'_> {
             && report.counts.recorded <= SEARCHED_ROWS
             && looks_structured(self.text)
         {
-            report.note(Problem::Readable, "", || "this is neither a JSON object nor a row under a header, so its time is not read and names in it stay readable".into());
+            report.note(Problem::Readable, "", || "this is neither a JSON object nor a row under a header, so its time is not read and names in it stay readable; a mapping's `pattern` reads such lines".into());
         }
         let is_input = |name: &str, value: &str| {
             INPUT_NAMES.contains(&name) && value.starts_with(['"', '[', '{'])

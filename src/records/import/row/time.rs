@@ -3,20 +3,36 @@
 use std::borrow::Cow;
 
 use super::{Row, SEARCHED_ROWS};
-use crate::records::LogMember::Time;
+use crate::records::LogMember::{About, Request, Time};
 use crate::records::import::log_line::unquoted;
 use crate::records::import::paths::{self, first, select};
 use crate::records::import::report::{Problem, excerpt};
-use crate::records::import::times::{Doubt, TimeReader};
+use crate::records::import::times::{Doubt, Reading, SECOND, TimeReader};
 use crate::records::{LogReport, RecordMark};
 
 /// A field that a container's log wrapper adds. It dates rows that have no time of their own.
-const WRAPPER_TIME: &str = "althing.time";
+pub(crate) const WRAPPER_TIME: &str = "althing.time";
 
 /// Columns with the time of day that belongs to a date. Without it, a row would be at midnight.
 const CLOCK_NAMES: [&str; 4] = ["time", "time_of_day", "uhrzeit", "zeit"];
 
 impl Row<'_> {
+    const fn set_time(&mut self, reading: Reading) {
+        self.time = Some(reading.start);
+        self.precision = reading.precision;
+    }
+
+    /// Returns whether an equal row is certainly the same call. Without an id, that takes a time finer than a
+    /// millisecond, because two workers often log equal rows within one.
+    pub(crate) fn is_identified(&self) -> bool {
+        let Some(time) = self.time else {
+            return false;
+        };
+        // Many formats pad whole seconds with zeros.
+        let is_precise = self.precision.width < 1_000 && time.as_micros() % SECOND != 0;
+        is_precise || self.get(Request).or(self.get(About)).is_some()
+    }
+
     pub(super) fn accept_time(&mut self, value: &str, allows_serial: bool) -> bool {
         let times = &self.options.times;
         let (mut value, mut read) = (
@@ -49,14 +65,16 @@ impl Row<'_> {
             Ok(_) => false,
         };
         match read {
-            Ok(at) => (self.time, self.time_doubt) = (Some(at), None),
+            Ok(reading) => {
+                self.set_time(reading);
+                self.time_doubt = None;
+            }
             Err(_) if self.time.is_some() && !self.is_ambiguous => {}
             Err(doubt) => {
-                self.time = if let Doubt::ClockChange(at) = doubt {
-                    Some(at)
-                } else {
-                    None
-                };
+                match doubt {
+                    Doubt::ClockChange(reading) => self.set_time(reading),
+                    _ => self.time = None,
+                }
                 self.time_doubt = Some(format!("the time {} {doubt}", excerpt(&unquoted(&value))));
             }
         }
@@ -69,12 +87,11 @@ impl Row<'_> {
             .first()
             .filter(|field| field.name == WRAPPER_TIME)
         {
-            let read = || {
-                TimeReader::default()
-                    .read(wrapper.value, false, self.now)
-                    .ok()
-            };
-            self.time = self.time.or_else(read);
+            if self.time.is_none()
+                && let Ok(reading) = TimeReader::default().read(wrapper.value, false, self.now)
+            {
+                self.set_time(reading);
+            }
             self.filter.remove.push(WRAPPER_TIME);
         }
         let form = &self.options.form;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::{DailyUses, Details, Reasons, SetAside, UseCounts, UsedName};
+use super::{DailyUses, Details, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
 use crate::records::store::disk;
 use crate::records::{Enforcement, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
@@ -32,6 +32,7 @@ struct Saved {
     /// Earlier releases count these calls as violations. Their files lack this field, and so are ignored.
     set_aside: Vec<(GrantKind, String, BTreeMap<Timestamp, SetAside>)>,
     retractions: Vec<Retraction>,
+    refused_batches: BTreeMap<Timestamp, RefusedBatches>,
 }
 
 pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
@@ -56,6 +57,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
             .map(|(kind, name, days)| (UsedName { kind, name }, days))
             .collect(),
         retractions: saved.retractions,
+        refused_batches: saved.refused_batches,
         next: saved.last + 1,
         saved: saved.last + 1,
     })
@@ -73,6 +75,7 @@ pub(super) fn save(
         enforcement,
         set_aside,
         retractions,
+        refused_batches,
         next,
         ..
     } = counts.clone();
@@ -93,6 +96,7 @@ pub(super) fn save(
             .map(|(used, days)| (used.kind, used.name, days))
             .collect(),
         retractions,
+        refused_batches,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }

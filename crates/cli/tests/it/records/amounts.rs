@@ -152,16 +152,57 @@ fn a_limit_that_came_later_does_not_repeat_a_call() {
 }
 
 #[test]
-fn a_call_without_an_amount_warns_that_the_limit_was_not_applied() {
+fn a_call_satisfies_a_limit_only_if_its_amount_is_known_or_known_to_be_absent() {
     let place = place();
-    for (cells, is_warned_of) in [(["", "5"], true), (["5", "5"], false)] {
-        let rows = cells.map(|cell| format!("refund,9000,{cell}\n")).concat();
-        let log = place.file("log.csv", format!("tool,sum,amount\n{rows}"));
-        let ran = place.ok(&format!("record action --subject booker --again {log}"));
+    for (mut row, options, expected) in [
+        (json!({"Amount (EUR)": 9000}), "", "unjudged"),
+        (json!({"Betrag": 9000}), "", "unjudged"),
+        (json!({}), "", "unjudged"),
+        (
+            json!({"arguments": {"order": {"sum": "9000"}}}),
+            "",
+            "unjudged",
+        ),
+        (json!({"arguments": "REDACTED"}), "", "unjudged"),
+        (
+            json!({"arguments": {}, "Amount (EUR)": 9000}),
+            "",
+            "unjudged",
+        ),
+        (json!({"arguments": {"drug": "aspirin"}}), "", "granted"),
+        (json!({"amount": null, "order": 9000}), "", "granted"),
+        (
+            json!({"Betrag": null}),
+            "--context-field amount=Betrag",
+            "granted",
+        ),
+        (
+            json!({"Betrag": 9000}),
+            "--context-field amount=Betrag",
+            "out-of-scope",
+        ),
+        (json!({"at": "2020-01-01T00:00:00Z"}), "", "no-grant"),
+    ] {
+        row["tool"] = "refund".into();
+        let record = format!(
+            "record action --subject booker {options} {}",
+            place.file("log", row.to_string())
+        );
         assert_eq!(
-            ran.stderr.contains("none was found"),
-            is_warned_of,
-            "{ran:?}"
+            place.run(&record).code,
+            i32::from(expected == "unjudged"),
+            "{row}"
+        );
+        place.ok(&format!("{record} --lenient"));
+        assert_eq!(
+            take_verdicts(&place),
+            [format!("agent:booker refund {expected}")],
+            "{row}"
         );
     }
+
+    place.pass("authorize-agent booker --scope tool=lookup");
+    let log = place.file("log", r#"{"tool":"lookup","order":9000}"#);
+    place.ok(&format!("record action --subject booker {log}"));
+    assert_eq!(take_verdicts(&place), ["agent:booker lookup granted"]);
 }

@@ -7,13 +7,22 @@ use super::*;
 
 /// `small` and `booker` are granted, and `large` is revoked.
 pub(super) fn place() -> Place {
+    place_with("--scope max_amount=5000")
+}
+
+/// As [`place`], for logs without amounts.
+pub(super) fn place_without_limit() -> Place {
+    place_with("")
+}
+
+fn place_with(limit: &str) -> Place {
     let place = Place::founded();
     place.pass("authorize-model small");
     place.pass("authorize-model large");
     place.pass("revoke-model large");
-    place.pass(
-        "authorize-agent booker --scope tool=refill --scope tool=refund --scope max_amount=5000",
-    );
+    place.pass(&format!(
+        "authorize-agent booker --scope tool=refill --scope tool=refund {limit}"
+    ));
     place
 }
 
@@ -93,12 +102,12 @@ fn rows_are_split_filtered_and_judged_under_the_subject_that_they_name() {
         ),
         (
             act,
-            vec![json!({"tool": ["refill", "delete"]})],
+            vec![json!({"tool": ["refill", "delete"], "amount": 1})],
             Ok(&[RUN[1], "agent:booker delete out-of-scope"]),
         ),
         (
             "action",
-            vec![json!({"model": "small", "agent": "booker", "tool": "refill"})],
+            vec![json!({"model": "small", "agent": "booker", "tool": "refill", "amount": 1})],
             Ok(&[RUN[1]]),
         ),
         (
@@ -282,7 +291,7 @@ fn a_text_turn_in_a_log_of_actions_is_skipped() {
         json!({"role": "assistant", "content": [{"type": "text"}]}),
         json!({"object": "response", "output": [{"type": "reasoning"}, {"type": "message", "role": "assistant"}]}),
         json!({"choices": [{"finish_reason": "stop", "message": {"content": "Done."}}]}),
-        json!({"tool": "refill", "role": "assistant", "content": [{"type": "text"}]}),
+        json!({"tool": "refill", "amount": 1, "role": "assistant", "content": [{"type": "text"}]}),
     ];
     place.file("turns.jsonl", rows.map(|row| row.to_string()).join("\n"));
     place.ok("record action turns.jsonl --subject booker");
@@ -418,11 +427,11 @@ fn every_call_at_a_default_path_is_judged_once() {
     place.pass("authorize-agent rogue");
     place.pass("revoke-agent rogue");
     let (refill, large) = (
-        json!({"name": "refill"}),
+        json!({"name": "refill", "arguments": {}}),
         "agent:booker refill out-of-scope",
     );
     let both = "agent:booker refill granted, agent:booker wire out-of-scope";
-    let used = |name| json!({"type": "tool_use", "name": name});
+    let used = |name| json!({"type": "tool_use", "name": name, "input": {}});
     let pay = |id, amount| json!({"type": "tool-call", "toolCallId": id, "toolName": "refill", "input": {"amount": amount}});
     let result = json!({"type": "tool-result", "toolName": "refill"});
     let steps = json!([{"content": [pay("1", 9000), result]}, {"content": [pay("2", 5)]}]);
@@ -455,19 +464,22 @@ fn every_call_at_a_default_path_is_judged_once() {
             large,
         ),
         (
-            json!({"output": [{"type": "function_call", "name": "refill"}, {"type": "shell_call"}]}),
+            json!({"output": [{"type": "function_call", "name": "refill", "arguments": {}}, {"type": "shell_call"}]}),
             "refused",
         ),
         (
             json!({"candidates": [{"content": {"parts": [{"functionCall": {"name": "refill", "args": {"amount": 9000}}}]}}]}),
             large,
         ),
-        (json!({"content": [{"toolUse": refill}]}), RUN[1]),
+        (json!({"content": [{"toolUse": used("refill")}]}), RUN[1]),
         (
             json!({"output": [{"type": "web_search_call"}]}),
             "agent:booker web_search_call out-of-scope",
         ),
-        (json!({"tool": "refill", "output": "[{'id': 1}]"}), RUN[1]),
+        (
+            json!({"tool": "refill", "amount": 5, "output": "[{'id': 1}]"}),
+            RUN[1],
+        ),
         (
             json!({"tool": "refill", "args": "Refill(amount=9000)"}),
             "refused",
@@ -482,7 +494,7 @@ fn every_call_at_a_default_path_is_judged_once() {
             large,
         ),
         (
-            json!({"tool": "refill", "output": [{"name": "a pharmacy"}]}),
+            json!({"tool": "refill", "amount": 5, "output": [{"name": "a pharmacy"}]}),
             RUN[1],
         ),
         (
@@ -491,7 +503,7 @@ fn every_call_at_a_default_path_is_judged_once() {
         ),
         (
             json!({"tool": "refill", "arguments": {"invoice": {"amount": 9000}}}),
-            RUN[1],
+            "refused",
         ),
         (
             json!({"tool": "refill", "arguments": "{\"note\":\"a long te"}),
@@ -503,7 +515,7 @@ fn every_call_at_a_default_path_is_judged_once() {
             "agent:booker wire out-of-scope",
         ),
         (
-            json!({"agent": "booker", "tool_calls": [refill, {"name": "refill", "agent": "rogue"}]}),
+            json!({"agent": "booker", "tool_calls": [refill, {"name": "refill", "agent": "rogue", "args": {}}]}),
             "agent:booker refill granted, agent:rogue refill revoked",
         ),
         (
@@ -516,7 +528,8 @@ fn every_call_at_a_default_path_is_judged_once() {
         ),
     ];
     assert_judged(&place, "action --subject booker", &cases);
-    let steps = ["booker", "rogue"].map(|agent| json!({"agent": agent, "calls": [refill]}));
+    let steps = ["booker", "rogue"]
+        .map(|agent| json!({"agent": agent, "calls": [{"name": "refill", "amount": 5}]}));
     let cases = [(
         json!({"steps": steps}),
         "agent:booker refill granted, agent:rogue refill revoked",

@@ -21,7 +21,7 @@ fn assert_read(place: &Place, log: &[u8], output: &str, lacks: &[&str]) {
     let shown = String::from_utf8_lossy(log);
     println!("{shown}");
     place.ok(&format!("{RECORD} {}", place.file("log", log)));
-    place.run_with(RECORD, log).exits(0);
+    place.run_with(&format!("{RECORD} --again"), log).exits(0);
     let (records, dir) = (found(place, ""), place.path("althing-ledger"));
     assert_eq!(records.len(), 4);
     for (record, (minute, request, person)) in records
@@ -372,5 +372,36 @@ fn exports_guard_formulas_after_any_separator() {
             althing_views::text::csv_line([cell]),
             format!("{guarded}\n")
         );
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn an_oversized_row_is_refused_within_a_gigabyte_of_memory() {
+    let place = Place::founded();
+    for (item, count, expected) in [
+        ("0,", 3 << 20, "2 million values"),
+        ("{\"a\":0},", 2 << 20, "200,000 objects"),
+        ("1", 63 << 20, "MiB of memory"),
+        ("1", 65 << 20, "64 MiB"),
+    ] {
+        let row = format!("{{\"attributes\":[{}0]}}\n", item.repeat(count));
+        let unlimited = place.command(&format!("{RECORD} {}", place.file("log", row)));
+        let mut limited = std::process::Command::new("sh");
+        limited
+            .args(["-c", "ulimit -v 1000000 && exec \"$@\"", "sh"])
+            .arg(unlimited.get_program())
+            .args(unlimited.get_args());
+        limited.env_clear().envs(
+            unlimited
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        );
+        let refused = ran(
+            RECORD,
+            limited.current_dir(place.path("")).output().unwrap(),
+        )
+        .exits(1);
+        assert!(refused.stderr.contains(expected), "{refused:?}");
     }
 }

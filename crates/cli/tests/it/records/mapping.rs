@@ -249,7 +249,7 @@ fn a_mapping_selects_lines_of_plain_text() {
         r#"INFO "POST /v1/chat HTTP/1.1" 200 OK {"tokens": 3}"#,
         r#"INFO "POST /v1/chat HTTP/1.1" 403 Forbidden"#,
     ];
-    place.file("log", log.join("\n"));
+    place.file("log", log.join("\n") + &"\nINFO idle".repeat(40));
     let record = "record prediction log --mapping m.toml";
     place.run(&format!("{record} --dry-run")).exits(2);
     let draft = read(&place, "m.toml").replace("NAME", "small");
@@ -262,7 +262,7 @@ fn a_mapping_selects_lines_of_plain_text() {
         .replace("TEXT", "POST /v1/");
     place.file("m.toml", draft + r#"denied = { "." = '*" 403 *' }"#);
     let report = place.json(record);
-    assert_eq!([&report["ignored"], &report["denied_attempts"]], [2, 1]);
+    assert_eq!([&report["ignored"], &report["denied_attempts"]], [42, 1]);
     assert_eq!(take_verdicts(&place)[..2], [RUN[0], RUN[0]]);
 }
 
@@ -542,7 +542,10 @@ fn a_draft_expects_refusals_at_the_status_of_the_call_and_not_of_its_tool() {
 #[test]
 fn an_index_in_the_path_of_a_tool_does_not_hide_the_other_calls() {
     let place = place();
-    let (refill, wire) = (json!({"name": "refill"}), json!({"name": "wire"}));
+    let (refill, wire) = (
+        json!({"name": "refill", "args": {}}),
+        json!({"name": "wire"}),
+    );
     let cases = [
         (json!({"calls": [refill]}), RUN[1]),
         (json!({"calls": [refill, wire]}), "refused"),

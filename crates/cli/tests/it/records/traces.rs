@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::calls::{RUN, assert_judged, judge, place, take_verdicts};
+use super::calls::{RUN, assert_judged, judge, place, place_without_limit, take_verdicts};
 use super::formats::sample;
 use super::once::Follower;
 use super::*;
@@ -95,7 +95,7 @@ fn an_export_is_read_in_pieces_and_refused_if_it_is_cut_off() {
 
 #[test]
 fn a_trace_that_is_split_over_files_is_not_judged_in_parts() {
-    let place = place();
+    let place = place_without_limit();
     let [tool, agent] = tool_and_agent(&place, "small");
     let record = "record action --subject booker";
     let files = format!("{} {}", place.file("a", &tool), place.file("b", &agent));
@@ -149,7 +149,7 @@ fn export(resources: &[(Attributes<'_>, &[&Value])]) -> Value {
 
 #[test]
 fn a_tool_call_has_the_agent_of_a_remote_parent_an_id_or_a_resource() {
-    let place = place();
+    let place = place_without_limit();
     place.pass("authorize-agent rogue");
     place.pass("revoke-agent rogue");
     let (name, refill) = ("gen_ai.agent.name", ("gen_ai.tool.name", "refill"));
@@ -216,19 +216,18 @@ fn an_amount_counts_in_the_arguments_of_a_span_and_where_it_is_named() {
         span["events"] = names.iter().map(event).collect();
         span
     };
-    let granted = "agent:booker refund granted";
     for (span, expected) in [
         (with("tool_arguments"), RUN[3]),
         (with("gcp.vertex.agent.tool_call_args"), RUN[3]),
-        (with("acme.payload"), granted),
-        (with_events(&["gen_ai.tool.message"]), granted),
+        (with("acme.payload"), "refused"),
+        (with_events(&["gen_ai.tool.message"]), "refused"),
         (
             with_events(&["gen_ai.tool.message", "gen_ai.choice"]),
             RUN[3],
         ),
-        (with("tool_response"), granted),
-        (with("tool.parameters"), granted),
-        (with_events(&["gen_ai.choice"]), granted),
+        (with("tool_response"), "refused"),
+        (with("tool.parameters"), "refused"),
+        (with_events(&["gen_ai.choice"]), "refused"),
     ] {
         let log = export(&[(&[], &[&span])]);
         assert_eq!(
@@ -244,7 +243,7 @@ fn an_amount_counts_in_the_arguments_of_a_span_and_where_it_is_named() {
 
 #[test]
 fn a_followed_call_finds_its_parent_after_a_rotation() {
-    let place = place();
+    let place = place_without_limit();
     place.pass("authorize-agent rogue");
     place.pass("revoke-agent rogue");
     let [tool, agent] = tool_and_agent(&place, "rogue");
@@ -279,7 +278,7 @@ fn a_followed_call_finds_its_parent_after_a_rotation() {
 
 #[test]
 fn a_link_does_not_stand_in_for_a_parent() {
-    let place = place();
+    let place = place_without_limit();
     place.pass("authorize-agent rogue");
     place.pass("revoke-agent rogue");
     let span = |id: &str, name: &str, operation: &str, references: Value| json!({"traceID": "t", "spanID": id, "operationName": name, "startTime": 1_772_619_330_000_000_u64, "references": references, "tags": [{"key": "gen_ai.operation.name", "value": operation}]});
@@ -312,7 +311,7 @@ fn a_link_does_not_stand_in_for_a_parent() {
 
 #[test]
 fn a_skipped_call_never_counts_as_already_recorded() {
-    let place = place();
+    let place = place_without_limit();
     let log = tool_and_agent(&place, "BookBot").concat() + "{\"model\":\"small\",\"request\":1}\n";
     let record = format!("record prediction {}", place.file("log", log));
     let first = place.json(&record);
@@ -326,7 +325,7 @@ fn a_skipped_call_never_counts_as_already_recorded() {
 
 #[test]
 fn a_tool_call_has_the_agent_that_its_metadata_or_a_chain_names() {
-    let place = place();
+    let place = place_without_limit();
     place.pass("authorize-agent rogue");
     place.pass("revoke-agent rogue");
     let (refill, revoked) = (("gen_ai.tool.name", "refill"), "agent:rogue refill revoked");
@@ -361,7 +360,7 @@ fn a_tool_call_has_the_agent_that_its_metadata_or_a_chain_names() {
 
 #[test]
 fn naming_the_field_of_the_agent_leaves_the_model_calls_their_own_names() {
-    let place = place();
+    let place = place_without_limit();
     let tool = span(2, None, &[("gen_ai.tool.name", "refill")]);
     let log = export(&[(
         &[("service.name", "booker")],
@@ -379,7 +378,7 @@ fn naming_the_field_of_the_agent_leaves_the_model_calls_their_own_names() {
 
 #[test]
 fn of_an_agent_and_a_graph_within_it_the_worse_verdict_counts() {
-    let place = place();
+    let place = place_without_limit();
     place.pass("authorize-agent rogue");
     place.pass("revoke-agent rogue");
     place.pass("authorize-agent payer --scope tool=wire");

@@ -4,6 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
+use prost::encoding::{DecodeContext, WireType, decode_key, skip_field};
 use prost::{Message, Oneof};
 use serde::{Serialize, Serializer};
 
@@ -154,6 +155,64 @@ pub(super) struct PartialSuccess {
 pub(super) struct Status {
     #[prost(string, tag = "2")]
     pub(super) message: String,
+}
+
+/// The kinds of message in a request.
+#[derive(Clone, Copy)]
+enum Part {
+    Request,
+    ResourceSpans,
+    ScopeSpans,
+    Span,
+    Event,
+    Pairs,
+    Pair,
+    Values,
+    Value,
+}
+
+impl Part {
+    const fn child(self, tag: u32) -> Option<Self> {
+        Some(match (self, tag) {
+            (Self::Request, 1) => Self::ResourceSpans,
+            (Self::ResourceSpans, 2) => Self::ScopeSpans,
+            (Self::ScopeSpans, 2) => Self::Span,
+            (Self::Span, 11) => Self::Event,
+            (Self::ResourceSpans, 1) | (Self::Value, 6) => Self::Pairs,
+            (Self::Pairs, 1) | (Self::Span, 9) | (Self::Event, 3) => Self::Pair,
+            (Self::Pair, 2) | (Self::Values, 1) => Self::Value,
+            (Self::Value, 5) => Self::Values,
+            _ => return None,
+        })
+    }
+
+    /// Adds about the memory that a decoded message takes besides its text. It stops where decoding would fail.
+    fn measure(self, mut bytes: &[u8], levels: u32, total: &mut usize) -> Option<()> {
+        *total += match self {
+            Self::Span => size_of::<Span>(),
+            Self::Value => size_of::<AnyValue>(),
+            _ => size_of::<KeyValue>(),
+        };
+        while !bytes.is_empty() {
+            let (tag, wire_type) = decode_key(&mut bytes).ok()?;
+            match (self.child(tag), wire_type) {
+                (Some(child), WireType::LengthDelimited) => {
+                    let length = prost::decode_length_delimiter(&mut bytes).ok()?;
+                    child.measure(bytes.split_off(..length)?, levels.checked_sub(1)?, total)?;
+                }
+                _ => skip_field(wire_type, tag, &mut bytes, DecodeContext::default()).ok()?,
+            }
+        }
+        Some(())
+    }
+}
+
+/// Returns whether decoding a request would take too much memory. An empty span has two bytes, and takes 200.
+pub(super) fn is_too_dense(request: &[u8]) -> bool {
+    let mut total = 0;
+    // The decoder reports a malformed request, and allows fewer levels.
+    let _ = Part::Request.measure(request, 128, &mut total);
+    total > 320 << 20
 }
 
 /// Protobuf does not tell a missing number from zero.

@@ -12,6 +12,7 @@ use flate2::read::MultiGzDecoder;
 use prost::Message;
 use serde::Serialize;
 use serde_json::value::RawValue;
+use tokio::task::spawn_blocking;
 
 use super::{form, options, otlp};
 use crate::api::description::{Endpoint, object, post};
@@ -19,13 +20,19 @@ use crate::auth::access::TokenScope;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RawBody, bad};
 use crate::service::Asker;
-use althing::records::LogWarning;
-use althing_logs::{Format, Rows};
+use althing::records::{EventKind, LogWarning, RecordEvent, RecordsError};
+use althing_logs::{Format, record_export};
 
 pub(crate) const ROUTE: &str = "/v1/traces";
 
-/// Exporters send up to 512 spans at a time, often with whole prompts.
-const MAX_BYTES: usize = 16 << 20;
+/// The limit that OTLP recommends, before and after decompression.
+const MAX_BYTES: usize = 64 << 20;
+
+/// The server's errors after which an exporter sends its batch again.
+const RETRIED: [StatusCode; 2] = [
+    StatusCode::TOO_MANY_REQUESTS,
+    StatusCode::SERVICE_UNAVAILABLE,
+];
 
 pub(crate) fn endpoint() -> Endpoint {
     let mut endpoint = post("exportTraces", ROUTE, export, TokenScope::Record)
@@ -76,6 +83,9 @@ impl Encoding {
             resource_spans: Vec<&'a RawValue>,
         }
         let mut json = match self {
+            Self::Protobuf if otlp::is_too_dense(body) => {
+                return Err(malformed("the body holds millions of nearly empty spans or values; export smaller batches"));
+            }
             Self::Protobuf => serde_json::to_vec(&otlp::Request::decode(body).map_err(malformed)?),
             Self::Json => {
                 serde_json::to_vec(&serde_json::from_slice::<Export<'_>>(body).map_err(malformed)?)
@@ -100,7 +110,7 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, HttpError> {
     let mut limited = MultiGzDecoder::new(body).take(MAX_BYTES as u64 + 1);
     limited.read_to_end(&mut plain).map_err(malformed)?;
     if plain.len() > MAX_BYTES {
-        let message = "the body expands to more than 16 MiB; export smaller batches";
+        let message = "the body expands to more than 64 MiB; export smaller batches";
         return Err(HttpError::new(
             StatusCode::PAYLOAD_TOO_LARGE,
             "body.too-long",
@@ -110,9 +120,30 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, HttpError> {
     Ok(plain)
 }
 
-/// Records the spans that are calls, and answers once they are durable.
+/// Records a batch. An exporter drops a batch that is refused, so the refusal is recorded for the status.
 async fn export(
     asker: Asker,
+    parameters: Parameters,
+    request: Request,
+) -> Result<Response, HttpError> {
+    let outcome = record(&asker, parameters, request).await;
+    if let Err(error) = &outcome
+        && !RETRIED.contains(&error.status)
+    {
+        // The message may quote the batch, which no erasure would reach.
+        let event = RecordEvent::new(EventKind::BatchRefused, asker.service.ledger.now())
+            .with_detail(error.code);
+        let records = asker.service.records.records.clone();
+        if let Ok(Err(error)) = spawn_blocking(move || records.append_events(vec![event])).await {
+            tracing::warn!(%error, "a refused batch of spans could not be counted");
+        }
+    }
+    outcome
+}
+
+/// Records the spans that are calls, and answers once they are durable.
+async fn record(
+    asker: &Asker,
     mut parameters: Parameters,
     request: Request,
 ) -> Result<Response, HttpError> {
@@ -136,37 +167,40 @@ async fn export(
         ));
     }
     let form = form("action", &mut parameters)?;
-    let options = options(&asker, form, Format::JsonLines, &mut parameters).await?;
+    let options = options(asker, form, Format::JsonLines, &mut parameters).await?;
     let options = Arc::new(options.taking_all_calls());
     parameters.end()?;
     let RawBody { bytes, room } = RawBody::read(request, &asker.service, MAX_BYTES).await?;
-    let (desk, decoding) = (&asker.service.records, Arc::clone(&options));
+
+    let desk = &asker.service.records;
+    let records = desk.records.clone();
     let permit = Arc::clone(&desk.expanding).acquire_owned().await.ok();
-    let decode = move || {
+    let written = spawn_blocking(move || -> Result<_, HttpError> {
+        // The body takes its room until it is written, also if the client has gone.
+        let _held = (room, permit);
         let body = if is_compressed {
             decompress(&bytes)?
         } else {
             bytes
         };
-        let mut rows = Rows::decode(&encoding.to_json(&body)?, Format::JsonLines, &decoding)?;
-        Ok((rows.take_lines(), permit))
-    };
-    let (lines, permit) = asker.read(decode).await?;
-    let mut warnings = Vec::new();
-    if !lines.trim_ascii().is_empty() {
+        let json = encoding.to_json(&body)?;
+        drop(body);
+        Ok(record_export(&records, &json, &options)?)
+    });
+    let report = written
+        .await
+        .map_err(|_| HttpError::from(&RecordsError::Closed))??;
+    if report.counts().recorded > 0 {
         desk.log(&asker.client.id);
-        let recorded = desk.record(options, lines, room, permit).await;
-        let report = recorded.map_err(|error| HttpError::from(&*error))?;
-        let shown =
-            |warning: &&LogWarning| report.unjudged() > 0 || warning.code() != "record.name";
-        warnings.extend(
-            report
-                .warnings()
-                .filter(shown)
-                .take(8)
-                .map(ToString::to_string),
-        );
     }
+
+    let is_shown = |warning: &&LogWarning| report.unjudged() > 0 || warning.code() != "record.name";
+    let warnings: Vec<_> = report
+        .warnings()
+        .filter(is_shown)
+        .take(8)
+        .map(ToString::to_string)
+        .collect();
     let partial_success = (!warnings.is_empty()).then(|| otlp::PartialSuccess {
         error_message: warnings.join("\n"),
     });

@@ -7,6 +7,7 @@ use crate::records::import::mapping::rules::{CallRule, name_key};
 use crate::records::import::mapping::values::{Conditions, List, quoted};
 use crate::records::import::preview::{Survey, guesses, is_within, joined, normal};
 use crate::records::import::row::is_id;
+use crate::records::import::times::SECOND;
 use crate::records::{Preset, RecordKind};
 
 /// The most unmapped paths with names that a draft mentions.
@@ -31,6 +32,7 @@ impl MappingDraft<'_> {
         if !is_platform {
             self.prune();
             self.guess_fields();
+            self.prefer_precise_time();
         }
         self.guess_names(is_platform);
         if is_action && !self.survey.has_spans() {
@@ -99,6 +101,30 @@ impl MappingDraft<'_> {
             rules.denied = Conditions::of(&path, List::from_iter(["401", "403"]));
             let note = "guess: these calls were refused, and are not uses";
             self.notes.insert("denied", note);
+        }
+    }
+
+    /// Puts the most precise time first, unless an option names the field.
+    fn prefer_precise_time(&mut self) {
+        if !self.options.flags.time.is_empty() {
+            return;
+        }
+        let times = &self.options.times;
+        let precision = |path: &String| guesses::precision(self.survey.get(path)?, times, self.now);
+        let Some(current) = self.rules.time.first().and_then(precision) else {
+            return;
+        };
+
+        let mut paths = self.rules.time.to_vec();
+        // A field with an unusual name may be the time of something else, so it has to add more than a fraction.
+        if current.width > SECOND {
+            paths.extend(guesses::time(self.survey, &self.rules, times, self.now));
+        }
+        paths.retain(|path| precision(path).is_some_and(|other| other < current));
+        if let Some(best) = paths.into_iter().min_by_key(precision) {
+            self.rules.time = List::of(&best).and(&self.rules.time);
+            self.notes
+                .insert("time", "guess: the most precise field comes first");
         }
     }
 

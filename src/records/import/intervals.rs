@@ -1,0 +1,143 @@
+//! Checks that a call's verdict holds at every moment that its time may stand for (REC-3).
+//!
+//! A record has one instant, the start of its interval. The authorizer says how long each of its answers holds, so
+//! walking from one answer to the next also finds a freeze that began and ended within the interval.
+
+use std::ops::{Range, RangeInclusive};
+use std::rc::Rc;
+
+use super::report::Problem;
+use super::row::{Doubt, Row};
+use super::row_context::Question;
+use super::times::HOUR;
+use crate::authorization::Authorizer;
+use crate::records::usage::judgement::{self, RecentAnswers};
+use crate::records::{LogReport, RecordKind, RecordMark};
+use crate::rules::grants::CheckReason;
+use crate::values::scope::Context;
+use crate::values::time::Timestamp;
+
+/// How far the clocks of the world are ahead of UTC, and behind it.
+const MAX_AHEAD: u64 = 14 * HOUR;
+const MAX_BEHIND: u64 = 12 * HOUR;
+
+/// A violation stays one if only its reason changes, so the reasons are not told apart.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Permission {
+    Allowed,
+    /// It depends on a value that the call lacks.
+    Open,
+    Denied,
+}
+
+#[derive(Clone)]
+struct Stretch {
+    /// `None` while authorization is unavailable, which is no verdict.
+    permission: Option<Permission>,
+    period: Range<Timestamp>,
+}
+
+pub(crate) struct Intervals<'a> {
+    authorizer: &'a Authorizer,
+    given: &'a Context,
+    stretches: RecentAnswers<Question, Stretch>,
+}
+
+/// Returns the moments at which a call may have happened. None is after its recording.
+pub(crate) fn interval_of(row: &Row<'_>, now: Timestamp) -> RangeInclusive<Timestamp> {
+    let start = row.time.unwrap_or(now);
+    start..=later(start, row.precision.width - 1, now)
+}
+
+fn later(time: Timestamp, micros: u64, now: Timestamp) -> Timestamp {
+    let end = Timestamp::from_micros(time.as_micros() + micros).unwrap_or(Timestamp::MAX);
+    end.min(now).max(time)
+}
+
+impl<'a> Intervals<'a> {
+    pub(crate) const fn new(authorizer: &'a Authorizer, given: &'a Context) -> Self {
+        Self {
+            authorizer,
+            given,
+            stretches: RecentAnswers::new(),
+        }
+    }
+
+    /// Leaves a call unjudged if its verdict changes within its interval, and notes whether an assumed zone matters.
+    pub(crate) fn check(&mut self, row: &mut Row<'_>, question: &Question, report: &mut LogReport) {
+        let now = self.authorizer.now();
+        let (start, end) = interval_of(row, now).into_inner();
+        if self.changes(row.kind, question, start, end) {
+            let why = "the time is too coarse: the call was allowed for only a part of the day, minute or second that it names";
+            let advice = "such calls are unjudged; if the log has a more precise time, name it with --time, or with `time` in a mapping";
+            row.marks = row.marks.with(RecordMark::CoarseTime, true);
+            row.doubt(Doubt::Subject, Problem::CoarseTime, why, advice, report);
+        }
+
+        if row.precision.is_zone_assumed {
+            let earliest = Timestamp::from_micros(start.as_micros().saturating_sub(MAX_AHEAD));
+            let latest = later(end, MAX_BEHIND, now);
+            row.depends_on_zone |=
+                self.changes(row.kind, question, earliest.unwrap_or(start), latest);
+        }
+    }
+
+    fn changes(
+        &mut self,
+        kind: RecordKind,
+        question: &Question,
+        start: Timestamp,
+        end: Timestamp,
+    ) -> bool {
+        // Most calls are far from any decision about their subject.
+        let mut quiet = question.keys.quiet_period.borrow_mut();
+        if start == end || quiet.contains(&start) && quiet.contains(&end) {
+            return false;
+        }
+
+        let mut first = None;
+        let mut at = start;
+        loop {
+            let Stretch { permission, period } = self.stretch(kind, question, at);
+            if permission.is_some_and(|permission| *first.get_or_insert(permission) != permission) {
+                return true;
+            }
+            if period.end > end || period.end == Timestamp::MAX {
+                *quiet = period;
+                return false;
+            }
+            at = period.end;
+        }
+    }
+
+    fn stretch(&mut self, kind: RecordKind, question: &Question, at: Timestamp) -> Stretch {
+        let Question { keys, values } = question;
+        let Some(subject) = &keys.subject else {
+            return Stretch {
+                permission: Some(Permission::Denied),
+                period: Timestamp::EARLIEST..Timestamp::MAX,
+            };
+        };
+
+        let is_same = |known: &Question| Rc::ptr_eq(&known.keys, keys) && known.values == *values;
+        let ask = || {
+            let (context, _) = keys.merge(self.given, values, false);
+            let asked = judgement::question(kind, subject, &context);
+            let answer = self.authorizer.authorize_at(asked, at).ok();
+            let permission = answer.map(|answer| match answer.verdict().reason {
+                CheckReason::Granted => Permission::Allowed,
+                CheckReason::OutOfScope if keys.open_keys(&context, at).is_some() => {
+                    Permission::Open
+                }
+                _ => Permission::Denied,
+            });
+            let period = self.authorizer.stable_period(asked, at);
+            let stretch = Stretch {
+                permission,
+                period: period.clone(),
+            };
+            (question.clone(), (stretch, period))
+        };
+        self.stretches.answer(is_same, at, ask).clone()
+    }
+}

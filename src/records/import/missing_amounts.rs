@@ -1,0 +1,64 @@
+//! Tells a call that has no amount from one whose amount was not found.
+//!
+//! A mapping file says which tools have none. Without one, only the call itself can show it, and a limit that was
+//! never compared with anything must not count as satisfied.
+
+use super::log_line::{fields_of, unquoted};
+use super::paths::{fold, search};
+use super::report::{Problem, excerpt};
+use super::row::{Doubt, Row};
+use crate::records::{LogMember, LogReport, RecordKind, RecordMark};
+
+/// Returns whether a call in which the limited value `name` was not found is known to have none.
+/// `is_left_empty` says that the log has a place for the value.
+pub(crate) fn has_none(row: &Row<'_>, name: &str, is_left_empty: bool) -> bool {
+    if row.kind != RecordKind::Action {
+        return is_left_empty || row.is_self_reported();
+    }
+    if has_similar_field(row, name) {
+        return false;
+    }
+
+    let is_remote_agent = row.is_span() && row.get(LogMember::Tool).is_none();
+    let arguments = &row.call.arguments;
+    let has_no_number =
+        !arguments.is_empty() && arguments.iter().all(|json| is_without_digits(json));
+    is_left_empty || is_remote_agent || has_no_number || row.is_self_reported()
+}
+
+/// Returns whether arguments are an object without any digit. Text in their place may only say that they were left out.
+fn is_without_digits(json: &str) -> bool {
+    let text = unquoted(json);
+    fields_of(text.trim()).is_some_and(|fields| !fields.iter().any(|field| has_digit(field.value)))
+}
+
+fn has_digit(json: &str) -> bool {
+    unquoted(json).contains(char::is_numeric)
+}
+
+/// Returns whether the row or its arguments have a number under a name such as `Amount (EUR)`.
+fn has_similar_field(row: &Row<'_>, name: &str) -> bool {
+    let name: String = name.bytes().filter_map(fold).map(char::from).collect();
+    let is_similar = |field: &str, json: &str| field.contains(&name) && has_digit(json);
+    let mut objects = row
+        .call
+        .arguments
+        .iter()
+        .map(String::as_str)
+        .chain([row.text]);
+    objects.any(|json| search(unquoted(json).trim(), 0, &is_similar).is_some())
+}
+
+/// Leaves a call unjudged because it may have a value for `name` that was not found.
+pub(crate) fn doubt(row: &mut Row<'_>, name: &str, report: &mut LogReport) {
+    let call = match row.get(LogMember::Tool) {
+        Some(tool) => format!("a call of {}", excerpt(&unquoted(tool))),
+        None => "this call".to_owned(),
+    };
+    let why = format!("a grant limits {name}, but none was found in {call}");
+    let advice = format!(
+        "name its field with --context-field {name}=FIELD, or say which calls have none in a mapping, which --mapping FILE --dry-run drafts"
+    );
+    row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
+    row.doubt(Doubt::Grant, Problem::Amount, &why, &advice, report);
+}

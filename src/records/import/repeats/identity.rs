@@ -1,0 +1,151 @@
+//! What a call and its record have in common, as hashes.
+//!
+//! Everything here is computed from the fields of a record. A hash of the source row would have to be stored, where it
+//! would confirm a guess after an erasure, and the records of earlier releases would lack it.
+
+use std::borrow::Cow;
+use std::hash::{BuildHasher as _, RandomState};
+
+use super::Route;
+use crate::records::LogMember::{About, Input, Model, Request, Tool, Version};
+use crate::records::import::log_form::short;
+use crate::records::import::log_line::unquoted;
+use crate::records::import::row::Row;
+use crate::records::privacy::persons::PersonKeys;
+use crate::records::{OpenedRecord, RecordKind, RecordMark, RecordsError, StoredRecord};
+use crate::values::digest::Digest;
+use crate::values::id::Subject;
+use crate::values::time::Timestamp;
+
+/// Stands for content that was erased or too long to keep, or that this route does not compare.
+pub(super) const NO_CONTENT: u64 = 0;
+
+#[derive(Clone, Copy)]
+pub(super) struct Identity {
+    /// The hash under which the call is looked up.
+    pub(super) key: u64,
+    /// The hash of its model or agent and its subject, which a span may only get from another batch.
+    pub(super) actor: u64,
+    pub(super) content: u64,
+}
+
+#[derive(Hash)]
+struct Key<'a> {
+    kind: RecordKind,
+    micros: Option<u64>,
+    request: Option<Cow<'a, str>>,
+    about: Option<Cow<'a, str>>,
+    tool: Option<Cow<'a, str>>,
+}
+
+impl Key<'_> {
+    /// Returns whether only their content tells such calls apart.
+    fn needs_content(&self) -> bool {
+        self.micros.is_none() || self.request.is_none() || self.kind == RecordKind::FollowUp
+    }
+}
+
+pub(super) struct Identities {
+    route: Route,
+    hasher: RandomState,
+}
+
+impl Identities {
+    pub(super) fn new(route: Route) -> Self {
+        Self {
+            route,
+            hasher: RandomState::new(),
+        }
+    }
+
+    pub(super) fn of_row(&self, row: &Row<'_>, subject: Option<&Subject>) -> Identity {
+        let name = |role| row.get(role).map(|value| short(unquoted(value)));
+        let key = Key {
+            kind: row.kind,
+            micros: row.time.map(Timestamp::as_micros),
+            request: name(Request),
+            about: name(About),
+            tool: name(Tool),
+        };
+
+        let mut content = NO_CONTENT;
+        if key.needs_content() || self.route.is_live() {
+            let input = row.get(Input).map(|input| Digest::of(input.as_bytes()));
+            content = self.content(
+                row.output(&mut String::new()),
+                input,
+                name(Version).as_deref(),
+            );
+        }
+        self.identity(
+            &key,
+            name(Model).as_deref(),
+            subject.map(Subject::as_str),
+            content,
+        )
+    }
+
+    /// Returns `None` if no call could be compared with the record.
+    pub(super) fn of_record(
+        &self,
+        record: &StoredRecord<'_>,
+        keys: &PersonKeys,
+    ) -> Result<Option<Identity>, RecordsError> {
+        let is_dated = !record.has(RecordMark::Undated);
+        if !is_dated && self.route != Route::RewrittenFile {
+            return Ok(None);
+        }
+        let key = Key {
+            kind: record.kind,
+            micros: is_dated.then_some(record.happened_at.as_micros()),
+            request: record.request.map(unquoted),
+            about: record.about.map(unquoted),
+            tool: record.tool.map(unquoted),
+        };
+
+        let mut content = NO_CONTENT;
+        if key.needs_content() || self.route.is_live() {
+            let opened = OpenedRecord::new(record, Some(keys))?;
+            content = self.content(
+                &opened.output(),
+                opened.input(),
+                record.version.map(unquoted).as_deref(),
+            );
+        }
+        let model = record.model.map(unquoted);
+        let subject = record.subject.map(unquoted);
+        Ok(Some(self.identity(
+            &key,
+            model.as_deref(),
+            subject.as_deref(),
+            content,
+        )))
+    }
+
+    fn content(&self, output: &str, input: Option<Digest>, version: Option<&str>) -> u64 {
+        match self.route {
+            _ if output.is_empty() => NO_CONTENT,
+            // An edit may have masked the input.
+            Route::RewrittenFile => self.hasher.hash_one(output),
+            _ => self
+                .hasher
+                .hash_one((output, input.as_ref().map(Digest::as_bytes), version)),
+        }
+    }
+
+    fn identity(
+        &self,
+        key: &Key<'_>,
+        model: Option<&str>,
+        subject: Option<&str>,
+        content: u64,
+    ) -> Identity {
+        Identity {
+            key: self
+                .hasher
+                .hash_one((key, key.needs_content().then_some(content))),
+            actor: self.hasher.hash_one((model, subject)),
+            content,
+        }
+    }
+}
