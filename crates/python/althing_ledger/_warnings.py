@@ -22,5 +22,6 @@ def warn_of_readable_persons(context: Mapping[str, object]) -> None:
         if context.get(key) is not None:
             warn_once(
                 f"{key}= is stored as readable context, and `althing records forget` does not find records by it. "
-                "To name a person, use person= instead, which stores a pseudonym."
+                "To name a person, use person= instead, which stores a pseudonym. "
+                "In `audited`, it is a function of the call's arguments."
             )

@@ -192,7 +192,7 @@ impl UnjudgedCalls {
             subject: StatusSubject::Uses(it.kind, it.name.clone()),
             since: it.last_recorded,
             time: Some(("last recorded", it.last_recorded)),
-            remark: "A preview of the log, with `--dry-run`, says why.".to_owned(),
+            remark: "A preview of the log, with `--dry-run`, says why. For spans sent to the server, see its log.".to_owned(),
             remedy: None,
         });
         (!all.is_empty()).then(|| StatusSection {

@@ -338,7 +338,7 @@ impl<'a> LogReader<'a> {
                     report.possible_duplicates += 1;
                     report.note(Problem::Lookalike, "", || {
                         "an equal row is already recorded, but without a request id or a time in microseconds this may be another call, so it counts too; \
-                         if the files overlap, retract this import and remove the shared rows".to_owned()
+                         if the logs overlap, retract this import and remove the shared rows".to_owned()
                     });
                 }
                 Match::None => {}

@@ -73,7 +73,7 @@ struct Drafted {
 pub(crate) struct Repeats {
     route: Route,
     index: Index,
-    /// The call of a request that was looked up last, if it can be recognized.
+    /// The call of a request that was looked up last, if it can be compared.
     current: Option<Identity>,
     drafted: Vec<Drafted>,
 }
@@ -139,7 +139,10 @@ impl Repeats {
             Route::RewrittenFile => {
                 row.time.is_some() || row.get(Request).or(row.get(About)).is_some()
             }
-            Route::Stream | Route::Requests => row.is_identified(),
+            // Equal rows within one second are normal in live input, and not worth a warning.
+            Route::Stream | Route::Requests => {
+                row.is_identified() || row.time.is_some() && row.precision.width < SECOND
+            }
         }
     }
 

@@ -278,7 +278,7 @@ impl LogReport {
     /// a missing field may still turn up in a later row.
     #[must_use]
     pub fn refusal(&self, is_complete: bool) -> Option<&LogWarning> {
-        let found = self.problems().find(|(problem, warning)| match problem {
+        let found = self.problems().filter(|(problem, warning)| match problem {
             Problem::Malformed
             | Problem::TooDeep
             | Problem::Shape
@@ -304,7 +304,8 @@ impl LogReport {
             | Problem::RepeatedSpan
             | Problem::OtherKind => false,
         });
-        found.map(|(_, warning)| warning)
+        let first = found.min_by_key(|(problem, warning)| (*problem, warning.first_row));
+        first.map(|(_, warning)| warning)
     }
 
     /// Adds the report for the rows that follow.

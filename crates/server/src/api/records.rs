@@ -22,8 +22,8 @@ use crate::http::parameters::{Parameters, RawBody, bad};
 use crate::http::shares::ShareGuard;
 use crate::service::{Asker, Service};
 use althing::records::{
-    EventKind, LogForm, LogMember, LogOptions, LogReport, Mapping, RecordEvent, RecordKind,
-    RecordLog, Records, RecordsError, VerifyLogError,
+    EventKind, LogForm, LogMember, LogOptions, LogReport, LogWarning, Mapping, RecordEvent,
+    RecordKind, RecordLog, Records, RecordsError, VerifyLogError,
 };
 use althing::storage::files;
 use althing::values::slug::Slug;
@@ -52,6 +52,8 @@ pub(crate) struct RecordDesk {
     expanding: Arc<Semaphore>,
     /// The start of the present second, and the clients that the log has named in it.
     logged: Mutex<(Instant, BTreeSet<Arc<str>>)>,
+    /// When the log last had a warning about spans, by its code.
+    warned: Mutex<BTreeMap<&'static str, Instant>>,
 }
 
 impl RecordDesk {
@@ -63,6 +65,7 @@ impl RecordDesk {
             answers,
             expanding: Arc::new(Semaphore::new(4)),
             logged: Mutex::new((Instant::now(), BTreeSet::new())),
+            warned: Mutex::default(),
         };
         tokio::spawn(async move {
             // Lines take their room until they are written, also if the client has gone.
@@ -81,6 +84,19 @@ impl RecordDesk {
         }
         if clients.insert(Arc::clone(client)) {
             tracing::info!("hands in records");
+        }
+    }
+
+    /// Logs each kind of warning once a minute at most. Most exporters don't show the warnings in a response.
+    fn log_warning(&self, warning: &LogWarning) {
+        let mut warned = self.warned.lock().unwrap_or_else(PoisonError::into_inner);
+        let code = warning.code();
+        if warned
+            .get(code)
+            .is_none_or(|last| last.elapsed() >= Duration::from_secs(60))
+        {
+            warned.insert(code, Instant::now());
+            tracing::warn!(code, %warning, "a batch of spans has a problem");
         }
     }
 

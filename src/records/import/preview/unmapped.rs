@@ -46,6 +46,13 @@ impl Survey {
                 "{path} may say that a call was refused; see `denied`"
             ));
         }
+        // A draft can't see the fields that its pattern will give.
+        if options.has_pattern()
+            && rules.person.is_empty()
+            && let Some(path) = guesses::named(self, &rules, guesses::PERSONS)
+        {
+            hints.push(format!("{path} may name a person, who could then not be erased; see `person` and `erasable`"));
+        }
         if options.mapping.is_some() {
             for (key, path) in row_paths(&rules) {
                 if !self.has(path) && !is_in_a_preset(path) {

@@ -1,5 +1,6 @@
 //! `althing records forget`: destroy a person's keys and say what remains.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use clap::Args;
@@ -27,7 +28,7 @@ struct ForgetReport {
     unlinked: usize,
     /// The unlinked records whose content was encrypted and is now unreadable.
     erased: usize,
-    /// The records whose output still contains the name.
+    /// The records whose output or context still contains the name.
     in_clear: usize,
 }
 
@@ -99,6 +100,18 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             ))
         })?;
     }
+    for dir in &dirs {
+        report.in_clear += count_mentions(&RecordLog::at(dir), person.trim())
+            .map_err(|error| error.hint("the person's keys were destroyed before this error"))?;
+    }
+    if !is_known && report.in_clear > 0 {
+        let message = format!(
+            "no record is linked to this person, but the name is readable in {}, and can't be erased there",
+            plural(report.in_clear, "record")
+        );
+        let error = CliError::new(ExitReason::Failure, "records.no-person", message);
+        return Err(error.hint("see `althing records find | grep NAME`; for future records, give that field as the person"));
+    }
     if !is_known {
         let message = "no record is about this person, or they were already forgotten";
         let error = CliError::new(ExitReason::Failure, "records.no-person", message);
@@ -106,18 +119,35 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             "check the spelling; earlier rows with this name will be erased if they arrive",
         ));
     }
-    let mentions = RecordQuery {
-        text: Some(person.trim().to_owned()),
-        ..RecordQuery::default()
-    };
-    for log in dirs.iter().map(RecordLog::at) {
-        let counted = log.search::<CliError>(&mentions, None, |record| {
-            report.in_clear += usize::from(record.stored().event().is_none());
-            Ok(())
-        });
-        counted
-            .map_err(|error| error.hint("the person's keys were destroyed before this error"))?;
-    }
     output.report(&report);
     Ok(())
+}
+
+/// Counts the records that have a name in their output, or as a value of their context.
+fn count_mentions(log: &RecordLog, name: &str) -> Result<usize, CliError> {
+    let mut numbers = BTreeSet::new();
+    let in_output = RecordQuery {
+        text: Some(name.to_owned()),
+        ..RecordQuery::default()
+    };
+    log.search::<CliError>(&in_output, None, |record| {
+        if record.stored().event().is_none() {
+            numbers.insert(record.stored().line.seq);
+        }
+        Ok(())
+    })?;
+
+    let quoted = serde_json::json!(name).to_string();
+    log.search::<CliError>(&RecordQuery::default(), None, |record| {
+        let line = record.stored().line;
+        if line.data.contains(&quoted)
+            && let Ok(data) = serde_json::from_str::<serde_json::Value>(line.data)
+            && let Some(context) = data["context"].as_object()
+            && context.values().any(|value| value == name)
+        {
+            numbers.insert(line.seq);
+        }
+        Ok(())
+    })?;
+    Ok(numbers.len())
 }

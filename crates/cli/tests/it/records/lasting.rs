@@ -438,3 +438,16 @@ fn a_follow_up_to_a_request_whose_key_is_missing_does_not_claim_an_erasure() {
     }
     assert_eq!(found(&place, "--text secret").len(), 0);
 }
+
+#[test]
+fn forgetting_an_unknown_person_counts_the_records_that_still_name_them() {
+    let place = Place::founded();
+    place.run_with(RECORD, br#"{"caller":"erik"}"#).exits(0);
+    for name in ["erik", "ana"] {
+        place
+            .run_with(&format!("{RECORD} --context user_id={name}"), b"{}")
+            .exits(0);
+    }
+    let told = place.run("records forget erik").exits(1);
+    assert!(told.stderr.contains("readable in 2 records"), "{told:?}");
+}

@@ -77,6 +77,11 @@ fn equal_rows_without_an_identity_are_recorded_and_pointed_out() {
     };
     assert_eq!(import("a", [101, 102], ""), json!([2, 0]));
     assert_eq!(import("b", [102, 103], ""), json!([2, 1]));
+    let piped = place.run_with(
+        &format!("{RECORD} --json"),
+        &fs::read(place.path("a")).unwrap(),
+    );
+    assert_eq!(piped.json()["possible_duplicates"], 2);
 
     place.file("m.toml", "version = 1\ntime = 'at'\nrequest = 'at'");
     assert_eq!(import("c", [201, 202], "--mapping m.toml"), json!([2, 0]));

@@ -195,6 +195,9 @@ async fn record(
     }
 
     let is_shown = |warning: &&LogWarning| report.unjudged() > 0 || warning.code() != "record.name";
+    for warning in report.warnings().filter(is_shown) {
+        desk.log_warning(warning);
+    }
     let warnings: Vec<_> = report
         .warnings()
         .filter(is_shown)
