@@ -14,7 +14,7 @@ use crate::storage::EntryStore;
 use crate::values::id::LedgerId;
 use crate::values::time::{Seconds, Timestamp};
 
-pub use running::{QuorumCount, RunningNodes, changes_members, concerns_members};
+pub use running::{ClusterRisk, QuorumCount, RunningNodes, changes_members, concerns_members};
 pub use watch::{ConsensusMessage, MessageWatch};
 
 /// The maximum number of commands in a value.

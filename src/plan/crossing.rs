@@ -12,7 +12,7 @@ use crate::rules::grants::{CheckReason, Grant};
 use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{GrantId, NodeId};
-use crate::values::scope::{Scope, ScopeDimension};
+use crate::values::scope::Scope;
 use crate::values::time::Seconds;
 
 /// How long before a vote a revocation that crosses it can have opened. Its own vote lasts a day, but stays open for as
@@ -111,22 +111,13 @@ fn restores(state: &State, action: &Action, revocation: &ProposalState) -> bool 
     })
 }
 
-/// Returns whether a scope names versions or files, and none that the old one named.
+/// Returns whether a scope names only new files or, if it names no files, only new versions. The same files under
+/// another version are no fix.
 fn is_fix(new: &Scope, old: &Scope) -> bool {
-    ["version", "artifact"].into_iter().any(|key| {
-        let known = values_of(old, key);
-        let named = values_of(new, key);
-        !named.is_empty() && !named.iter().any(|value| known.contains(value))
-    })
-}
-
-fn values_of<'a>(scope: &'a Scope, key: &str) -> Vec<&'a String> {
-    match scope.dimensions().find(|(other, _)| other.as_str() == key) {
-        // A layout only says how the files are named, which two versions can share.
-        Some((_, ScopeDimension::Values(values))) => values
-            .iter()
-            .filter(|value| !value.starts_with("layout:"))
-            .collect(),
-        _ => Vec::new(),
+    let files = new.artifact_digests();
+    if !files.is_empty() {
+        return files.is_disjoint(&old.artifact_digests());
     }
+    let versions = new.values_of("version");
+    !versions.is_empty() && versions.is_disjoint(&old.values_of("version"))
 }

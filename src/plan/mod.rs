@@ -17,6 +17,7 @@ mod prospect;
 use serde::Serialize;
 
 use crate::authorization::VoteBrief;
+use crate::ledger::cluster::ClusterRisk;
 use crate::ledger::signing::ProposalDraft;
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
@@ -152,7 +153,7 @@ pub enum Caution {
     /// The statement is dated ahead of the clock.
     DatedAhead,
     /// What the change of members means for a cluster.
-    Cluster(String),
+    Cluster(ClusterRisk),
 }
 
 impl PlanStep {
@@ -199,6 +200,7 @@ impl Plan {
 
     /// The step that tells what becomes of `step`'s action: itself, or the approval of an identical stop that passes in
     /// its place.
+    #[doc(hidden)]
     #[must_use]
     pub fn effective<'a>(&'a self, step: &'a PlanStep) -> &'a PlanStep {
         let mut identical = self

@@ -287,7 +287,8 @@ impl<'a> Planner<'a> {
     }
 
     /// A recorded stop that the member would approve right after proposing `draft`, and that would pass at once. A new
-    /// proposal would then only be left open.
+    /// proposal would then only be left open. While the twin is merely pending, the new proposal is still needed: a ballot
+    /// that is unknown here may have completed the twin before the latest grant, and the host would not record it.
     fn deciding_twin(&self, draft: &ProposalDraft, reason: &Prose) -> Option<ProposalId> {
         self.ledger
             .proposals

@@ -249,6 +249,26 @@ impl Scope {
                 ScopeDimension::Values(_) => None,
             })
     }
+
+    /// The content digests of the model files that it allows.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn artifact_digests(&self) -> BTreeSet<&str> {
+        let mut values = self.values_of(ARTIFACT);
+        // A layout only says how the files are named.
+        values.retain(|value| !value.starts_with("layout:"));
+        values
+    }
+
+    /// The values that it lists for a key.
+    pub(crate) fn values_of(&self, key: &str) -> BTreeSet<&str> {
+        match self.dimensions().find(|(other, _)| other.as_str() == key) {
+            Some((_, ScopeDimension::Values(values))) => {
+                values.iter().map(String::as_str).collect()
+            }
+            _ => BTreeSet::new(),
+        }
+    }
 }
 
 fn parse_limit(text: &str) -> Option<u64> {

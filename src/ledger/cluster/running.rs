@@ -65,6 +65,46 @@ impl fmt::Display for QuorumCount {
     }
 }
 
+/// What a change of members would do to a cluster. Each count is the one after the change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(tag = "risk", rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ClusterRisk {
+    /// Too few members would have the validator role for it to apply.
+    RoleNotInUse,
+    /// The running nodes would have no quorum.
+    Halts(QuorumCount),
+    /// They would have none if the other open votes passed too.
+    HaltsWithOpenVotes(QuorumCount),
+    /// Another validator would have no running node.
+    LessTolerance(QuorumCount),
+}
+
+impl fmt::Display for ClusterRisk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let refused = "The ballot that would do so is refused until enough of them run.";
+        match self {
+            Self::RoleNotInUse => write!(
+                f,
+                "The role {VALIDATOR_ROLE} applies once {MIN_VALIDATORS} members have it. Until then every member validates."
+            ),
+            Self::Halts(count) => write!(
+                f,
+                "This would halt the cluster: afterwards, {count}. {refused}"
+            ),
+            Self::HaltsWithOpenVotes(count) => write!(
+                f,
+                "With the other open votes, this would halt the cluster: afterwards, {count}. {refused}"
+            ),
+            Self::LessTolerance(count) => write!(
+                f,
+                "Fewer nodes can fail afterwards, unless the missing ones are started: {count}. Members need no node once \
+                 {MIN_VALIDATORS} others have the role {VALIDATOR_ROLE}."
+            ),
+        }
+    }
+}
+
 /// A member, as far as consensus is concerned.
 #[derive(Clone)]
 struct Seat {
@@ -224,14 +264,18 @@ impl RunningNodes {
     /// What those who vote on `action` should know of its effect on the cluster.
     #[must_use]
     pub fn warning(&self, state: &State, action: &Action) -> Option<String> {
+        self.risk(state, action).map(|risk| risk.to_string())
+    }
+
+    /// The data behind [`warning`](Self::warning).
+    #[must_use]
+    pub fn risk(&self, state: &State, action: &Action) -> Option<ClusterRisk> {
         let (today, then) = (seats(state), after(seats(state), action));
         let holders = |seats: &[Seat]| seats.iter().filter(|seat| seat.has_role).count();
         if (holders(&today) + 1..MIN_VALIDATORS).contains(&holders(&then))
             && today.len() == then.len()
         {
-            return Some(format!(
-                "The role {VALIDATOR_ROLE} applies once {MIN_VALIDATORS} members have it. Until then every member validates."
-            ));
+            return Some(ClusterRisk::RoleNotInUse);
         }
         let open = state.proposals.open().map(|vote| &vote.content.action);
         let with_open = self.validators(open.fold(then.clone(), after));
@@ -240,22 +284,18 @@ impl RunningNodes {
             return None;
         }
         let [today, then, with_open] = [today, then, with_open].map(|set| self.count_among(&set));
-        let refused = "The ballot that would do so is refused until enough of them run.";
         if !then.has_quorum() {
-            Some(format!(
-                "This would halt the cluster: afterwards, {then}. {refused}"
-            ))
+            Some(ClusterRisk::Halts(then))
         } else if !with_open.has_quorum() {
-            Some(format!(
-                "With the other open votes, this would halt the cluster: afterwards, {with_open}. {refused}"
-            ))
+            Some(ClusterRisk::HaltsWithOpenVotes(with_open))
+        } else if then
+            .missing
+            .iter()
+            .any(|name| !today.missing.contains(name))
+        {
+            Some(ClusterRisk::LessTolerance(then))
         } else {
-            (!then.missing.iter().all(|name| today.missing.contains(name))).then(|| {
-                format!(
-                    "Fewer nodes can fail afterwards, unless the missing ones are started: {then}. Members need no node once \
-                     {MIN_VALIDATORS} others have the role {VALIDATOR_ROLE}."
-                )
-            })
+            None
         }
     }
 

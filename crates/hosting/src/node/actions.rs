@@ -15,7 +15,7 @@ use crate::protocol::role::Reason;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan};
 use althing::values::label::Prose;
-use althing::{Decision, NodeId, ProposalBuilder, ProposalId};
+use althing::{Command, Decision, NodeId, ProposalBuilder, ProposalId};
 
 pub use committed::{AlsoSigned, Committed, Submission};
 pub use stop::StopRequest;
@@ -25,13 +25,49 @@ pub use stop_outcome::StopOutcome;
 #[derive(Debug, Clone, Copy)]
 pub struct Plans<'a> {
     node: &'a Node,
+    reader: Reader,
+}
+
+/// Who reads a plan. It quotes the statements that are kept for the host, which are private until they are recorded.
+#[derive(Debug, Clone, Copy)]
+enum Reader {
+    Own,
+    Visitor(Option<NodeId>),
+}
+
+impl Reader {
+    fn may_see(self, kept: &Command) -> bool {
+        match (self, kept) {
+            (Self::Own, _) => true,
+            (Self::Visitor(member), Command::Propose(signed)) => {
+                member == Some(signed.content().proposer)
+            }
+            (Self::Visitor(member), Command::Vote(signed)) => {
+                member == Some(signed.content().voter)
+            }
+            (Self::Visitor(_), _) => false,
+        }
+    }
 }
 
 impl<'a> Plans<'a> {
     /// Those of `node`.
     #[must_use]
     pub const fn of(node: &'a Node) -> Self {
-        Self { node }
+        Self {
+            node,
+            reader: Reader::Own,
+        }
+    }
+
+    /// For someone who is not one of this installation's users. Of the kept statements, only those of the member that
+    /// they have logged in as count.
+    #[must_use]
+    pub const fn for_visitor(node: &'a Node, member: Option<NodeId>) -> Self {
+        Self {
+            node,
+            reader: Reader::Visitor(member),
+        }
     }
 }
 
@@ -42,7 +78,7 @@ impl Node {
     /// If the rules or the guards refuse it, or this machine's clock is known to be wrong.
     pub fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
         let now = self.time_for(intent)?;
-        self.with_planner(member, now, |planner| self.plan(planner, intent))?
+        Plans::of(self).with_planner(member, now, |planner| self.plan(planner, intent))?
     }
 
     /// Signs and submits a plan that the member has agreed to.

@@ -20,7 +20,7 @@ use crate::transport::connection::{ClusterStart, HostError};
 use crate::{history, lock, threads};
 use althing::authorization::{Fault, Role};
 use althing::ledger::LedgerView;
-use althing::ledger::cluster::changes_members;
+use althing::ledger::cluster::{ClusterRisk, changes_members};
 use althing::side_files::HOST;
 use althing::storage::files;
 use althing::{Action, Command, Seconds, State};
@@ -45,8 +45,15 @@ impl ClusterRole<'_> {
     /// What those who vote on `action` should know of its effect on the cluster.
     #[must_use]
     pub fn cluster_warning(&self, state: &State, action: &Action) -> Option<String> {
-        let status = changes_members(action).then(|| self.cluster_status())??;
-        status.ok()?.nodes.warning(state, action)
+        self.cluster_risk(state, action)
+            .map(|risk| risk.to_string())
+    }
+
+    pub(super) fn cluster_risk(&self, state: &State, action: &Action) -> Option<ClusterRisk> {
+        if !changes_members(action) {
+            return None;
+        }
+        self.cluster_status()?.ok()?.nodes.risk(state, action)
     }
 
     /// Where a node in this directory has to begin: a host starts a cluster, and a replica asks the server that it follows.

@@ -16,6 +16,7 @@ use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
 use althing::values::label::Prose;
 use althing::{Decision, Digest, NodeId, State, Subject};
+use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_hosting::NodeError;
 use althing_hosting::internal::Plans;
@@ -97,6 +98,14 @@ impl<'a> BrowserDraft<'a> {
     }
 }
 
+fn plans_for(asker: &Asker) -> Plans<'_> {
+    let node = &asker.service.node;
+    match asker.access() {
+        Access::Own => Plans::of(node),
+        Access::Foreign => Plans::for_visitor(node, asker.client.person.member),
+    }
+}
+
 /// The drafts for each intent, or its refusal. One that is refused does not hold up the others.
 pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
     let PlanRequest { member, intents } = body.parse()?;
@@ -107,16 +116,17 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
         ));
     }
 
-    let service = asker.service.clone();
+    let reader = asker.clone();
     let found = asker.read(move || {
+        let service = &reader.service;
         let node = &service.node;
         let now = service.ledger.now();
         let recorded = node.signing_state(now)?;
         let intents = intents.into_iter().map(|intent| intent.read(&recorded));
-        let plans = Plans::of(node).prepare_each(member, &intents.collect::<Result<Vec<_>, _>>()?)?;
+        let plans = plans_for(&reader).prepare_each(member, &intents.collect::<Result<Vec<_>, _>>()?)?;
 
         // Taken after planning, so that it has every vote which the plans name.
-        let state = Plans::of(node).known_votes(now)?;
+        let state = plans_for(&reader).known_votes(now)?;
         let invitations = Invitations::new(&service.dir, &state, now);
         let names = invitations.names();
         let describe = |plan: Result<Plan, NodeError>| {
@@ -139,7 +149,7 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
 impl PageSource<'_> {
     /// The plan for an intent of the member who is logged in; `None` for other readers.
     pub(super) fn plan(&self, intent: Intent) -> Option<Result<Plan, NodeError>> {
-        match Plans::of(&self.asker.service.node).prepare_each(self.member?, &[intent]) {
+        match plans_for(self.asker).prepare_each(self.member?, &[intent]) {
             Ok(mut plans) => plans.pop(),
             Err(error) => Some(Err(error)),
         }

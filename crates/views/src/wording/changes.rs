@@ -200,7 +200,11 @@ fn interruption(
 
     let system = names.system(old.terms.subject.as_str());
     let limits = words::limits(&old.terms.scope);
-    let keeps_files = words::weights(&old.terms.scope).is_subset(&words::weights(&new.terms.scope));
+    let keeps_files = old
+        .terms
+        .scope
+        .artifact_digests()
+        .is_subset(&new.terms.scope.artifact_digests());
     Some(if new.terms.subject != old.terms.subject {
         format!(
             "{system} loses the replaced approval at the deciding vote, and stops where it relies on it."

@@ -254,7 +254,7 @@ impl WordedPlan {
             Caution::DatedAhead => {
                 "This is dated ahead of the clock. It closes the votes that end before then, and no later entry can have an earlier date.".to_owned()
             }
-            Caution::Cluster(warning) => warning.clone(),
+            Caution::Cluster(risk) => risk.to_string(),
             _ => return,
         };
         if matches!(

@@ -86,7 +86,12 @@ pub fn grant(state: &State, names: &Names<'_>, outlook: &GrantOutlook) -> Vec<St
                 .map(|cause| denial(names, subject, cause)),
         );
     }
-    lines.extend(outlook.next_change.map(|change| next_change(state, change)));
+    // The first line has the grant's own end.
+    if let Some(change) = outlook.next_change
+        && (change.allows || Some(change.at) != grant.expires_at)
+    {
+        lines.push(next_change(state, change));
+    }
     lines
 }
 

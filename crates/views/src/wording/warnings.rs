@@ -80,7 +80,7 @@ fn widened(state: &State, action: &Action) -> Option<String> {
 fn is_other_version(old: &Scope, new: &Scope) -> bool {
     let mut pairs = old.dimensions().zip(new.dimensions());
     old.dimensions().count() == new.dimensions().count()
-        && words::weights(old).is_disjoint(&words::weights(new))
+        && old.artifact_digests().is_disjoint(&new.artifact_digests())
         && pairs.all(|(old, new)| {
             old == new || (old.0 == new.0 && [ARTIFACT, "version"].contains(&old.0.as_str()))
         })
@@ -129,7 +129,7 @@ pub(super) fn failed_review(
 }
 
 pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Vec<String> {
-    let proposed = words::weights(&terms.scope);
+    let proposed = terms.scope.artifact_digests();
     if proposed.is_empty()
         && !state
             .proposals
@@ -153,7 +153,7 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
             continue;
         };
         let was_replaced = state.grants.get(by).is_some();
-        let revoked = words::weights(&grant.terms.scope);
+        let revoked = grant.terms.scope.artifact_digests();
         if was_replaced || revoked.is_empty() {
             continue;
         }

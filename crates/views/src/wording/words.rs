@@ -265,23 +265,6 @@ fn granted(names: &Names<'_>, kind: GrantKind, terms: &GrantTerms) -> String {
     text + "."
 }
 
-/// The digests of the weights that a scope allows.
-pub(crate) fn weights(scope: &Scope) -> BTreeSet<&str> {
-    let mut digests = BTreeSet::new();
-    for (key, dimension) in scope.dimensions() {
-        if let (ARTIFACT, ScopeDimension::Values(values)) = (key.as_str(), dimension) {
-            // The other values say how the files of those weights are named.
-            digests.extend(
-                values
-                    .iter()
-                    .map(String::as_str)
-                    .filter(|value| !value.starts_with("layout:")),
-            );
-        }
-    }
-    digests
-}
-
 /// Enough of each digest to tell versions apart. The signed terms have all of it.
 pub(crate) fn short_digests<'a>(digests: impl IntoIterator<Item = &'a str>) -> String {
     Vec::from_iter(digests.into_iter().map(|digest| shortened(digest, 20))).join(" or ")
@@ -292,7 +275,10 @@ pub fn limits(scope: &Scope) -> String {
     let limits = scope.dimensions().map(|(key, dimension)| match dimension {
         ScopeDimension::Limit(limit) => format!("{key} is {limit}"),
         ScopeDimension::Values(_) if key.as_str() == ARTIFACT => {
-            format!("the model files are {}", short_digests(weights(scope)))
+            format!(
+                "the model files are {}",
+                short_digests(scope.artifact_digests())
+            )
         }
         ScopeDimension::Values(values) => {
             format!(

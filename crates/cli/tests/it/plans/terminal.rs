@@ -222,3 +222,21 @@ fn status_does_not_count_a_deadline_that_the_host_is_holding_back() {
     assert_eq!(standing["permission"], "denied");
     assert_eq!(standing["next_change"]["allows"], true);
 }
+
+#[test]
+fn the_revoked_files_under_a_version_number_are_no_fix() {
+    let place = Place::founded();
+    place.file("old.bin", "old weights");
+    place.file("new.bin", "new weights");
+    place.pass("authorize-model fraud --artifact old.bin");
+    place.propose("revoke-model fraud --approve");
+
+    for (file, exit) in [("old.bin", 3), ("new.bin", 0)] {
+        let vote = place.propose(&format!(
+            "authorize-model fraud --version 2 --artifact {file}"
+        ));
+        place
+            .run(&format!("vote {vote} approve --as ada"))
+            .exits(exit);
+    }
+}

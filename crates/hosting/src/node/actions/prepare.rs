@@ -22,36 +22,6 @@ impl Node {
         Ok(queue::stops(self.dir()).overlay(Facts::new(&settled, now)))
     }
 
-    fn add_outbox(&self, state: &mut State, now: Timestamp) {
-        // A stop must be possible even if the outbox can't be read.
-        for kept in sent(self.dir()).unwrap_or_default() {
-            add_kept(state, &kept.command, now);
-        }
-    }
-
-    pub(super) fn with_planner<T>(
-        &self,
-        member: NodeId,
-        now: Timestamp,
-        work: impl FnOnce(&mut Planner<'_>) -> T,
-    ) -> Result<T, NodeError> {
-        let view = self.latest_view()?;
-        let ledger = view.state.settled(now).into_owned();
-        let pool = queue::stops(self.dir());
-        let mut signed = pool.overlay(Facts::new(&ledger, now));
-        self.add_outbox(&mut signed, now);
-        let stops = KnownStops {
-            pool: &pool,
-            facts: Facts::new(&view.state, self.ledger.now()),
-        };
-
-        // A stop must be possible even if the installation's other files can't be read.
-        let authorizer = self.authorizer().ok();
-
-        let mut planner = Planner::new(member, now, ledger, signed, &stops, authorizer.as_ref());
-        Ok(work(&mut planner))
-    }
-
     pub(super) fn plan(
         &self,
         planner: &mut Planner<'_>,
@@ -68,14 +38,46 @@ impl Node {
             plan.cautions.push(Caution::DatedAhead);
         }
         for step in plan.steps.iter().filter(|step| step.consequences.is_some()) {
-            let warning = ClusterRole::of(self).cluster_warning(planner.signed(), &step.action);
-            plan.cautions.extend(warning.map(Caution::Cluster));
+            let risk = ClusterRole::of(self).cluster_risk(planner.signed(), &step.action);
+            plan.cautions.extend(risk.map(Caution::Cluster));
         }
         Ok(plan)
     }
 }
 
 impl Plans<'_> {
+    fn add_outbox(self, state: &mut State, now: Timestamp) {
+        // A stop must be possible even if the outbox can't be read.
+        for kept in sent(self.node.dir()).unwrap_or_default() {
+            if self.reader.may_see(&kept.command) {
+                add_kept(state, &kept.command, now);
+            }
+        }
+    }
+
+    pub(super) fn with_planner<T>(
+        self,
+        member: NodeId,
+        now: Timestamp,
+        work: impl FnOnce(&mut Planner<'_>) -> T,
+    ) -> Result<T, NodeError> {
+        let view = self.node.latest_view()?;
+        let ledger = view.state.settled(now).into_owned();
+        let pool = queue::stops(self.node.dir());
+        let mut signed = pool.overlay(Facts::new(&ledger, now));
+        self.add_outbox(&mut signed, now);
+        let stops = KnownStops {
+            pool: &pool,
+            facts: Facts::new(&view.state, self.node.ledger.now()),
+        };
+
+        // A stop must be possible even if the installation's other files can't be read.
+        let authorizer = self.node.authorizer().ok();
+
+        let mut planner = Planner::new(member, now, ledger, signed, &stops, authorizer.as_ref());
+        Ok(work(&mut planner))
+    }
+
     /// Plans several intents in order, each on top of the earlier ones. It contacts nobody, because it is for a page,
     /// and a browser dates the drafts itself.
     pub fn prepare_each(
@@ -84,7 +86,7 @@ impl Plans<'_> {
         intents: &[Intent],
     ) -> Result<Vec<Result<Plan, NodeError>>, NodeError> {
         let node = self.node;
-        node.with_planner(member, node.ledger.now(), |planner| {
+        self.with_planner(member, node.ledger.now(), |planner| {
             intents
                 .iter()
                 .map(|intent| node.plan(planner, intent))
@@ -96,7 +98,7 @@ impl Plans<'_> {
     /// plan can name.
     pub fn known_votes(self, now: Timestamp) -> Result<State, NodeError> {
         let mut state = self.node.signing_state(now)?;
-        self.node.add_outbox(&mut state, now);
+        self.add_outbox(&mut state, now);
         Ok(state)
     }
 
