@@ -1,12 +1,14 @@
 //! Entries: events with their position in the chain.
 
+use serde::{Deserialize, Serialize};
+
 use super::line::{Head, Line, NewEntry};
 use crate::rules::event::{DatedEvent, Event, EventError};
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
 /// An event as it was recorded.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// Its sequence number, starting at 1.
     pub seq: u64,

@@ -9,6 +9,7 @@ use super::evidence::{Evidence, EvidencePlace};
 use super::kind::{GrantKind, ProposalKind};
 use super::policy::Policy;
 use super::record::StateRecord;
+use super::saved::reformatted;
 use super::statement::Signed;
 use super::statements::{
     Ballot, Genesis, HostElection, KeyRotation, MemberKeys, Proposal, RecordsAnchor, Withdrawal,
@@ -20,7 +21,7 @@ use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
 
 /// An event and its time.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatedEvent {
     /// When it happened. For a due event, this is when it became due.
     pub at: Timestamp,
@@ -29,24 +30,35 @@ pub struct DatedEvent {
 }
 
 /// An event. It either carries a signed statement, or is derived from the state and the time (EVENT-1).
+///
+/// Its JSON can be stored anywhere and reformatted, and the signatures still verify. A ledger line is stricter: see
+/// [`read`](Self::read).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "operation", content = "data", rename_all = "snake_case")]
 pub enum Event {
     /// A group was founded.
+    #[serde(deserialize_with = "reformatted")]
     LedgerCreated(Box<Genesis>),
     /// A proposal was opened.
+    #[serde(deserialize_with = "reformatted")]
     ProposalCreated(Signed<Proposal>),
     /// A member cast or changed its vote.
+    #[serde(deserialize_with = "reformatted")]
     VoteCast(Signed<Ballot>),
     /// A proposer withdrew its proposal.
+    #[serde(deserialize_with = "reformatted")]
     ProposalWithdrawn(Signed<Withdrawal>),
     /// A member equivocated.
+    #[serde(deserialize_with = "reformatted")]
     ByzantineDetected(Box<Evidence>),
     /// A member rotated its own keys.
+    #[serde(deserialize_with = "reformatted")]
     KeyRotated(Box<Signed<KeyRotation>>),
     /// A member anchored the head of one of its record logs.
+    #[serde(deserialize_with = "reformatted")]
     RecordsAnchored(Signed<RecordsAnchor>),
     /// The group failed over to another host.
+    #[serde(deserialize_with = "reformatted")]
     HostChanged(Box<HostElection>),
     /// A hash of the state was committed to the chain, for receipts.
     StateRecorded(StateRecord),

@@ -12,6 +12,7 @@
 //!
 //! Keys come from seeds and signatures are made without chance, so that what did not change comes out as it was.
 
+mod plain_data;
 mod stories;
 
 use std::collections::BTreeSet;
