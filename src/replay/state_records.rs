@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use crate::rules::State;
 use crate::rules::grants::Grants;
-use crate::rules::record::{HeldGrant, StateRecord};
+use crate::rules::record::{GroupSummary, HeldGrant, StateRecord};
+use crate::values::digest::Digest;
 use crate::values::id::GrantId;
 use crate::values::merkle::{LeafHash, MerkleAccumulator};
 use crate::values::time::Timestamp;
@@ -21,6 +22,8 @@ pub(super) struct RecordCache {
     /// A grant's leaf never changes.
     leaves: BTreeMap<GrantId, LeafHash>,
     tree: MerkleAccumulator,
+    /// The members seldom change, and encoding their keys takes longer than replaying a vote.
+    group: Option<(GroupSummary, Digest)>,
 }
 
 impl RecordCache {
@@ -34,8 +37,19 @@ impl RecordCache {
         StateRecord {
             grants: self.tree.root(),
             grants_count: self.tree.size(),
-            group: state.group_summary().hash(),
+            group: self.group_hash(state.group_summary()),
         }
+    }
+
+    fn group_hash(&mut self, group: GroupSummary) -> Digest {
+        if let Some((known, hash)) = &self.group
+            && *known == group
+        {
+            return *hash;
+        }
+        let hash = group.hash();
+        self.group = Some((group, hash));
+        hash
     }
 
     fn update(&mut self, state: &State) {
