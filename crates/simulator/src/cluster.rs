@@ -300,7 +300,7 @@ impl World<'_> {
         }
         // Nodes relay a conflicting message only once, so a lost one can hide a lie.
         let is_lossy = self.scenario.network.loss_percent > 0
-            || !self.scenario.outages.is_empty()
+            || self.setup.downtimes(self.scenario).next().is_some()
             || (self.setup.rounds.iter()).any(|rule| rule.fault == RoundFault::CrashLoop);
         let evidence = &self.ledger().state.evidence;
         let unnoticed = self

@@ -75,6 +75,8 @@ impl ScenarioFile {
     #[must_use]
     pub fn generate(mode: Mode, seed: u64) -> Self {
         let mut file = Self::new(Scenario::generate(seed), mode);
+        // Members who change their votes must not be taken for liars.
+        file.setup.mistake_percent = Some(10);
         if mode != Mode::Rules {
             let random = &mut Random::new("faults", seed);
             grant_and_stop(random, &mut file.scenario);

@@ -17,6 +17,7 @@ use crate::plan::Opinion;
 use crate::random::Random;
 use crate::replica::Replica;
 use crate::scenario::{Behaviour, MemberPlan};
+use crate::setup::Setup;
 use crate::witness::{Finding, Heard, Witness, is_hosts, two_histories};
 
 /// Somebody with keys and a copy of the ledger.
@@ -40,6 +41,11 @@ pub(crate) struct Participant {
     pub(crate) outbox: Vec<Command>,
     /// Its last word on each vote. It outlives a crash, as a signing journal does.
     pub(crate) said: BTreeMap<ProposalId, (Timestamp, Decision)>,
+    /// How long it takes to vote. Without a delay, it votes at some time when it wakes.
+    pub(crate) delay: Option<u64>,
+    /// With a delay, when it votes on each proposal that it has heard of.
+    pub(crate) votes_at: BTreeMap<ProposalId, Timestamp>,
+    mistake_percent: u64,
     witness: Witness,
     /// The number of entries that its witness knows.
     read: usize,
@@ -74,8 +80,12 @@ impl Participant {
         plan: MemberPlan,
         first_key: SeededKey,
         replica: &Replica,
+        setup: &Setup,
     ) -> Self {
         Self {
+            delay: setup.delay_of(&plan.name),
+            votes_at: BTreeMap::new(),
+            mistake_percent: setup.mistake_percent.unwrap_or(0).into(),
             name: plan.name,
             behaviour: plan.behaviour,
             number,
@@ -117,7 +127,7 @@ impl Participant {
         })
     }
 
-    /// Votes on what is open, after some thought, and now and then first otherwise than it wants.
+    /// Votes on what is open, after some thought, and corrects its mistakes.
     pub(crate) fn vote(
         &mut self,
         state: &State,
@@ -138,8 +148,8 @@ impl Participant {
             let vote = elector.vote.as_ref();
             let is_void = vote.is_some_and(|vote| vote.replacements < replacements);
             let decision = match last {
-                None if random.percent(30) => continue,
-                None if random.percent(10) => opposite(wanted),
+                None if self.is_thinking(proposal.id, now, random) => continue,
+                None if random.percent(self.mistake_percent) => opposite(wanted),
                 Some((_, said)) if *said == wanted && !is_void => continue,
                 _ => wanted,
             };
@@ -157,6 +167,13 @@ impl Participant {
         for ballot in ballots {
             let signed = self.key().sign(ballot);
             self.outbox.push(Command::Vote(signed));
+        }
+    }
+
+    fn is_thinking(&self, proposal: ProposalId, now: Timestamp, random: &mut Random) -> bool {
+        match self.delay {
+            Some(_) => self.votes_at.get(&proposal).is_none_or(|at| now < *at),
+            None => random.percent(30),
         }
     }
 

@@ -2,10 +2,9 @@
 
 use althing::State;
 
-use crate::scenario::Scenario;
 use crate::setup::Mode;
 use crate::trace::Fault;
-use crate::world::{DAY, HOUR, World};
+use crate::world::{HOUR, World};
 
 /// Members by their index. A scenario has at most 24.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -93,11 +92,15 @@ impl World<'_> {
         self.everyone().without(member)
     }
 
-    /// Applies the outages of the day that begins.
-    pub(crate) fn apply_outages(&mut self) {
-        let (scenario, day): (&Scenario, _) = (self.scenario, self.day());
+    /// Applies the outages that are in effect from now on, and that stay so for `length`.
+    pub(crate) fn apply_outages(&mut self, length: u64) {
+        let now = self.now;
         let mut links = Links::whole(self.members.len());
-        for outage in scenario.outages.iter().filter(|outage| outage.is_on(day)) {
+        for outage in self
+            .setup
+            .downtimes(self.scenario)
+            .filter(|outage| outage.period.contains(&now))
+        {
             let named = outage.members.iter().filter_map(|name| self.number(name));
             let named: MemberSet = named.collect();
             for member in self.everyone().iter() {
@@ -116,7 +119,8 @@ impl World<'_> {
                     } else {
                         Fault::Partition
                     };
-                    self.trace.fault(member, self.now..self.after(DAY), fault);
+                    self.trace
+                        .fault(member, self.now..self.after(length), fault);
                 }
             }
         }
@@ -126,7 +130,10 @@ impl World<'_> {
         }
         match self.mode {
             Mode::Rules => {}
-            Mode::Host => self.rewire(),
+            Mode::Host => {
+                self.rewire();
+                self.await_staleness();
+            }
             Mode::Cluster => {
                 self.reconnect();
                 for member in self.everyone().iter() {

@@ -232,7 +232,12 @@ impl World<'_> {
     fn action(&mut self, planned: &PlannedAction) -> Option<Action> {
         Some(match planned {
             PlannedAction::Authorize(name) => {
-                Action::AuthorizeModel(GrantTerms::unlimited(model(name)?))
+                let mut terms = GrantTerms::unlimited(model(name)?);
+                terms.fresh_within = self
+                    .setup
+                    .fresh_within
+                    .and_then(|limit| Seconds::new(limit.into()));
+                Action::AuthorizeModel(terms)
             }
             PlannedAction::Revoke(name) => Action::RevokeModel(RevocationTerms {
                 grant_id: None,

@@ -142,12 +142,6 @@ pub struct Outage {
     pub crash: bool,
 }
 
-impl Outage {
-    pub(crate) fn is_on(&self, day: u64) -> bool {
-        (u64::from(self.from_day)..u64::from(self.until_day)).contains(&day)
-    }
-}
-
 /// Why a scenario can't be run.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ScenarioError {

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::{RoundFault, RoundRule};
 use crate::host_rule::HostRule;
+use crate::pace::{MemberDelay, TimedOutage};
 use crate::rule_set::RuleSet;
 use crate::scenario::{Behaviour, MemberPlan, Scenario, ScenarioError, expect};
 
@@ -50,6 +51,16 @@ pub(crate) struct Setup {
     pub(crate) restores: Vec<Restore>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) rounds: Vec<RoundRule>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) timed_outages: Vec<TimedOutage>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) delays: Vec<MemberDelay>,
+    /// The freshness limit of every grant, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) fresh_within: Option<u32>,
+    /// How often an honest member first votes against its opinion.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) mistake_percent: Option<u32>,
 }
 
 /// From `day` on, a member stands for host until it is elected.
@@ -72,7 +83,7 @@ pub(crate) struct Restore {
 type Checked = Result<(), ScenarioError>;
 
 impl Setup {
-    pub(crate) const FIELDS: [&str; 7] = [
+    pub(crate) const FIELDS: [&str; 11] = [
         "mode",
         "peers",
         "latency_ms",
@@ -80,6 +91,10 @@ impl Setup {
         "failovers",
         "restores",
         "rounds",
+        "timed_outages",
+        "delays",
+        "fresh_within",
+        "mistake_percent",
     ];
 
     pub(crate) fn of(mode: Mode) -> Self {
@@ -113,7 +128,6 @@ impl Setup {
     /// The last day on which a vote is proposed, or a fault begins or ends.
     pub(crate) fn last_day(&self, scenario: &Scenario) -> u64 {
         let days = (scenario.votes.iter().map(|vote| vote.day))
-            .chain(scenario.outages.iter().map(|outage| outage.until_day))
             .chain(
                 self.host
                     .iter()
@@ -121,7 +135,8 @@ impl Setup {
             )
             .chain(self.failovers.iter().map(|failover| failover.day))
             .chain(self.restores.iter().map(|restore| restore.day));
-        days.max().unwrap_or(0).into()
+        days.map(u64::from)
+            .fold(self.outages_end(scenario), u64::max)
     }
 
     pub(crate) fn validate(&self, scenario: &Scenario, mode: Mode) -> Checked {
@@ -131,10 +146,14 @@ impl Setup {
             ("failovers", self.failovers.len()),
             ("restores", self.restores.len()),
             ("rounds", self.rounds.len()),
+            ("timed_outages", self.timed_outages.len()),
         ];
         for (field, count) in lists {
             expect(count <= 64, field, "at most 64", count)?;
         }
+        self.validate_pace(scenario)?;
+        let mistakes = self.mistake_percent.unwrap_or(0);
+        expect(mistakes <= 100, "mistake_percent", "at most 100", mistakes)?;
         let latency = self.latency_ms.unwrap_or(1);
         expect(
             (1..=10_000).contains(&latency),
@@ -216,6 +235,11 @@ impl Setup {
         let (host, cluster) = ("mode = \"host\"", "mode = \"cluster\"");
         let has_hours = scenario.network.delay_hours > 0;
         let fields = [
+            (
+                "fresh_within",
+                self.fresh_within.is_some() && !is_host,
+                host,
+            ),
             ("peers", self.peers.is_some() && !is_host, host),
             ("failovers", !self.failovers.is_empty() && !is_host, host),
             ("restores", !self.restores.is_empty() && !is_host, host),

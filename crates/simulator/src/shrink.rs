@@ -60,7 +60,19 @@ fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
             let outages = scenario
                 .outages
                 .iter_mut()
-                .map(|outage| &mut outage.members);
+                .map(|outage| &mut outage.members)
+                .chain(
+                    setup
+                        .timed_outages
+                        .iter_mut()
+                        .map(|outage| &mut outage.members),
+                )
+                .chain(
+                    setup
+                        .delays
+                        .iter_mut()
+                        .filter_map(|delay| delay.members.as_mut()),
+                );
             for named in outages.chain(setup.rounds.iter_mut().map(|rule| &mut rule.members)) {
                 named.retain(|name| *name != member.name);
             }
@@ -84,6 +96,10 @@ fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
     offer(&|_, setup| drop(setup.restores.pop()));
     offer(&|_, setup| setup.latency_ms = None);
     offer(&|_, setup| setup.peers = None);
+    offer(&|_, setup| drop(setup.timed_outages.pop()));
+    offer(&|_, setup| drop(setup.delays.pop()));
+    offer(&|_, setup| setup.fresh_within = None);
+    offer(&|_, setup| setup.mistake_percent = None);
     offer(&|scenario, _| scenario.network = Network::default());
     for place in 0..scenario.members.len() {
         offer(&|scenario, _| scenario.members[place].behaviour = Behaviour::Honest);

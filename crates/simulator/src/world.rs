@@ -25,6 +25,8 @@ use crate::witness::Heard;
 /// Something that happens to a member.
 pub(crate) enum Happening {
     Wakes,
+    /// It has a delay, and its time to propose or vote has come.
+    Acts,
     /// The host, or in a cluster the member's own node, gets a command of this member.
     Receives(usize, Box<Command>),
     /// The host records a command of this member that it had delayed.
@@ -94,6 +96,8 @@ pub(crate) struct World<'s> {
     pub(crate) withheld: Vec<Ballot>,
     /// Timings end here. After it nobody signs anything new.
     pub(crate) observed_until: Option<Timestamp>,
+    /// When the nodes sync again to stay fresh.
+    pub(crate) next_heartbeat: Timestamp,
     /// Why the run can't go on.
     error: Option<ScenarioError>,
 }
@@ -120,7 +124,7 @@ impl<'s> World<'s> {
             .filter(|member| !is_byzantine(&plans[*member]))
             .collect();
         let members: Vec<Participant> = (plans.into_iter().enumerate())
-            .map(|(number, plan)| Participant::new(number, plan, mode.key(number), &replica))
+            .map(|(number, plan)| Participant::new(number, plan, mode.key(number), &replica, setup))
             .collect();
         let innocent = members
             .iter()
@@ -156,6 +160,7 @@ impl<'s> World<'s> {
             delayed: Vec::new(),
             withheld: Vec::new(),
             observed_until: None,
+            next_heartbeat: START,
             error: None,
         };
         let failed = |error: &dyn std::fmt::Display| ScenarioError::Founding(error.to_string());
@@ -176,11 +181,19 @@ impl<'s> World<'s> {
             let first = self.random.below(3 * HOUR);
             self.schedule(first, member, Happening::Wakes);
         }
+
+        let mut begun_day = None;
         while self.is_running() && !self.is_over() {
-            self.apply_outages();
-            self.begin_operations();
-            self.run_for(DAY);
+            let length = self.until_next_change();
+            self.apply_outages(length);
+            if begun_day != Some(self.day()) {
+                begun_day = Some(self.day());
+                self.begin_operations();
+            }
+            self.prompt_members();
+            self.run_for(length);
         }
+
         self.observed_until = Some(self.now);
         if self.is_running() {
             self.settle_up();
@@ -203,12 +216,15 @@ impl<'s> World<'s> {
         while self.is_running() {
             let Some(next) = self.queue.first_entry().filter(|next| next.key().0 < end) else {
                 self.now = end;
-                return self.set_clocks();
+                self.set_clocks();
+                return self.keep_fresh();
             };
             let ((at, _), (member, happening)) = next.remove_entry();
             self.now = at;
             self.set_clocks();
+            self.keep_fresh();
             self.happen(member, happening);
+            self.plan_ballots(member);
             if self.queued > MOST_EVENTS {
                 self.error = Some(ScenarioError::Value {
                     place: "members".to_owned(),
@@ -348,6 +364,8 @@ impl<'s> World<'s> {
                     self.wake(member);
                 }
             }
+            Happening::Acts if is_down => {}
+            Happening::Acts => self.wake(member),
             _ if is_down || self.members[member].is_down => {}
             Happening::Receives(_, command) if self.mode == Mode::Cluster => {
                 self.order(member, *command);

@@ -11,6 +11,8 @@
 mod host;
 #[path = "scenarios/modes.rs"]
 mod modes;
+#[path = "scenarios/pace.rs"]
+mod pace;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;

@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use althing::ProposalStatus;
 use althing_simulator::{
-    Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, Simulation, Sweep,
+    Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, SearchTimes, Simulation, Sweep,
+    VoteTimes,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -191,6 +192,7 @@ struct SearchReport {
     votes: usize,
     passed: usize,
     accused: usize,
+    times: Vec<VoteTimes>,
     counterexample: Option<Counterexample>,
     /// That a third or more of the given scenario's weight is faulty.
     warning: Option<String>,
@@ -213,6 +215,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
     }
     let given = search.scenario.as_deref().map(read_scenario).transpose()?;
     found.is_one_scenario = given.is_some();
+    let mut times = SearchTimes::default();
     for seed in search.from..search.from.saturating_add(search.runs) {
         let file = match (&given, search.rules) {
             (Some(given), _) => given.clone(),
@@ -227,6 +230,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         };
         let report = simulation.run_file(&file, seed)?;
         let passed = |status: &Option<ProposalStatus>| *status == Some(ProposalStatus::Passed);
+        times.add(&report, found.is_one_scenario);
         found.runs += 1;
         found.votes += report.votes.len();
         found.passed += report.votes.iter().filter(|it| passed(&it.status)).count();
@@ -243,6 +247,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
             break;
         }
     }
+    found.times = times.finish();
     Ok(found)
 }
 
@@ -262,6 +267,9 @@ impl CommandReport for SearchReport {
             self.passed,
             plural(self.accused, "member"),
         );
+        for vote in &self.times {
+            text += &lines(&vote.to_string());
+        }
         if let Some(warning) = &self.warning {
             text += &format!("{warning}\n");
         }

@@ -13,7 +13,7 @@ use super::{ClusterEvent, Message, victims};
 use crate::network::MemberSet;
 use crate::scenario::Behaviour;
 use crate::trace::{ArrowKind, Fault, RoundVote};
-use crate::world::{DAY, Happening, SECOND, World, day_of};
+use crate::world::{Happening, SECOND, World, day_of};
 
 /// A consensus message that a `custom` member is about to send to one peer.
 #[derive(Debug, Clone, Copy)]
@@ -278,7 +278,7 @@ impl World<'_> {
     /// Takes a node down for up to 20 seconds, in the middle of a round.
     fn crash_briefly(&mut self, member: usize) {
         let length = SECOND + self.random.below(19 * SECOND);
-        if !self.links.is_down(member) && self.now.as_micros() % DAY + length < DAY {
+        if !self.links.is_down(member) && length < self.until_next_change() {
             self.links.set_down(member, true);
             self.trace
                 .fault(member, self.now..self.after(length), Fault::Crash);

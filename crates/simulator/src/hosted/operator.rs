@@ -139,9 +139,10 @@ impl World<'_> {
     }
 
     fn last_fault_day(&self) -> u64 {
-        let outages = self.scenario.outages.iter().map(|outage| outage.until_day);
         let restores = self.setup.restores.iter().map(|restore| restore.day);
-        outages.chain(restores).max().unwrap_or(0).into()
+        restores
+            .map(u64::from)
+            .fold(self.setup.outages_end(self.scenario), u64::max)
     }
 
     /// Says why the host records nothing, if a restore has left it without entries that it signed.

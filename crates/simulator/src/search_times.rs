@@ -1,0 +1,144 @@
+//! How long votes and stops took over many seeds.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use serde::Serialize;
+
+use crate::report::Report;
+use crate::timing::{StopReport, in_words};
+
+/// Collects the times of runs.
+#[derive(Debug, Default)]
+pub struct SearchTimes {
+    /// By the vote's place and title, or under `None` for the votes of different scenarios.
+    votes: BTreeMap<Option<(usize, String)>, Samples>,
+}
+
+#[derive(Debug, Default)]
+struct Samples {
+    to_decide: Vec<Sample>,
+    to_stop: Vec<Sample>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Sample {
+    /// `None` if it never happened.
+    seconds: Option<u64>,
+    seed: u64,
+}
+
+/// The times of one planned vote, or of all votes.
+#[derive(Debug, Serialize)]
+pub struct VoteTimes {
+    vote: Option<usize>,
+    title: String,
+    to_decide: Option<Spread>,
+    to_stop: Option<Spread>,
+}
+
+#[derive(Debug, Serialize)]
+struct Spread {
+    median_seconds: Option<u64>,
+    worst_seconds: Option<u64>,
+    worst_seed: u64,
+    /// How often it did not happen at all. That counts as longer than any time.
+    never: usize,
+    count: usize,
+}
+
+impl SearchTimes {
+    /// Adds a run. Only the runs of one scenario can be compared vote by vote.
+    pub fn add(&mut self, report: &Report, is_one_scenario: bool) {
+        let seed = report.seed;
+        for (place, vote) in report.votes.iter().enumerate() {
+            // A random scenario also plans votes that the rules refuse to open.
+            if !is_one_scenario && vote.status.is_none() {
+                continue;
+            }
+            let key = is_one_scenario.then(|| (place, vote.title.clone()));
+            let samples = self.votes.entry(key).or_default();
+
+            let decision = report.decision_times.iter().find(|time| time.vote == place);
+            samples.to_decide.push(Sample {
+                seconds: decision.map(|time| time.seconds),
+                seed,
+            });
+            if let Some(stop) = report.stops.iter().find(|stop| stop.vote == place) {
+                samples.to_stop.push(Sample {
+                    seconds: longest(stop),
+                    seed,
+                });
+            }
+        }
+    }
+
+    /// The median and the worst times.
+    #[must_use]
+    pub fn finish(self) -> Vec<VoteTimes> {
+        let rows = self.votes.into_iter().map(|(key, samples)| {
+            let (vote, title) = key.unzip();
+            VoteTimes {
+                vote,
+                title: title.unwrap_or_else(|| "All votes".to_owned()),
+                to_decide: Spread::of(samples.to_decide),
+                to_stop: Spread::of(samples.to_stop),
+            }
+        });
+        rows.collect()
+    }
+}
+
+/// How long the slowest member went on allowing the model; `None` if one never stopped.
+fn longest(stop: &StopReport) -> Option<u64> {
+    stop.members
+        .iter()
+        .try_fold(0, |longest, member| Some(member.seconds?.max(longest)))
+}
+
+impl Spread {
+    fn of(mut samples: Vec<Sample>) -> Option<Self> {
+        samples.sort_by_key(|sample| sample.seconds.unwrap_or(u64::MAX));
+        let worst = samples.last()?;
+        Some(Self {
+            median_seconds: samples[samples.len() / 2].seconds,
+            worst_seconds: worst.seconds,
+            worst_seed: worst.seed,
+            never: samples
+                .iter()
+                .filter(|sample| sample.seconds.is_none())
+                .count(),
+            count: samples.len(),
+        })
+    }
+}
+
+impl fmt::Display for Spread {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = |seconds: Option<u64>| seconds.map_or_else(|| "never".to_owned(), in_words);
+        write!(
+            f,
+            "median {}, worst {} (seed {})",
+            words(self.median_seconds),
+            words(self.worst_seconds),
+            self.worst_seed
+        )?;
+        if self.never > 0 {
+            write!(f, "; never in {} of {}", self.never, self.count)?;
+        }
+        Ok(())
+    }
+}
+
+impl fmt::Display for VoteTimes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.title)?;
+        if let Some(spread) = &self.to_decide {
+            write!(f, "\n  time to decide: {spread}")?;
+        }
+        if let Some(spread) = &self.to_stop {
+            write!(f, "\n  time to stop:   {spread}")?;
+        }
+        Ok(())
+    }
+}
