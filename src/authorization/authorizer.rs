@@ -11,7 +11,7 @@ use super::{
     Answer, Block, CLOCK_TOLERANCE, DroppedDecision, Fault, LocalDenial, Question, Role, Snapshot,
     Unavailable, before, elapsed,
 };
-use crate::recorded::{LedgerError, LedgerView};
+use crate::recorded::{LedgerError, LedgerView, reading_pages};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
 use crate::rules::kind::GrantKind;
@@ -123,7 +123,7 @@ impl Authorizer {
         question: Question<'_>,
         at: Timestamp,
     ) -> Result<Answer, Unavailable> {
-        let answer = self.best_answer(question, at);
+        let answer = reading_pages(|| self.best_answer(question, at)).map_err(Arc::new)?;
         let is_stopped_here = |answer: &Answer| {
             matches!(
                 answer.local_denial,

@@ -233,6 +233,18 @@ impl PinnedHeads {
         self.dir.join("snapshots").join(name.to_string())
     }
 
+    /// Removes the snapshots whose ledgers are gone. Their pinned heads stay, to notice an older copy in their place.
+    #[doc(hidden)]
+    pub fn remove_abandoned_snapshots(&self) {
+        let dir = self.dir.join("snapshots");
+        for name in files::list(&dir).unwrap_or_default() {
+            if name.parse::<Digest>().is_ok() {
+                // One that can't be removed only takes space.
+                let _ = SnapshotDir(dir.join(name)).remove_if_abandoned();
+            }
+        }
+    }
+
     fn ledger_file(&self, ledger: LedgerId) -> PathBuf {
         self.dir.join("ledgers").join(format!("{ledger}.json"))
     }

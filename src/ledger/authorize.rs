@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::live::LiveView;
-use super::{Ledger, LedgerError, LedgerView};
+use super::{Ledger, LedgerError, LedgerView, reading_pages};
 use crate::authorization::{
     Answer, Authorizer, HeadError, PinnedHead, PinnedHeads, Question, Snapshot, Unavailable,
 };
@@ -13,7 +13,8 @@ use crate::values::time::{Seconds, Timestamp};
 type Shared<T> = Result<T, Arc<LedgerError>>;
 
 impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
-    /// Decides whether a subject may act now.
+    /// Decides whether a subject may act now, by the files as they are. `Node::authorize` in `althing-hosting` also
+    /// has the safeguards that [a `Ledger` lacks](Self).
     ///
     /// # Errors
     /// [`Unavailable`] if this installation can't tell. Treat that as a denial.
@@ -86,7 +87,17 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         &self,
         refresh: impl FnMut() -> bool + Send + 'static,
     ) -> Result<(), LedgerError> {
-        Ok(self.live().refresh_with(refresh)?)
+        self.refresh_since(self.now(), refresh)
+    }
+
+    /// As [`refresh_with`](Self::refresh_with), for a cache that was last known to be complete at `as_of`.
+    #[doc(hidden)]
+    pub fn refresh_since(
+        &self,
+        as_of: Timestamp,
+        refresh: impl FnMut() -> bool + Send + 'static,
+    ) -> Result<(), LedgerError> {
+        Ok(self.live().refresh_with(as_of, refresh)?)
     }
 
     /// The time by this ledger's clock.
@@ -125,9 +136,8 @@ impl<S: Storage> LiveView<S> {
     ) -> Shared<(Arc<LedgerView>, Arc<Snapshot>)> {
         let facts = self.monitor.facts().map_err(LedgerError::from)?;
         let view = view(self)?;
-        let local =
-            self.monitor
-                .snapshot(&facts, &view, &self.files, self.options.verifier.as_ref());
+        let verifier = self.options.verifier.as_ref();
+        let local = reading_pages(|| self.monitor.snapshot(&facts, &view, &self.files, verifier))?;
         Ok((view, local))
     }
 
@@ -146,13 +156,10 @@ impl<S: Storage> LiveView<S> {
         let (view, local) = self.snapshot(view)?;
         let now = (self.options.clock)();
         let now = earliest.map_or(now, |earliest| earliest.max(now));
-        Ok(Authorizer::new(
-            view,
-            local,
-            now,
-            self.cached_at(now),
-            |view, until| self.settled(view, until),
-        ))
+        let settle = |view: &LedgerView, until| self.settled(view, until);
+        Ok(reading_pages(|| {
+            Authorizer::new(view, local, now, self.cached_at(now), settle)
+        })?)
     }
 
     /// Refuses a write that would fork the group's history: on a replica or a copy, or after a rollback.

@@ -33,6 +33,9 @@ use crate::values::time::{Seconds, Timestamp};
 
 /// A handle to a group's ledger. It answers checks, streams entries and records commands.
 ///
+/// **A service should open a `Node`**, from the crate `althing-hosting`. By itself, a `Ledger` follows no host, hears of
+/// no stop from peers, notices no rollback unless you [`pin`](Self::pin) it, and signs without a plan's safeguards.
+///
 /// Clones share one ledger and can be used from any thread. A read sees every write that was acknowledged before it,
 /// including those of other processes, and never waits for a writer. One thread handles all submissions: it commits the
 /// queued ones in one durable write, and releases the write lock between writes.
@@ -71,7 +74,8 @@ enum Queue {
 pub struct LedgerOptions {
     /// The timeout for the write lock.
     pub wait: LockTimeout,
-    /// The signature verifier.
+    /// Verifies the signatures in entries. Pinned heads and snapshots remember what it accepted, so a verifier that
+    /// accepts more than the default needs a state directory of its own.
     pub verifier: SharedVerifier,
     /// A head up to which this machine has already verified signatures, so that they are skipped. It also acts as a
     /// pinned head: a ledger that lacks it allows nothing and refuses submissions.
@@ -361,9 +365,11 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         running.join();
     }
 
-    /// Refuses further submissions. The writer thread exits once its queue is empty.
+    /// Refuses further submissions, and ends every subscription once it has delivered what is recorded. The writer
+    /// thread exits once its queue is empty.
     pub fn close(&self) {
         *self.queue() = Queue::Closed;
+        self.0.live.close();
     }
 
     /// Why the ledger can't be written to; `None` if no problem is known.

@@ -20,7 +20,7 @@ use std::time::{Duration, Instant};
 use super::threads::Threads;
 use super::time_control::TimeControl;
 use super::trouble::WriteTrouble;
-use super::{LedgerError, LedgerOptions, LedgerView, LedgerWriter};
+use super::{LedgerError, LedgerOptions, LedgerView, LedgerWriter, reading_pages};
 use crate::authorization::Monitor;
 use crate::chain::line::Head;
 use crate::rules::State;
@@ -53,6 +53,7 @@ pub(super) struct LiveView<S: Storage> {
     /// A state beyond the entry that is named, with what was due since.
     settled: Mutex<Option<(Head, Arc<State>)>>,
     changed: Condvar,
+    is_closed: AtomicBool,
     /// True if the writer has its turn, and has shown what others wrote before it.
     is_our_turn: AtomicBool,
     /// True if the files are a copy. They don't tell what others wrote then; the writer fetches it.
@@ -85,6 +86,7 @@ impl<S: Storage> LiveView<S> {
             view: Mutex::default(),
             settled: Mutex::default(),
             changed: Condvar::new(),
+            is_closed: AtomicBool::new(false),
             is_our_turn: AtomicBool::new(false),
             is_copy: AtomicBool::new(false),
             as_of: Mutex::new(Instant::now()),
@@ -163,7 +165,9 @@ impl<S: Storage> LiveView<S> {
         }
         let now = Instant::now();
         if let Some(last) = self.last().filter(|_| !self.is_our_turn.load(SeqCst)) {
-            match last.read_on(&self.files, self.options.verifier.as_ref()) {
+            match reading_pages(|| last.read_on(&self.files, self.options.verifier.as_ref()))
+                .flatten()
+            {
                 // The writer may have published more meanwhile.
                 Ok(Some(next)) => self.publish(next, Bookmark::is_behind),
                 Ok(None) => {}
@@ -205,12 +209,13 @@ impl<S: Storage> LiveView<S> {
     /// Calls `refresh` on a thread of its own until this view is dropped.
     pub(super) fn refresh_with(
         self: &Arc<Self>,
+        as_of: Timestamp,
         mut refresh: impl FnMut() -> bool + Send + 'static,
     ) -> std::io::Result<()>
     where
         S: Send + Sync + 'static,
     {
-        *lock(&self.refreshed) = Some((self.options.clock)());
+        *lock(&self.refreshed) = Some(as_of);
         let live = Arc::downgrade(self);
         let (stop, stopped) = channel();
         lock(&self.refreshers).push(stop);
@@ -312,11 +317,23 @@ impl<S: Storage> LiveView<S> {
         lock(&self.as_of).elapsed()
     }
 
-    /// Waits until the view goes beyond entry `seq`, but no longer than `patience`.
+    /// Ends the subscriptions.
+    pub(super) fn close(&self) {
+        // Under the lock, so that no subscriber goes to sleep in between.
+        let _view = lock(&self.view);
+        self.is_closed.store(true, SeqCst);
+        self.changed.notify_all();
+    }
+
+    pub(super) fn is_closed(&self) -> bool {
+        self.is_closed.load(SeqCst)
+    }
+
+    /// Waits until the view goes beyond entry `seq` or is closed, but no longer than `patience`.
     pub(super) fn wait_beyond(&self, seq: u64, patience: Duration) {
         let view = lock(&self.view);
         let is_there = |view: &mut Option<Arc<LedgerView>>| {
-            view.as_ref().is_none_or(|view| view.head.seq <= seq)
+            !self.is_closed() && view.as_ref().is_none_or(|view| view.head.seq <= seq)
         };
         drop(self.changed.wait_timeout_while(view, patience, is_there));
     }

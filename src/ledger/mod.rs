@@ -22,7 +22,7 @@ pub use crate::recorded::history::replay_on_all_cores;
 pub use crate::recorded::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};
 pub use crate::recorded::{LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock, proofs};
 #[doc(hidden)]
-pub use crate::recorded::{OnProgress, Progress, ViewLoader};
+pub use crate::recorded::{OnProgress, Progress, ViewLoader, reading_pages};
 pub use handle::{Ledger, LedgerObserver, LedgerOptions};
 pub use moment::Moment;
 pub use subscription::Subscription;

@@ -13,7 +13,7 @@ use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
 use super::live::LiveView;
-use super::{Ledger, LedgerError};
+use super::{Ledger, LedgerError, reading_pages};
 use crate::authorization::{Authorizer, Role, was_dropped};
 use crate::chain::entry::Entry;
 use crate::chain::line::{Head, Line};
@@ -28,7 +28,8 @@ const LOOK: Duration = Duration::from_millis(200);
 
 /// A stream of the entries after a known head: first those already recorded, then new ones.
 ///
-/// Iterating blocks until the next entry, and ends at the first error. Store the [head](Entry::head) of the last entry
+/// Iterating blocks until the next entry, and ends at the first error or when the ledger is
+/// [closed](Ledger::close). Store the [head](Entry::head) of the last entry
 /// that you processed: a subscription from it resumes there, and fails on a different history. A replica that has yet
 /// to receive that entry waits for it.
 ///
@@ -64,7 +65,7 @@ impl Deadlines {
         let has_just_failed = self
             .attempt
             .is_some_and(|(last, at)| last == head && at.elapsed() < RETRY);
-        if has_just_failed || (self.record)().is_none() {
+        if has_just_failed || !matches!(reading_pages(&self.record), Ok(Some(()))) {
             return false;
         }
         self.attempt = Some((head, Instant::now()));
@@ -140,9 +141,19 @@ impl<S: Storage> Subscription<S> {
     ///
     /// # Errors
     /// [`LedgerError`] if the ledger can't be read, or no longer contains the last entry seen.
+    /// [`LedgerError::Closed`] after the last entry of a closed ledger.
     pub fn next_within(&mut self, patience: Duration) -> Result<Option<Entry>, Arc<LedgerError>> {
         let start = Instant::now();
-        while self.read.is_empty() && !self.read_on()? {
+        while self.read.is_empty() {
+            // Read first, so that no entry from before the closing is missed.
+            let is_closed = self.live.is_closed();
+            if self.read_on()? {
+                break;
+            }
+            if is_closed {
+                return Err(LedgerError::Closed.into());
+            }
+
             if self
                 .deadlines
                 .as_mut()
@@ -225,6 +236,7 @@ impl<S: Storage> Iterator for Subscription<S> {
             match self.next_within(Duration::from_secs(3_600)) {
                 Ok(None) => {}
                 Ok(Some(entry)) => return Some(Ok(entry)),
+                Err(error) if matches!(*error, LedgerError::Closed) => return None,
                 Err(error) => {
                     self.has_failed = true;
                     return Some(Err(error));

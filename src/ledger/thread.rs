@@ -51,7 +51,13 @@ pub(super) fn start<S: Storage + Send + Sync + 'static>(
     jobs: Receiver<Job>,
 ) -> io::Result<()> {
     let threads = Arc::clone(&live.threads);
-    let run = move || WriterThread::new(writer, live).run(&jobs);
+    let run = move || {
+        let mut thread = WriterThread::new(writer, live);
+        // The writer decides on a copy of its state, so a lost page abandons only the jobs in hand.
+        while super::reading_pages(|| thread.run(&jobs)).is_err() {
+            thread.release();
+        }
+    };
     threads.spawn("writer", run)
 }
 

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use super::history::{Start, replay_if_good, replay_on_all_cores};
 use super::progress::{OnProgress, Progress, Watched, Watcher};
-use super::snapshot::{Manifest, Rebuild, SnapshotDir, measure};
+use super::snapshot::{Manifest, Rebuild, SnapshotDir, measure, reading_pages};
 use super::{LedgerError, LedgerView, SharedVerifier};
 use crate::chain::line::Head;
 use crate::replay::ReplayResult;
@@ -46,6 +46,17 @@ impl ViewLoader {
             is_read_only: false,
             on_progress: None,
         }
+    }
+
+    /// What verifies the signatures in entries.
+    #[must_use]
+    pub fn verifier(&self) -> SharedVerifier {
+        SharedVerifier::clone(&self.verifier)
+    }
+
+    /// Replaces that.
+    pub fn set_verifier(&mut self, verifier: SharedVerifier) {
+        self.verifier = verifier;
     }
 
     /// Keeps the snapshot in `dir`, which only this user may be able to write to.
@@ -117,7 +128,8 @@ impl ViewLoader {
             let tail = Watched::new(reader.reader_behind(offset), tail_bytes, watcher);
             let checked = checked.filter(|checked| checked.seq > manifest.head.seq);
             let start = Start::After(replayed, offset);
-            replayed = replay_if_good(start, tail, self.verifier.as_ref(), checked)?;
+            let replay = || replay_if_good(start, tail, self.verifier.as_ref(), checked);
+            replayed = reading_pages(replay).ok()??;
         }
         let bookmark = reader.bookmark(&self.dir).ok()?;
         if *bookmark.head() != replayed.head {
@@ -199,7 +211,7 @@ impl ViewLoader {
         if view.head.seq < INTERVAL {
             self.discard();
         } else if let Some(snapshot) = self.writable() {
-            let _ = snapshot.create(view, &self.files(), stamps);
+            let _ = reading_pages(|| snapshot.create(view, &self.files(), stamps));
         }
     }
 

@@ -3,19 +3,23 @@
 //! ```text
 //! manifest   its SHA-256, then JSON: the version, the entry, the first page, and the segments' stamps
 //! pages      the state; a later snapshot appends the pages that have changed
-//! lock       held while either is written
+//! origin     the path of the ledger directory, to tell when that is gone
+//! lock       held while any of them is written
 //! ```
 //!
 //! The manifest is replaced after the pages are written, so a writer that is killed leaves the snapshot before, or none.
 //! Nothing is synced: whatever a power loss damages fails its hash.
 
+mod lost;
 mod pages;
 
 use std::fs::File;
 use std::io::{self, Write as _};
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -31,6 +35,7 @@ use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;
 use crate::values::merkle::MerkleAccumulator;
 use crate::values::time::Timestamp;
+pub use lost::reading_pages;
 pub(super) use pages::{PageFile, Rebuild, measure};
 
 /// Raise the number when anything in the state or its encoding changes between two releases.
@@ -41,7 +46,11 @@ const MAX_MANIFEST_BYTES: u64 = 256 << 20;
 
 const MANIFEST: &str = "manifest";
 const PAGES: &str = "pages";
+const ORIGIN: &str = "origin";
 const LOCK: &str = "lock";
+
+/// Snapshots of earlier versions don't name their ledger, so they count as abandoned once they are this old.
+const UNNAMED_LIFETIME: Duration = Duration::from_secs(30 * 24 * 3_600);
 
 /// What a snapshot is of.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -138,6 +147,8 @@ impl SnapshotDir {
         let place = place_of(view, ledger)?;
         let _lock = self.lock()?;
         self.check_room(place.offset())?;
+        let origin = std::path::absolute(files::resolve(ledger.dir()))?;
+        self.replace(ORIGIN, |file| file.write_all(origin.as_os_str().as_bytes()))?;
         let state = self.replace(PAGES, |file| pages::write_all(file, &view.state))?;
         self.write_manifest(&Manifest::new(view, place, state, stamps))
     }
@@ -174,6 +185,26 @@ impl SnapshotDir {
     pub(crate) fn discard(&self) -> io::Result<()> {
         files::remove_if_there(&self.0.join(MANIFEST))?;
         files::remove_if_there(&self.0.join(PAGES))
+    }
+
+    /// Removes this directory if its ledger is gone.
+    pub(crate) fn remove_if_abandoned(&self) -> io::Result<()> {
+        let is_abandoned = match files::read_if_there(&self.0.join(ORIGIN), 4_096)? {
+            Some(origin) => !Path::new(&origin).try_exists()?,
+            None => {
+                let changed = files::examine_dir(&self.0)?.modified()?;
+                changed.elapsed().is_ok_and(|age| age > UNNAMED_LIFETIME)
+            }
+        };
+        if !is_abandoned {
+            return Ok(());
+        }
+
+        let _lock = self.lock()?;
+        for name in files::list(&self.0)? {
+            files::remove(&self.0.join(name))?;
+        }
+        Ok(rustix::fs::rmdir(&self.0)?)
     }
 
     /// Fails at once if another process is writing, since its snapshot is as good.

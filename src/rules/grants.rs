@@ -343,7 +343,8 @@ impl Grants {
 
     /// Returns whether `subject` may act in `context` at `at`, and why (CON-20).
     ///
-    /// [Deadlines](super::State::settled) must have been applied up to `at`, which may be in the past.
+    /// [Deadlines](super::State::settled) must have been applied up to `at`, which may be in the past. This knows
+    /// only the ledger, and nothing of blocks, pending stops or freshness, so a service should ask `Node::authorize`.
     #[must_use]
     pub fn check(
         &self,

@@ -40,6 +40,9 @@ pub(crate) struct Page {
 pub(crate) trait PageSource: Send + Sync + UnwindSafe + RefUnwindSafe {
     /// Returns the page with this hash, from wherever it can still be had.
     fn page(&self, wanted: &PageRef) -> Option<Page>;
+
+    /// Abandons the computation that needs a lost page, because any value in its place could give a wrong answer.
+    fn abandon(&self) -> !;
 }
 
 /// Takes the pages of a snapshot, children first.
@@ -112,15 +115,11 @@ pub(super) struct OnDemand<T> {
 }
 
 impl<T> OnDemand<T> {
-    #[allow(
-        clippy::panic,
-        reason = "any value in its place could be a wrong answer"
-    )]
     fn load(&self) -> Arc<T> {
         let page = self.source.page(&self.page);
         match page.and_then(|page| (self.decode)(&page, &self.source)) {
             Some(value) => Arc::new(value),
-            None => panic!("the snapshot and the ledger are both damaged: run `althing verify`"),
+            None => self.source.abandon(),
         }
     }
 }

@@ -394,7 +394,7 @@ fn a_damaged_snapshot_changes_no_answer_and_is_replaced() {
 }
 
 #[test]
-#[should_panic = "the snapshot and the ledger are both damaged"]
+#[should_panic = "the snapshot is damaged, and the ledger can't be read"]
 fn a_proposal_that_can_be_had_from_nowhere_is_never_unknown() {
     let long = Long::new(20);
     let view = loader(long.path()).resume(None).unwrap();

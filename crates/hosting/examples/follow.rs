@@ -4,8 +4,11 @@
 
 #![allow(clippy::disallowed_methods, reason = "a program reads its arguments")]
 
-use althing::{Context, GrantKind};
-use althing_hosting::Follower;
+use std::path::Path;
+
+use althing::Context;
+use althing::authorization::PinnedHeads;
+use althing_hosting::Node;
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     let args: Vec<String> = std::env::args().collect();
@@ -15,12 +18,20 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     };
     let model = model.parse()?;
 
-    let follower = Follower::builder(dir).host(url).token(token).start()?;
-    let ledger = follower.ledger();
-    let mut entries = ledger.subscribe(ledger.view()?.head);
+    let builder =
+        Node::builder(dir).pinned_heads(PinnedHeads::new(Path::new(dir).with_extension("state")));
+    // Only the first start needs the host.
+    let node = if Path::new(dir).join("ledger").exists() {
+        builder.open()?
+    } else {
+        builder.join(url, Some(&token))?
+    };
+    let _follower = node.follow()?;
+
+    let mut entries = node.events(node.ledger().view()?.head);
     loop {
-        match ledger.check(GrantKind::Model, &model, &Context::default()) {
-            Ok(verdict) => println!("{model}: {}", verdict.reason),
+        match node.authorize(&model, &Context::default()) {
+            Ok(answer) => println!("{model}: {}", answer.reason()),
             Err(error) => println!("{model}: denied, because {error}"),
         }
         entries.next().transpose()?;

@@ -8,6 +8,7 @@ mod builder;
 mod cluster;
 mod confirm;
 pub(crate) mod cosigning;
+mod database;
 mod election;
 mod error;
 mod exchange;
@@ -42,7 +43,7 @@ use althing::authorization::{
     Answer, Authorizer, HeadError, Installation, Question, Role, Unavailable,
 };
 use althing::ledger::past::{AsOf, NoSuchPoint};
-use althing::ledger::{LedgerView, Moment};
+use althing::ledger::{LedgerView, Moment, reading_pages};
 use althing::side_files::CLUSTER;
 use althing::storage::Upstream;
 use althing::{Context, Head, Ledger, SubjectName, Subscription, Timestamp};
@@ -125,7 +126,11 @@ impl Node {
     /// If the answer is unavailable, or the name is both a model's and an agent's. Treat that as a denial.
     pub fn authorize(&self, name: &SubjectName, context: &Context) -> Result<Answer, NodeError> {
         let authorizer = self.authorizer()?;
-        let (kind, subject) = name.actor(authorizer.state())?;
+        // Another process may have written what this answer rests on.
+        self.pin_if_new();
+
+        let actor = reading_pages(|| name.actor(authorizer.state()));
+        let (kind, subject) = actor.map_err(|lost| Unavailable::from(Arc::new(lost)))??;
         Ok(authorizer.authorize(Question::new(kind, &subject, context).with_delegations())?)
     }
 
@@ -176,8 +181,8 @@ impl Node {
         self.local().role()
     }
 
-    /// Verifies that the ledger continues the heads that were pinned for it, and pins the current one. Syncs, writes
-    /// and a [`Follower`](crate::Follower) do this too, but don't fail for it.
+    /// Verifies that the ledger continues the heads that were pinned for it, and pins the current one. Opening, syncing,
+    /// writing and [`authorize`](Self::authorize) do this too, but don't fail for it.
     ///
     /// # Errors
     /// After a [rollback](HeadError::is_rollback), grants are unavailable until the ledger has caught up.
@@ -196,6 +201,22 @@ impl Node {
             Err(error) if error.is_rollback() && restored::is_waiting(self.dir()) => Ok(()),
             pinned => pinned,
         }
+    }
+
+    /// Pins the last view, without the wait for a snapshot that [`pin`](Self::pin) may add.
+    fn pin_if_new(&self) {
+        let (Some(pins), Some(view)) = (&self.pins, self.ledger.last_view()) else {
+            return;
+        };
+        if !self.options.is_offline {
+            lock(pins).advance_once(view.head, &self.ledger, self.dir());
+        }
+    }
+
+    /// Ends every stream of [`events`](Self::events) once it has delivered what is recorded, and records nothing more.
+    /// Drop the [`Follower`](crate::Follower) too.
+    pub fn close(&self) {
+        self.ledger.close();
     }
 
     /// The random id of this server process.
@@ -262,6 +283,7 @@ impl Node {
     }
 
     fn into_shared(self) -> Arc<Self> {
+        self.pin_if_new();
         let node = Arc::new(self);
         node.this.get_or_init(|| Arc::downgrade(&node));
         node

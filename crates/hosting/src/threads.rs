@@ -4,11 +4,13 @@
 //! shut down, which aborts the process.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use crate::lock;
+use althing::ledger::reading_pages;
 
 pub(crate) fn sleep(duration: Duration) {
     thread::sleep(duration);
@@ -165,6 +167,24 @@ impl Threads {
         self.handles.retain(|handle| !handle.is_finished());
         self.handles.push(thread.spawn(move || run(&signal))?);
         Ok(())
+    }
+
+    /// As [`spawn`](Self::spawn), but starts `run` again if it is abandoned for a lost page of the snapshot. A node that
+    /// recovered without its follower would never hear of a revocation.
+    pub(crate) fn spawn_lasting(
+        &mut self,
+        name: &str,
+        run: impl Fn(&StopSignal) + Send + 'static,
+    ) -> io::Result<()> {
+        self.spawn(name, move |signal| {
+            // On a scoped thread a lost page is an ordinary panic, which is passed on to this one.
+            let attempt = || catch_unwind(AssertUnwindSafe(|| reading_pages(|| run(signal))));
+            while !matches!(attempt(), Ok(Ok(()))) {
+                if !signal.pause(Duration::from_secs(1)) {
+                    break;
+                }
+            }
+        })
     }
 
     /// Tells the threads to end, without waiting for them.

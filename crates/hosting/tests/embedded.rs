@@ -15,11 +15,11 @@ use std::time::Duration;
 
 use althing::authorization::{Installation, PinnedHeads};
 use althing::ledger::LedgerOptions;
-use althing::testing::{TestGroup, actions};
+use althing::testing::{StandInVerifier, TestGroup, actions};
 use althing::{Command, Context, Decision, Digest, Head, Seconds, Subscription, Timestamp};
-use althing_hosting::Node;
 use althing_hosting::internal::BackgroundReplay;
 use althing_hosting::testing::TestNode;
+use althing_hosting::{Node, NodeError};
 
 const SEGMENT: &str = "ledger/00000000000000000001.jsonl";
 
@@ -183,4 +183,110 @@ fn a_background_replay_that_fails_makes_the_node_unavailable_and_discards_the_sn
     assert!(!ended.recv().unwrap());
     assert_eq!(is_allowed(host.node()), None);
     assert!(!manifest.exists());
+}
+
+/// A host in `root` with enough entries for a snapshot.
+fn install_long_group(root: &Path) {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    for model in ["a", "b", "c", "d", "e", "f", "triage"] {
+        group.pass(&[0, 1], actions::authorize(model));
+    }
+    drop(group.install(root));
+}
+
+#[test]
+fn a_damaged_snapshot_makes_a_node_unavailable_until_its_ledger_returns() {
+    let root = tempfile::tempdir().unwrap();
+    install_long_group(root.path());
+    let dir = root.path().join("ledger");
+    let heads = PinnedHeads::new(root.path().join("state"));
+    let open = || {
+        Node::builder(&dir)
+            .pinned_heads(heads.clone())
+            .open()
+            .unwrap()
+    };
+
+    // The first case needs a lost page to prepare the answer, and the second only to find the grant.
+    for is_warm in [false, true] {
+        drop(open());
+        let node = open();
+        if is_warm {
+            node.authorizer().unwrap();
+        }
+        fs::write(heads.snapshot_dir(&dir).join("pages"), "").unwrap();
+        fs::rename(dir.join("ledger"), root.path().join("away")).unwrap();
+        for name in ["triage", "urn:model:triage"] {
+            let answer = node.authorize(&name.parse().unwrap(), &Context::default());
+            assert!(
+                matches!(answer, Err(NodeError::Unavailable(_))),
+                "{answer:?}"
+            );
+        }
+
+        fs::rename(root.path().join("away"), dir.join("ledger")).unwrap();
+        let recovered = (0..3_000).find_map(|_| {
+            std::thread::sleep(Duration::from_millis(10));
+            is_allowed(&node)
+        });
+        assert_eq!(recovered, Some(true));
+    }
+}
+
+#[test]
+fn opening_a_node_removes_the_snapshots_whose_ledgers_are_gone() {
+    let state = tempfile::tempdir().unwrap();
+    let heads = PinnedHeads::new(state.path());
+    let open_new = || {
+        let root = tempfile::tempdir().unwrap();
+        install_long_group(root.path());
+        let dir = root.path().join("ledger");
+        Node::builder(&dir)
+            .pinned_heads(heads.clone())
+            .open()
+            .unwrap();
+        (root, heads.snapshot_dir(&dir))
+    };
+
+    let (_root, kept) = open_new();
+    let (_, abandoned) = open_new();
+    assert!(abandoned.exists());
+    open_new();
+    assert!(kept.exists() && !abandoned.exists());
+}
+
+#[test]
+fn closing_a_node_ends_its_subscriptions_after_the_last_entry() {
+    let host = TestNode::of(&undecided());
+    let head = host.node().ledger().view().unwrap().head;
+    let (sender, counted) = channel();
+    let events = host.node().events(Head::GENESIS);
+    std::thread::spawn(move || sender.send(events.map(Result::unwrap).last()));
+
+    host.node().close();
+    let last = counted.recv_timeout(Duration::from_secs(60)).unwrap();
+    assert_eq!(last.unwrap().head(), head);
+    let closed = host
+        .node()
+        .events(head)
+        .next_within(Duration::ZERO)
+        .unwrap_err();
+    assert_eq!(closed.code(), "ledger.closed");
+}
+
+#[test]
+fn a_node_verifies_entries_with_the_given_verifier() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("ledger")).unwrap();
+    fs::write(dir.path().join(SEGMENT), undecided().bytes()).unwrap();
+    assert!(Node::builder(dir.path()).open().is_err());
+
+    let options = LedgerOptions {
+        verifier: Arc::new(StandInVerifier),
+        ..LedgerOptions::default()
+    };
+    Node::builder(dir.path())
+        .ledger_options(options)
+        .open()
+        .unwrap();
 }

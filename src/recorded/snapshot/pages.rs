@@ -1,12 +1,19 @@
 //! The file of pages. Each is its content, the locations of its children, and the length of the content.
 
+#![allow(
+    clippy::disallowed_types,
+    clippy::disallowed_methods,
+    reason = "a failed repair is retried after a pause"
+)]
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::os::unix::fs::FileExt as _;
 use std::panic::AssertUnwindSafe;
 use std::path::Path;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Instant;
 
 use crate::rules::State;
 use crate::rules::paged::{Location, Page, PageRef, PageSink, PageSource, write_page};
@@ -26,6 +33,8 @@ pub(crate) struct PageFile {
     /// It is only called to fill `rebuilt`, which a panic leaves empty.
     rebuild: AssertUnwindSafe<Rebuild>,
     rebuilt: OnceLock<InMemory>,
+    /// When to try again after a failed replay. It is held during a replay.
+    retry_at: Mutex<Option<Instant>>,
 }
 
 impl PageFile {
@@ -35,6 +44,7 @@ impl PageFile {
             file,
             rebuild: AssertUnwindSafe(rebuild),
             rebuilt: OnceLock::new(),
+            retry_at: Mutex::default(),
         })
     }
 
@@ -59,6 +69,24 @@ impl PageFile {
         (Digest::of(&content) == wanted.hash).then_some(Page { content, children })
     }
 
+    /// The same entries give the same state, and so pages with the same hashes.
+    fn rebuilt(&self) -> Option<&InMemory> {
+        let mut retry_at = self.retry_at.lock().unwrap_or_else(PoisonError::into_inner);
+        let started = Instant::now();
+        if self.rebuilt.get().is_some() || retry_at.is_some_and(|at| started < at) {
+            return self.rebuilt.get();
+        }
+
+        let Some(state) = (self.rebuild.0)() else {
+            // A ledger that is damaged near its end must not be replayed for every question.
+            *retry_at = Some(started + started.elapsed() * 5);
+            return None;
+        };
+        let mut pages = InMemory::default();
+        write_page::<State>(&state, &mut pages);
+        Some(self.rebuilt.get_or_init(|| pages))
+    }
+
     /// Returns whether `path` still names this file, and no damage has been found in it.
     pub(super) fn is_intact_at(&self, path: &Path) -> io::Result<bool> {
         Ok(self.rebuilt.get().is_none() && is_same_file(&self.file, path)?)
@@ -70,15 +98,11 @@ impl PageSource for PageFile {
         if let Some(page) = self.read(wanted) {
             return Some(page);
         }
-        // The same entries give the same state, and so pages with the same hashes.
-        let rebuilt = self.rebuilt.get_or_init(|| {
-            let mut pages = InMemory::default();
-            if let Some(state) = (self.rebuild.0)() {
-                write_page::<State>(&state, &mut pages);
-            }
-            pages
-        });
-        rebuilt.0.get(&wanted.hash).cloned()
+        self.rebuilt()?.0.get(&wanted.hash).cloned()
+    }
+
+    fn abandon(&self) -> ! {
+        super::lost::abandon()
     }
 }
 

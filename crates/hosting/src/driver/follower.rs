@@ -9,14 +9,14 @@ use zeroize::Zeroizing;
 
 use super::relay;
 use crate::error::CopyError;
-use crate::node::{Node, NodeBuilder, NodeError};
+use crate::node::{Node, NodeBuilder, NodeError, SyncOptions};
 use crate::store::place::followed_host;
 use crate::store::statements::dropped_statements;
 use crate::threads::{StopSignal, Threads};
 use crate::transport::connection::{Connection, HostError};
 use althing::authorization::{Installation, Role};
 use althing::values::time::Seconds;
-use althing::{Command, Entry, KeyStore, Ledger, LedgerId};
+use althing::{Command, Entry, KeyStore, Ledger, LedgerId, Timestamp};
 
 /// The longest time between two syncs. New entries end the wait at once.
 const HEARTBEAT: Duration = Duration::from_secs(5);
@@ -61,7 +61,8 @@ pub struct FollowerBuilder {
 }
 
 impl Follower {
-    /// Prepares to follow into the directory `dir`, which need not exist.
+    /// Prepares to follow into the directory `dir`, which need not exist. Such a follower pins no head, so it notices no
+    /// rollback, and replays everything when it starts. [`NodeBuilder::join`] can do both.
     pub fn builder(dir: impl AsRef<Path>) -> FollowerBuilder {
         FollowerBuilder {
             dir: dir.as_ref().to_owned(),
@@ -134,7 +135,7 @@ impl FollowerBuilder {
     /// replica starts even while its host is down.
     pub fn start(self) -> Result<Follower, CopyError> {
         self.open()
-            .and_then(|node| node.follow())
+            .and_then(|node| node.start_following(node.ledger().now(), |_| {}))
             .map_err(NodeError::into_copy_error)
     }
 
@@ -183,7 +184,10 @@ impl FollowerBuilder {
 }
 
 impl Node {
-    /// Keeps this node up to date in the background, until the result is dropped.
+    /// Catches up with the group, and then keeps this node up to date in the background until the result is dropped.
+    ///
+    /// It waits about two seconds for a silent host. A failure to catch up is no error: it shows in the
+    /// [health](althing::authorization::Authorizer::health), and freshness limits apply.
     ///
     /// # Errors
     /// If no thread can be started.
@@ -199,13 +203,34 @@ impl Node {
         self: &Arc<Self>,
         warn: impl Fn(&str) + Send + 'static,
     ) -> Result<Follower, NodeError> {
+        let started = self.ledger().now();
+        let cached_at = match (self.fetch_database(), self.ledger().last_view()) {
+            (Err(_), Some(view)) => view.state.now,
+            _ => started,
+        };
+
+        // Without this, the first answers would miss what was revoked while the program was down. The follower's first
+        // round meets any failure again, and reports it.
+        let _ = self.sync_with(SyncOptions {
+            is_brief: true,
+            asks_everyone: false,
+        });
+        self.start_following(cached_at, warn)
+    }
+
+    /// Starts the threads, for a caller that has synced already. `cached_at` is when it read the database, if any.
+    pub(crate) fn start_following(
+        self: &Arc<Self>,
+        cached_at: Timestamp,
+        warn: impl Fn(&str) + Send + 'static,
+    ) -> Result<Follower, NodeError> {
         let mut threads = Threads::default();
         if !self.is_offline() {
-            self.follow_database()?;
+            self.follow_database(cached_at)?;
             let node = Arc::clone(self);
-            threads.spawn("follower", move |signal| run(&node, signal, &warn))?;
+            threads.spawn_lasting("follower", move |signal| run(&node, signal, &warn))?;
             let node = Arc::clone(self);
-            threads.spawn("relay", move |signal| relay::run(node, signal))?;
+            threads.spawn_lasting("relay", move |signal| relay::run(Arc::clone(&node), signal))?;
         }
         Ok(Follower {
             threads,

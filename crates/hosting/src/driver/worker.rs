@@ -99,11 +99,13 @@ impl BackgroundWorker {
     }
 
     fn begin(&self, is_server: bool) -> Result<Work, NodeError> {
-        let follower = (!is_server).then(|| self.node.follow()).transpose()?;
+        let follower = (!is_server)
+            .then(|| self.node.start_following(self.node.ledger().now(), |_| {}))
+            .transpose()?;
         let node = Arc::clone(&self.node);
         let warn = Arc::clone(&self.warn);
         let mut confirming = Threads::default();
-        confirming.spawn("leases", move |signal| run(&node, signal, &warn))?;
+        confirming.spawn_lasting("leases", move |signal| run(&node, signal, &warn))?;
         Ok(Work {
             follower,
             confirming,

@@ -146,9 +146,13 @@ impl NodeBuilder {
         self
     }
 
-    /// The clock, the timeout for the write lock and the observer.
+    /// The clock, the timeout for the write lock, the observer and the verifier of entries. What installations tell each
+    /// other, such as checkpoints and pending stops, always needs real signatures.
     pub fn ledger_options(mut self, options: LedgerOptions) -> Self {
         self.settings.wait = options.wait;
+        self.settings
+            .loader
+            .set_verifier(Arc::clone(&options.verifier));
         self.ledger_options = options;
         self
     }
@@ -159,7 +163,8 @@ impl NodeBuilder {
         self
     }
 
-    /// Opens the ledger and verifies it against its pinned head. Nobody is contacted, unless a replica has no entries.
+    /// Opens the ledger, verifies it against its pinned head, and pins it. Nobody is contacted, unless a replica has no
+    /// entries, so call [`follow`](Node::follow) before you ask anything.
     ///
     /// # Errors
     /// If there is no ledger, it is damaged, or it is another one than was pinned or asked for. After a rollback the
@@ -237,6 +242,11 @@ impl NodeBuilder {
         }
         if let Some(database) = &self.database {
             ledger.write_through(Arc::clone(database));
+        }
+        if let Some(heads) = &self.pinned_heads
+            && !options.is_offline
+        {
+            heads.remove_abandoned_snapshots();
         }
         let mut pins = self.pinned_heads.map(Pins::new);
         match pins.as_mut().map(|pins| pins.verify(&ledger, dir)) {

@@ -46,6 +46,8 @@ impl Node {
             true => Vec::new().into_iter(),
             false => self.ledger.submit_all(accepted, at)?.into_iter(),
         };
+        self.pin_if_new();
+
         let mut outcomes = Vec::new();
         for objection in objections {
             if let Some(objection) = objection {

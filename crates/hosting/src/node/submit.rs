@@ -86,6 +86,7 @@ impl Node {
             }
         }
         self.refresh_stops();
+        self.pin_if_new();
         outcomes
     }
 

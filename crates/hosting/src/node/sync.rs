@@ -21,7 +21,6 @@ use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::side_files::ELECTION;
-use althing::storage::{EntryStore as _, FileStore, OpenOptions};
 
 /// The timeout of a side question, which must not hold up a step for long.
 const PROBE: Duration = Duration::from_secs(3);
@@ -51,6 +50,7 @@ impl Node {
     /// # Errors
     /// If the host can't be reached or shows something invalid. The node still answers, and knows what its peers do.
     pub fn sync(&self) -> Result<SyncReport, NodeError> {
+        self.fetch_database()?;
         self.sync_with(SyncOptions::default())
     }
 
@@ -59,6 +59,7 @@ impl Node {
         if self.options.is_offline {
             return Ok(SyncReport::default());
         }
+
         let sync_host = || match (self.is_host(), options.is_brief) {
             (true, _) => Ok(SyncReport::default()),
             // The node's own process keeps the ledger up to date.
@@ -299,24 +300,5 @@ impl Node {
     /// Makes the next sync connect again.
     pub(crate) fn disconnect(&self) {
         lock(&self.follower).disconnect();
-    }
-
-    /// Keeps the cache of a database up to date for as long as the ledger is open. A server's writer does that itself.
-    pub(crate) fn follow_database(&self) -> Result<(), NodeError> {
-        let Some(database) = self.database.clone().filter(|_| self.server.is_none()) else {
-            return Ok(());
-        };
-        let (dir, wait, mut cache) = (self.dir().to_owned(), self.settings.wait, None);
-        Ok(self.ledger.refresh_with(move || {
-            // Reopening would read the whole cache each time.
-            let mut store = cache.take();
-            store.take_if(|store: &mut FileStore| store.resume(wait).is_err());
-            cache = store.or_else(|| FileStore::open_with(&dir, OpenOptions::from(wait)).ok());
-            cache.as_mut().is_some_and(|store| {
-                let caught_up = store.catch_up(database.as_ref());
-                store.release();
-                caught_up.is_ok()
-            })
-        })?)
     }
 }

@@ -1,7 +1,5 @@
 //! What a proposal does, in everyday words. They are made from the signed terms, never from the title.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Map, Value};
 
 use super::members;

@@ -3,6 +3,7 @@
 mod agreement;
 mod backups;
 mod containers;
+mod embedding;
 mod kept_ballots;
 mod keys;
 mod restores;

@@ -1,6 +1,5 @@
 //! Fetching entries, storing them, and matching them with the host's checkpoint.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use super::{LedgerCopy, Writer};
@@ -34,7 +33,7 @@ impl LedgerCopy {
     /// The ledger as it is on disk, including what other processes stored or switched to.
     pub(crate) fn current(&mut self) -> Result<LedgerView, LedgerError> {
         if let Some(view) = self.view.take() {
-            if let Ok(next) = view.read_on(&self.files(), &MlDsaVerifier) {
+            if let Ok(next) = view.read_on(&self.files(), self.loader.verifier().as_ref()) {
                 return Ok(self.view.insert(next.unwrap_or(view)).clone());
             }
             self.writer = None;
@@ -68,7 +67,7 @@ impl LedgerCopy {
             Some(writer) => writer,
             None => {
                 let view = self.current()?;
-                LedgerWriter::open_behind(&view, &self.files(), self.wait, Arc::new(MlDsaVerifier))?
+                LedgerWriter::open_behind(&view, &self.files(), self.wait, self.loader.verifier())?
             }
         };
         // After a failure the writer is dropped: opening it again recovers a half-written batch.
@@ -93,7 +92,7 @@ impl LedgerCopy {
             let store = FileStore::create(&self.dir)?;
             // From its first entry on, the directory must not pass for the host's.
             self.local().mark_copy()?;
-            let mut writer = LedgerWriter::begin_copy(store, lines, Arc::new(MlDsaVerifier))?;
+            let mut writer = LedgerWriter::begin_copy(store, lines, self.loader.verifier())?;
             self.view = Some(LedgerView::of(&writer));
             writer.release();
             self.writer = Some(writer);

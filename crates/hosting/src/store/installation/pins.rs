@@ -15,6 +15,8 @@ pub(crate) struct Pins {
     /// The open ledger was told of a head that it lacks. It has to be told when that head is forgotten, too.
     has_seen_rollback: bool,
     pinned: Option<Head>,
+    /// The head that `advance_once` has last tried.
+    tried: Option<Head>,
 }
 
 impl Pins {
@@ -24,6 +26,7 @@ impl Pins {
             is_verified: false,
             has_seen_rollback: false,
             pinned: None,
+            tried: None,
         }
     }
 
@@ -65,9 +68,20 @@ impl Pins {
         Ok(())
     }
 
+    /// As [`advance`](Self::advance), but it touches no file again for the same head.
+    pub(crate) fn advance_once(&mut self, head: Head, ledger: &Ledger, dir: &Path) {
+        if self.tried != Some(head) {
+            self.tried = Some(head);
+            // A rollback shows in the answers. `Node::pin` and a follower report any other failure, and retry.
+            let _ = self.advance(ledger, dir);
+        }
+    }
+
     /// Drops the pins of a history that this process has itself replaced with a verified one.
     pub(crate) fn reset(&mut self, dir: &Path, ledger: LedgerId) -> std::io::Result<()> {
-        (self.is_verified, self.pinned) = (false, None);
+        self.is_verified = false;
+        self.pinned = None;
+        self.tried = None;
         self.heads.forget(dir, Some(ledger))
     }
 }
