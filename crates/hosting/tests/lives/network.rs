@@ -117,7 +117,10 @@ impl Faults for Tampering {
         }
         let mut reply = serde_json::to_value(reply).unwrap();
         for (list, item) in planted.iter() {
-            reply[list].as_array_mut().unwrap().push(item.clone());
+            // An empty list may have been left out.
+            let mut items = reply[list].as_array().cloned().unwrap_or_default();
+            items.push(item.clone());
+            reply[list] = items.into();
         }
         Ok(serde_json::from_str(&reply.to_string()).unwrap())
     }

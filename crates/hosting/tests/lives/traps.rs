@@ -92,7 +92,7 @@ fn a_backdated_ballot_does_not_reopen_a_closed_vote() {
 }
 
 #[test]
-fn a_stop_whose_ballots_the_host_omits_denies_for_three_days_after_its_vote() {
+fn a_revocation_whose_ballots_the_host_omits_does_not_lapse() {
     let world = World::new(3);
     world.set_omission(0, Some(Omission::BallotsOnStops));
     let commands = signed(&world, &[1, 2], revoke("x"));
@@ -113,10 +113,44 @@ fn a_stop_whose_ballots_the_host_omits_denies_for_three_days_after_its_vote() {
     );
     let progress = node.stop_progress_of(&commands).unwrap().to_string();
     assert!(progress.contains("sign it again"), "{progress}");
-    world.wait(3 * DAY - 60);
+    world.wait(40 * DAY);
+    world.settle();
     assert_eq!(world.answer(2, "x"), "revoked");
-    world.wait(60);
-    assert_eq!(world.answer(2, "x"), "granted");
+}
+
+#[test]
+fn a_revocation_lasts_only_if_its_deciding_ballot_arrives_within_an_hour_of_the_end() {
+    for is_recorded in [false, true] {
+        for (delay, expected) in [(3_500, "revoked"), (3_700, "granted")] {
+            let world = World::new(3);
+            let begun = signed(&world, &[0], revoke("x"));
+            let Command::Propose(proposal) = &begun[0] else {
+                panic!("expected a proposal");
+            };
+            let deciding = ballot(&world, 1, &begun[0], Decision::Approve, 0);
+            if is_recorded {
+                world.node(0).unwrap().submit(&begun).unwrap();
+            } else {
+                world.stop(0);
+                plant(&world, &begun);
+            }
+            world.wait(DAY);
+            world.settle();
+            world.settle();
+
+            world.wait(delay);
+            *world.planted.lock().unwrap() = vec![
+                ("stops", serde_json::json!(deciding)),
+                ("complete", serde_json::json!(hash_of(&proposal.statement))),
+            ];
+            world.gossip(2);
+            assert_eq!(world.answer(2, "x"), "revoked");
+
+            world.wait(4 * DAY);
+            world.settle();
+            assert_eq!(world.answer(2, "x"), expected, "{is_recorded} {delay}");
+        }
+    }
 }
 
 #[test]

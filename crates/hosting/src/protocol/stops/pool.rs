@@ -243,6 +243,7 @@ impl Pool {
                 *stop = unsaved.clone();
             }
             stop.is_dismissed |= unsaved.is_dismissed;
+            stop.is_timely |= unsaved.is_timely;
             stop.closed_at = stop.closed_at.or(unsaved.closed_at);
             for (voter, ballot) in &unsaved.ballots {
                 if !stop.ballots.contains_key(voter) {
@@ -294,6 +295,9 @@ impl Pool {
         }
         // Recorded ballots and changes of members count while the vote is open, and never after it.
         self.decide(open, &membership, facts);
+        for (hash, stop) in &mut self.stops {
+            stop.note_timeliness(facts.state.proposals.named(hash), facts);
+        }
         self.forget(facts);
         for stop in self.judge(facts) {
             if stop.is_complete() {

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::count::{Approval, Decided, MinorityFreezes};
+use crate::protocol::facts::Facts;
 use crate::protocol::statements::is_recorded;
 use althing::rules::state::ProposalState;
 use althing::{
@@ -12,8 +13,11 @@ use althing::{
     Timestamp,
 };
 
-/// How long a verdict lasts that the ledger will not record.
+/// How long a verdict lasts that the ledger will not record, unless it is a timely revocation.
 pub(super) const GRACE: Seconds = Seconds::days(3);
+/// How long after the end of its vote a revocation can become complete here and still be timely. A delayed ballot looks
+/// like a backdated one, so only the time of its arrival tells them apart.
+const DELIVERY: Seconds = Seconds::HOUR;
 
 /// The result of the count that first found enough approvals.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -71,6 +75,9 @@ pub(super) struct StoredStop {
     pub(super) revived_at: Option<Timestamp>,
     /// When this installation saw that the ledger had closed the vote without passing it.
     pub(super) closed_at: Option<Timestamp>,
+    /// True for a revocation that was complete here in time. Time alone never ends its denial.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_timely: bool,
     pub(super) is_dismissed: bool,
 }
 
@@ -159,8 +166,28 @@ impl StoredStop {
         all.filter(|command| !is_recorded(command, state)).collect()
     }
 
+    /// Notes whether it is a complete revocation whose vote has not ended, or only just.
+    pub(super) fn note_timeliness(&mut self, recorded: Option<&ProposalState>, facts: Facts<'_>) {
+        let Some(Verdict { proposal, .. }) = &self.verdict else {
+            self.is_timely = false;
+            return;
+        };
+        let end = match recorded {
+            // Handing an old proposal to the host must not give a failed vote a new end.
+            Some(vote) if self.revived_at.is_none() => {
+                vote.ended.as_ref().map_or(vote.deadline, |end| end.at)
+            }
+            _ => deadline(proposal, None, facts.state),
+        };
+        let is_in_time = facts.now.max(facts.state.now) <= end.saturating_add(DELIVERY);
+        self.is_timely |= is_in_time && proposal.action.revokes().is_some();
+    }
+
     /// When its denial ends at the latest, because the ledger will not record it.
     pub(super) fn grace_ends_at(&self) -> Option<Timestamp> {
+        if self.is_timely {
+            return None;
+        }
         let start = self.closed_at.into_iter().chain(self.revived_at).min()?;
         Some(start.saturating_add(GRACE))
     }

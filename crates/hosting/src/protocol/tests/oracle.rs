@@ -211,9 +211,10 @@ impl Oracle {
         let Some(signed_at) = self.signed_by_majority(stop, group, |_| true) else {
             return Ok(());
         };
+        // It may have reached this installation late. `check_promises` knows when it did.
         let since = signed_at.max(voting_day_end(proposal));
         let is_kept = self.uncovered(stop, seen, now).is_none()
-            || self.has_ended(stop, since, &seen.state, now);
+            || self.has_ended(stop, since, false, &seen.state, now);
         require(is_kept, 2, || {
             format!(
                 "the installation of {} ignores {:?}, which a majority signed",
@@ -321,9 +322,11 @@ impl Oracle {
             require(!is_reported, 9, || {
                 format!("{action:?} is called stopped, and allows")
             })?;
-            require(self.has_ended(*stop, *told_at, &seen.state, now), 7, || {
-                format!("{action:?} was called stopped at {told_at}, and allows at {now}")
-            })?;
+            require(
+                self.has_ended(*stop, *told_at, true, &seen.state, now),
+                7,
+                || format!("{action:?} was called stopped at {told_at}, and allows at {now}"),
+            )?;
         }
         Ok(())
     }
@@ -453,8 +456,16 @@ impl Oracle {
         self.allowed(seen, now).into_iter().find(covers)
     }
 
-    /// Returns whether one of the documented ends applies to a stop that was complete here from `since`.
-    fn has_ended(&self, stop: ProposalId, since: Timestamp, state: &State, now: Timestamp) -> bool {
+    /// Returns whether one of the documented ends applies to a stop that was complete here from `since`, or unless
+    /// `is_exact`, from some later time.
+    fn has_ended(
+        &self,
+        stop: ProposalId,
+        since: Timestamp,
+        is_exact: bool,
+        state: &State,
+        now: Timestamp,
+    ) -> bool {
         let proposal = &self.proposals[&stop];
         if let Action::EmergencyFreeze {
             duration_seconds, ..
@@ -484,6 +495,15 @@ impl Oracle {
             end.map(|end| end.at)
         });
         let arrived_late = Some(since).filter(|since| *since >= voting_day_end(proposal));
+        let vote_end = closed_at.map_or(voting_day_end(proposal), |at| {
+            at.min(voting_day_end(proposal))
+        });
+        if is_exact
+            && proposal.action.revokes().is_some()
+            && since <= vote_end.saturating_add(Seconds::HOUR)
+        {
+            return has_replaced_key;
+        }
         let mut starts = closed_at.into_iter().chain(arrived_late);
         has_replaced_key || starts.any(|start| now >= start.saturating_add(THREE_DAYS))
     }
