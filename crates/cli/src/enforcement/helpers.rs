@@ -4,9 +4,7 @@ use std::env;
 use std::ffi::OsString;
 use std::io::{self, Write as _};
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
 use std::process::{Command, ExitCode};
-use std::sync::OnceLock;
 
 use rustix::process::{Pid, getppid};
 
@@ -27,10 +25,13 @@ pub fn main() -> Option<ExitCode> {
 
 /// This program as a helper.
 pub(super) fn helper(role: &str) -> io::Result<Command> {
-    // Kept for `--resume`: after an upgrade, Linux reports the path of a deleted file.
-    static PROGRAM: OnceLock<PathBuf> = OnceLock::new();
-    let current = env::current_exe()?;
-    let mut helper = Command::new(PROGRAM.get_or_init(|| current));
+    let program = env::current_exe()?;
+    // An upgrade may have removed or replaced the file, but Linux can still start the one that is running.
+    let mut helper = if cfg!(target_os = "linux") && !program.exists() {
+        Command::new("/proc/self/exe")
+    } else {
+        Command::new(program)
+    };
     helper.arg(role);
     Ok(helper)
 }
