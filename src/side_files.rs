@@ -40,6 +40,8 @@ pub const PENDING_STOPS: SideFile = SideFile::versioned("pending-stops.json");
 pub const PEERS: SideFile = SideFile::versioned("peers.json");
 /// The replicas that this server has heard from.
 pub const REPLICAS: SideFile = SideFile::versioned("replicas.json");
+/// When the host last heard from the other members' servers.
+pub const CONTACTS: SideFile = SideFile::versioned("contacts.json");
 /// This member's own election.
 pub const CANDIDACY: SideFile = SideFile::bare("candidacy.json");
 /// The candidate that this member has signed for.

@@ -53,13 +53,24 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.subject }} was revoked or frozen, and still runs at {{ $value }} members. `althing status` names them."
+          summary: "{{ $labels.subject }} was revoked or frozen, and still runs or has lost contact at {{ $value }} members. `althing status` names them."
       - alert: AlthingStopNotConfirmed
         expr: althing_stop_members{outcome="unconfirmed"} > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} members have not confirmed that {{ $labels.subject }} has stopped."
+      - alert: AlthingStopNeedsSigningAgain
+        expr: althing_stops_to_sign_again > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "A stop can't enter the ledger, so other members may allow its subject. `althing status` says what to sign."
+      - alert: AlthingTokenExpiresSoon
+        expr: althing_tokens_expiring > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} tokens that are in use at {{ $labels.instance }} expire soon. See `althing token list`."
       - alert: AlthingLeaseLost
         expr: althing_leases_lost > 0
         for: 5m

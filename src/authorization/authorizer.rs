@@ -1,6 +1,7 @@
 //! The function that answers every authorization question.
 
 mod denials;
+mod doubts;
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -16,7 +17,11 @@ use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
 use crate::rules::kind::GrantKind;
 use crate::values::id::{GrantId, Subject};
+use crate::values::scope::Context;
 use crate::values::time::{Seconds, Timestamp};
+
+pub(super) const ISOLATION_HINT: &str = "check the connections between the host and the members' servers; a member \
+    whose server is gone for good runs `althing host withdraw-address`";
 
 /// A ledger and its installation's health at one instant. It doesn't update: take a new one from
 /// [`Ledger::authorizer`](crate::Ledger::authorizer) for each request.
@@ -184,7 +189,7 @@ impl Authorizer {
     /// The local fact that keeps a grant from allowing anything now, and the reason that answers then give.
     #[must_use]
     pub fn local_denial(&self, grant: GrantId) -> Option<(CheckReason, LocalDenial)> {
-        self.objection(grant, true, self.interval(self.clock))
+        self.objection(grant, true, None, self.interval(self.clock))
     }
 
     /// A pending or dropped stop that denies this grant here, and that the ledger does not show.
@@ -245,8 +250,11 @@ impl Authorizer {
         let limits = question
             .kinds()
             .map(|kind| self.verdict(kind, question, time).0.fresh_within);
-        let stale = (limits.chain([local.max_staleness]))
-            .map(|limit| Some(self.confirmed?.saturating_add(limit?).next()));
+        let stale = (limits.chain([local.max_staleness])).map(|limit| {
+            let limit = limit?;
+            let oldest = self.confirmed.into_iter().chain(self.informed_at()).min()?;
+            Some(oldest.saturating_add(limit).next())
+        });
         let delegations = self
             .state
             .grants
@@ -340,7 +348,8 @@ impl Authorizer {
             if is_delegated && self.revoked_agents().ends(id, &self.state, time.latest) {
                 return Some((CheckReason::Revoked, None));
             }
-            let (reason, denial) = self.objection(id, question.is_shared, time)?;
+            let (reason, denial) =
+                self.objection(id, question.is_shared, Some(question.context), time)?;
             Some((reason, Some(denial)))
         })
     }
@@ -357,6 +366,7 @@ impl Authorizer {
         &self,
         id: GrantId,
         is_shared: bool,
+        context: Option<&Context>,
         time: Interval,
     ) -> Option<(CheckReason, LocalDenial)> {
         let objections = lineage(&self.state.grants, id).filter_map(|(id, grant)| {
@@ -367,12 +377,8 @@ impl Authorizer {
             if let Some(stop) = self.covering_stop(id, grant, is_shared, time) {
                 return Some((stop.reason, stop.denial()));
             }
-            let unsigned = || {
-                self.follows_unsigned_deadline(id)
-                    .then_some(CheckReason::NoGrant)
-            };
             Some((
-                self.doubt(grant, time).or_else(unsigned)?,
+                self.doubt(id, grant, context, time)?,
                 LocalDenial::Unconfirmed,
             ))
         });
@@ -410,40 +416,6 @@ impl Authorizer {
         self.local.dropped.iter().filter(move |dropped| {
             time.has_reached(dropped.since)
                 && dropped.until.is_none_or(|until| time.earliest < until)
-        })
-    }
-
-    /// Why a grant that holds at the end of the interval doesn't hold throughout.
-    fn doubt(&self, grant: &Grant, time: Interval) -> Option<CheckReason> {
-        let Interval {
-            earliest, latest, ..
-        } = time;
-        if earliest == latest {
-            return None;
-        }
-        if grant.granted_at > earliest || grant.state(earliest) != CheckReason::Granted {
-            return Some(CheckReason::NotYetValid);
-        }
-        let (grants, subject) = (&self.state.grants, &grant.terms.subject);
-        let changes = grants.changes(grant.kind, subject);
-        let mut instants = changes
-            .filter(|at| (earliest..latest).contains(at))
-            .chain([earliest]);
-        instants
-            .any(|at| grants.is_frozen(subject, at))
-            .then_some(CheckReason::Frozen)
-    }
-
-    /// Entries that follow from a deadline need no signature, so anyone who withholds the objections can produce them.
-    fn follows_unsigned_deadline(&self, id: GrantId) -> bool {
-        let (size, time) = match (self.local.role, self.local.signed_size, self.confirmed) {
-            (Role::ClusterNode, ..) => (self.view.head.seq, self.view.state.now),
-            (_, Some(size), Some(time)) => (size, time),
-            _ => return false,
-        };
-        self.state.proposals.get(id).is_some_and(|vote| {
-            let end = vote.ended.as_ref();
-            end.is_some_and(|end| end.entry > size && end.at >= vote.deadline && end.at > time)
         })
     }
 
@@ -522,12 +494,22 @@ impl Authorizer {
         limit: Option<Seconds>,
         source: &str,
     ) -> Result<(), Unavailable> {
-        let (Some(confirmed), Some(limit)) = (self.confirmed, limit) else {
+        let Some(limit) = limit else {
             return Ok(());
         };
-        if at <= confirmed.saturating_add(limit) {
-            return Ok(());
-        }
+        let is_too_old = |time: &Timestamp| at > time.saturating_add(limit);
+        let Some(confirmed) = self.confirmed.filter(is_too_old) else {
+            return match self.informed_at().filter(is_too_old) {
+                Some(since) => {
+                    let demand =
+                        format!("{source} requires a ledger at most {} s old", limit.get());
+                    let message = format!("{demand}, and {}", self.isolation(since, at));
+                    Err(Unavailable::new("host.silent", message, ISOLATION_HINT))
+                }
+                None => Ok(()),
+            };
+        };
+
         let (found, hint) = if confirmed == Timestamp::EARLIEST {
             ("is dated in the future".to_owned(), Fault::ClockSkew.hint())
         } else {
@@ -542,6 +524,30 @@ impl Authorizer {
             limit.get()
         );
         Err(Unavailable::new("host.silent", message, hint))
+    }
+
+    /// Since when a revocation could have passed without the host's hearing of it.
+    pub(super) fn informed_at(&self) -> Option<Timestamp> {
+        let contacts = &self.local.facts.contacts;
+        contacts.informed_at(self.local.role, &self.view.state, self.clock)
+    }
+
+    /// Says whom the host has not heard from. A replica is told only for how long.
+    pub(super) fn isolation(&self, since: Timestamp, at: Timestamp) -> String {
+        let servers = self.local.facts.contacts.servers.iter();
+        let unheard = servers.filter(|(_, heard)| **heard <= since);
+        let names: Vec<_> = unheard
+            .map(|(member, _)| self.state.members.name_of(*member))
+            .collect();
+        let whom = if names.is_empty() {
+            "some members".to_owned()
+        } else {
+            names.join(", ")
+        };
+        format!(
+            "for {} s the host has not heard from the servers of {whom}, who could revoke without it",
+            elapsed(since, at).get()
+        )
     }
 
     pub(super) fn staleness_hint(&self) -> &'static str {

@@ -12,8 +12,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::Role;
 use super::markers::{self, Marker, Note};
+use super::{Contacts, Role};
 use crate::side_files;
 
 /// The cache expires even if the directory looks unchanged, for file systems that don't maintain its times.
@@ -30,6 +30,7 @@ pub(crate) struct Facts {
     pub(super) unknown: Option<String>,
     /// The last checkpoint, on a replica or a cluster node.
     pub(super) checkpoint: Option<String>,
+    pub(super) contacts: Contacts,
 }
 
 impl Facts {
@@ -41,6 +42,7 @@ impl Facts {
         let checkpoint = || side_files::CHECKPOINT.read(dir).ok()?;
         Ok(Self {
             role,
+            contacts: Contacts::load(dir),
             has_replicas: names.iter().any(|name| name == side_files::REPLICAS.name()),
             markers: found.map(|marker| (marker, marker.note(dir))).collect(),
             checkpoint: matches!(role, Role::Replica | Role::ClusterNode)

@@ -7,7 +7,8 @@ use crate::values::text::named_enum;
 named_enum! {
     /// A fault that replication [reports](super::Installation::report).
     ///
-    /// The five from `MissingKey` to `Omitted` leave grants usable. The others make them unavailable, so report those only on a verified
+    /// `NoPeer` and the five from `MissingKey` to
+    /// `Omitted` leave grants usable. The others make them unavailable, so report those only on a verified
     /// signature or a local fact: otherwise anyone could halt the group.
     #[non_exhaustive]
     Fault, "the name of a fault",
@@ -36,6 +37,12 @@ named_enum! {
         Omitted = "omitted",
         /// This installation was restored from a backup, and its peers have not reported what it has missed.
         Restored = "restored",
+        /// This replica lacks its member's current machine key, so it can't exchange stops with the peers.
+        NoPeer = "no-peer",
+        /// This replica's own ledger shows that its key was rotated away, and the server that it follows refuses it.
+        KeyRotated = "key-rotated",
+        /// A final backup was made of this installation, which now runs elsewhere.
+        Moved = "moved",
     }
 }
 
@@ -48,6 +55,7 @@ impl Fault {
                 | Self::ClockSkew
                 | Self::Unreachable
                 | Self::Omitted
+                | Self::NoPeer
         )
     }
 
@@ -103,6 +111,18 @@ impl Fault {
                 "restore.waiting",
                 "this installation was restored from a backup, and its peers have not reported yet",
             ),
+            Self::NoPeer => (
+                "replica.no-peer",
+                "it has no current machine key of a member, so it can't exchange stops with the peers",
+            ),
+            Self::KeyRotated => (
+                "replica.key-rotated",
+                "this replica's machine key was rotated away, so it can't hear of a stop",
+            ),
+            Self::Moved => (
+                "ledger.moved",
+                "this installation was disabled by its final backup",
+            ),
             Self::ClockSkew => ("host.clock", "the time is in doubt"),
             Self::Unreachable => (
                 "host.unreachable",
@@ -138,7 +158,15 @@ impl Fault {
             Self::Restored => {
                 "keep `althing serve` running on the restored installation, where `althing status` says what it waits for; if that will not arrive, `althing restore --discard-history` there gives up the decisions that came after the backup"
             }
-            Self::LoginRefused => "check this replica's machine key or read token",
+            Self::NoPeer | Self::KeyRotated => {
+                "copy the current key's two files from `machines` in the key directory where it was created to `machines` in this one; no restart is needed"
+            }
+            Self::Moved => {
+                "use the installation that was restored from that backup; if none was ever started, `althing restore --in-place --moved` enables this one again"
+            }
+            Self::LoginRefused => {
+                "check this replica's machine key, or give it a new read token with `althing join URL --token-file FILE`"
+            }
             Self::ClockSkew => "synchronize the clocks of the host and its replicas",
             Self::Unreachable => {
                 "check the connection to the host; if it stays down, a member can start a failover with `althing host stand`"

@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::authorizer::ISOLATION_HINT;
 use super::{Authorizer, Fault, Role, Unavailable};
 use crate::values::time::{Seconds, Timestamp};
 
@@ -10,6 +11,9 @@ const SILENCE: Seconds = Seconds::FIVE_MINUTES;
 
 /// A cluster's nodes attest their heads every two seconds.
 const NO_QUORUM: Seconds = Seconds::new(15).unwrap();
+
+/// A host polls the members' servers every five seconds, and a restart of theirs must not look like a fault.
+const ISOLATION: Seconds = Seconds::MINUTE;
 
 /// How well an installation is following the group.
 #[derive(Debug, Clone, Serialize)]
@@ -29,9 +33,16 @@ impl Health {
     /// Every value of [`state`](Self::state) in this version.
     pub fn states() -> impl Iterator<Item = &'static str> {
         let faults = Fault::ALL.iter().map(|fault| fault.name());
-        ["ok", "silent", "no-quorum", "stale", "rolled-back"]
-            .into_iter()
-            .chain(faults)
+        [
+            "ok",
+            "silent",
+            "no-quorum",
+            "stale",
+            "rolled-back",
+            "isolated",
+        ]
+        .into_iter()
+        .chain(faults)
     }
 
     /// The installation's role.
@@ -40,8 +51,9 @@ impl Health {
         self.role
     }
 
-    /// `ok`, `silent` (unconfirmed for five minutes), `no-quorum` (a cluster node, for 15 seconds), `stale` (past the
-    /// staleness limit), `rolled-back`, `unreadable`, or the name of the most serious [`Fault`].
+    /// `ok`, `silent` (unconfirmed for five minutes), `no-quorum` (a cluster node, for 15 seconds), `isolated` (the host
+    /// could have missed a revocation, for a minute), `stale` (past the staleness limit), `rolled-back`, `unreadable`,
+    /// or the name of the most serious [`Fault`].
     #[must_use]
     pub const fn state(&self) -> &'static str {
         self.state
@@ -99,6 +111,8 @@ impl Authorizer {
             "No model or agent is allowed here"
         } else if state == Some(Fault::MissingKey.name()) {
             "Replicas may be missing recent decisions"
+        } else if state == Some(Fault::NoPeer.name()) {
+            "A stop may not reach this installation"
         } else {
             "Recent decisions may be missing here"
         };
@@ -155,6 +169,23 @@ impl Authorizer {
                 Unavailable::new("clock.head-in-future", message, Fault::ClockSkew.hint());
             return Some((Fault::ClockSkew.name(), problem));
         }
+
+        let limit = self
+            .local
+            .facts
+            .contacts
+            .strictest
+            .map_or(ISOLATION, |limit| limit.min(ISOLATION));
+        if let Some(since) = self.informed_at()
+            && since.saturating_add(limit) < self.now()
+        {
+            let message = self.isolation(since, self.now());
+            return Some((
+                "isolated",
+                Unavailable::new("host.silent", message, ISOLATION_HINT),
+            ));
+        }
+
         let age = self.host_age_at(self.now())?;
         if self.local.role == Role::ClusterNode && age > NO_QUORUM {
             let message = format!("this node has not heard from a quorum for {} s", age.get());

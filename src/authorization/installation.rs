@@ -292,6 +292,12 @@ impl Installation {
         }
     }
 
+    /// Sets a few inodes aside, so that a denial reaches every process of this directory after the disk has run out.
+    #[doc(hidden)]
+    pub fn reserve_inodes(&self) -> io::Result<()> {
+        markers::create_spares(&self.dir)
+    }
+
     /// Returns whether a complete stop could not be stored.
     #[doc(hidden)]
     #[must_use]

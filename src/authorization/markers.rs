@@ -23,6 +23,8 @@ use crate::values::time::Timestamp;
 const PREFIX: &str = "local.v1.";
 const MODE: u32 = 0o644;
 const MAX_NOTE_BYTES: u64 = 32 << 10;
+/// How many empty files are kept for markers that deny. Renaming one works even when no inode is free.
+const SPARES: usize = 4;
 
 /// Markers that could not be created (`Some`) or removed (`None`), by directory. They count in this process.
 type Unsaved = BTreeMap<PathBuf, BTreeMap<String, Option<Note>>>;
@@ -182,7 +184,15 @@ impl Marker {
         match files::create_new(&path, MODE) {
             Ok(_) => files::sync_dir(dir)?,
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-            Err(error) => return Err(error),
+            Err(error) => {
+                if !self
+                    .spares()
+                    .any(|number| files::rename(&spare(dir, number), &path).is_ok())
+                {
+                    return Err(error);
+                }
+                files::sync_dir(dir)?;
+            }
         }
         forget_unsaved(dir, &name);
         if self.note(dir) != *note {
@@ -190,6 +200,16 @@ impl Marker {
             let _ = files::replace(&path, MODE, &serde_json::to_vec(note)?);
         }
         Ok(())
+    }
+
+    /// The spare files that it may take. The last is left for a marker that stops everything.
+    const fn spares(self) -> std::ops::Range<usize> {
+        match self {
+            Self::UnstoredStop => 0..SPARES,
+            Self::Fault { fault, .. } if fault.makes_unavailable() => 0..SPARES,
+            Self::Block(_) | Self::Pending(_) => 0..SPARES - 1,
+            _ => 0..0,
+        }
     }
 
     /// When the marker was set, by its note or else by its file.
@@ -227,6 +247,20 @@ impl Marker {
             .insert(self.name(), note);
         UNSAVED_CHANGES.fetch_add(1, SeqCst);
     }
+}
+
+fn spare(dir: &Path, number: usize) -> PathBuf {
+    dir.join(format!("spare-{number}.tmp"))
+}
+
+pub(super) fn create_spares(dir: &Path) -> io::Result<()> {
+    for number in 0..SPARES {
+        match files::create_new(&spare(dir, number), MODE) {
+            Err(error) if error.kind() != io::ErrorKind::AlreadyExists => return Err(error),
+            _ => {}
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether `name` is a marker in a later format, which might deny something.

@@ -23,6 +23,7 @@
 mod answer;
 mod authorizer;
 mod checkpoints;
+mod contacts;
 mod delegations;
 mod dropped;
 mod facts;
@@ -42,6 +43,8 @@ use crate::values::time::{Seconds, Timestamp};
 pub use answer::{Answer, LocalDenial, Question, Unavailable};
 pub use authorizer::Authorizer;
 pub use checkpoints::{HeadError, host_signature, verify_tree_head};
+#[doc(hidden)]
+pub use contacts::Contacts;
 #[doc(hidden)]
 pub use delegations::{RevokedAgents, overtakes};
 pub use dropped::DroppedDecision;

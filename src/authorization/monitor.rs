@@ -84,9 +84,11 @@ impl Snapshot {
                 };
                 let is_relevant = match fault {
                     // A replica that became the host has no connection left to be faulty.
-                    Fault::Unreachable | Fault::LoginRefused | Fault::Omitted => {
-                        self.role == Role::Replica
-                    }
+                    Fault::Unreachable
+                    | Fault::LoginRefused
+                    | Fault::Omitted
+                    | Fault::NoPeer
+                    | Fault::KeyRotated => self.role == Role::Replica,
                     // A host that became a replica no longer signs for the group.
                     Fault::MissingKey => matches!(self.role, Role::Host | Role::Copy),
                     _ => true,
@@ -157,7 +159,9 @@ impl Snapshot {
         }
         match self.rollback {
             Some((_, Some(head))) => Err(LedgerError::OtherHistory(head)),
-            _ if self.has(Fault::HostBehind) || self.has(Fault::Fork) => Err(LedgerError::Behind),
+            _ if self.has(Fault::HostBehind) || self.has(Fault::Fork) || self.has(Fault::Moved) => {
+                Err(LedgerError::Behind)
+            }
             _ => Ok(()),
         }
     }

@@ -8,7 +8,9 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::rules::kind::Decision;
 use crate::rules::statement::{Signed, StatementContent};
+use crate::rules::statements::Ballot;
 use crate::values::id::{LedgerId, NodeId, ProposalId};
 use crate::values::key::{PublicKey, SignatureVerifier};
 use crate::values::text::named_enum;
@@ -67,6 +69,17 @@ pub struct PointCount {
 }
 
 impl PointCount {
+    /// Says that a point has stopped only by the operator's word (CONF-4). Earlier releases refuse a new field, but
+    /// accept that there are no times.
+    pub const fn mark_declared(&mut self) {
+        self.last_stopped_at = None;
+        self.within_ms = None;
+    }
+
+    const fn is_declared(&self) -> bool {
+        self.stopped > 0 && self.last_stopped_at.is_none() && self.within_ms.is_none()
+    }
+
     /// Returns whether no point is left to stop. Counts that don't add up are never finished.
     #[must_use]
     pub fn is_finished(&self) -> bool {
@@ -174,13 +187,26 @@ pub struct MemberOutcome {
     pub stopped: u64,
     /// Those that are lost.
     pub lost: u64,
+    /// Those that ran on until the subject was allowed again.
+    pub outlasted: u64,
+    /// True if a point has stopped only by the word of the member's operator, so that no time is known.
+    pub declared: bool,
     /// When the last one stopped, by the member's clock.
     pub last_stopped_at: Option<Timestamp>,
     /// The longest time to stop, if all have stopped and every time is known.
     pub within_ms: Option<u64>,
+    /// The time from the deciding ballot to the last stop, if all have stopped. It is approximate, because the voter's
+    /// clock and the member's were never compared.
+    pub after_ballot_ms: Option<u64>,
 }
 
 impl MemberOutcome {
+    /// Returns whether every point that has not ended is lost, so that none is known to be running.
+    #[must_use]
+    pub const fn has_only_lost_contact(&self) -> bool {
+        self.lost > 0 && self.stopped + self.outlasted + self.lost == self.running
+    }
+
     /// Adds up the member's verified statements (CONF-3). `entry` decided the stop, if it is recorded.
     fn of<'a>(
         name: String,
@@ -236,14 +262,19 @@ impl MemberOutcome {
         };
         let busy = || counts.iter().filter(|(_, count)| count.running > 0);
         let times = busy().map(|(id, count)| count.within_ms.filter(|_| current.contains(id)));
+        let declared = counts.values().any(|count| count.is_declared());
+        let last_stopped_at = busy().filter_map(|(_, count)| count.last_stopped_at).max();
         Self {
             member: name,
+            declared,
             outcome,
             obstacle: None,
             running,
             stopped: sum(|count| count.stopped),
             lost: sum(|count| count.lost),
-            last_stopped_at: busy().filter_map(|(_, count)| count.last_stopped_at).max(),
+            outlasted: sum(|count| count.outlasted),
+            after_ballot_ms: None,
+            last_stopped_at: if declared { None } else { last_stopped_at },
             within_ms: longest(times).filter(|_| outcome == Outcome::Stopped),
         }
     }
@@ -260,6 +291,12 @@ fn predates(stop: DecidedStop, statements: &[&Confirmation], host_start: Option<
     }
     let starts = statements.iter().filter_map(|statement| statement.since);
     starts.chain(host_start).min() >= Some(entry)
+}
+
+/// The date of a passed stop's deciding ballot, among those that the ledger has.
+pub fn last_approval<'a>(ballots: impl Iterator<Item = &'a Ballot>) -> Option<Timestamp> {
+    let approvals = ballots.filter(|ballot| ballot.decision == Decision::Approve);
+    approvals.map(|ballot| ballot.cast_at).max()
 }
 
 /// `None` if there are no times, or one is unknown.
@@ -301,6 +338,29 @@ impl GroupOutcome {
         Self(outcomes.collect())
     }
 
+    /// Adds the times from the deciding ballot, which include however long the stop took to reach the host.
+    #[must_use]
+    pub fn timed_from(mut self, ballot: Option<Timestamp>) -> Self {
+        for member in &mut self.0 {
+            if let (Outcome::Stopped, Some(ballot), Some(last)) =
+                (member.outcome, ballot, member.last_stopped_at)
+            {
+                let micros = last.as_micros().saturating_sub(ballot.as_micros());
+                member.after_ballot_ms = Some(micros.div_ceil(1_000));
+            }
+        }
+        self
+    }
+
+    /// The longest time from the deciding ballot, of the members that have stopped.
+    #[must_use]
+    pub fn after_ballot_ms(&self) -> Option<u64> {
+        longest(
+            self.with(Outcome::Stopped)
+                .map(|member| member.after_ballot_ms),
+        )
+    }
+
     /// Returns whether a member has failed to stop in time, or owes a confirmation.
     #[must_use]
     pub fn needs_attention(&self) -> bool {
@@ -329,32 +389,19 @@ impl GroupOutcome {
         longest(self.with(Outcome::Stopped).map(|member| member.within_ms))
     }
 
-    fn obstacle_clause(
+    /// Names the members that `is_meant` accepts, if there are any.
+    fn clause(
         &self,
         f: &mut fmt::Formatter<'_>,
-        obstacle: Obstacle,
         words: &str,
+        is_meant: impl Fn(&MemberOutcome) -> bool,
     ) -> fmt::Result {
-        let members = self
-            .0
-            .iter()
-            .filter(|member| member.obstacle == Some(obstacle));
+        let members = self.0.iter().filter(|member| is_meant(member));
         let names: Vec<_> = members.map(|member| member.member.as_str()).collect();
         if names.is_empty() {
             return Ok(());
         }
         write!(f, "; {words} {}", names.join(", "))
-    }
-
-    fn clause(&self, f: &mut fmt::Formatter<'_>, outcome: Outcome, words: &str) -> fmt::Result {
-        let names = self.with(outcome).map(|member| match member.lost {
-            0 => member.member.clone(),
-            lost => format!("{} ({lost} lost)", member.member),
-        });
-        match names.collect::<Vec<_>>().join(", ").as_str() {
-            "" => Ok(()),
-            names => write!(f, "; {words} {names}"),
-        }
     }
 }
 
@@ -380,21 +427,37 @@ impl fmt::Display for GroupOutcome {
                 Some(millis) => write!(f, " within {}", duration(millis))?,
                 None => {}
             }
-            self.clause(f, Outcome::NothingRunning, "nothing was running at")?;
+            if let Some(millis @ 1..) = self.after_ballot_ms() {
+                write!(f, ", about {} after the deciding vote", duration(millis))?;
+            }
+            self.clause(f, "nothing was running at", |it| {
+                it.outcome == Outcome::NothingRunning
+            })?;
         }
-        self.clause(f, Outcome::StillRunning, "still running at")?;
-        self.clause(f, Outcome::Outlasted, "ran until it was allowed again at")?;
-        self.clause(f, Outcome::Unconfirmed, "no confirmation from")?;
-        self.obstacle_clause(
+
+        self.clause(
             f,
-            Obstacle::NoMachineKey,
-            "cannot confirm with only a passkey or voting key:",
+            "an operator declared a silent process or machine stopped at",
+            |it| it.declared,
         )?;
-        self.obstacle_clause(
+        self.clause(f, "still running at", |it| {
+            it.outcome == Outcome::StillRunning && !it.has_only_lost_contact()
+        })?;
+        self.clause(f, "lost contact with a process at", |it| it.lost > 0)?;
+        self.clause(f, "ran until it was allowed again at", |it| {
+            it.outlasted > 0
+        })?;
+        self.clause(f, "no confirmation from", |it| {
+            it.outcome == Outcome::Unconfirmed
+        })?;
+        self.clause(
             f,
-            Obstacle::PredatesConfirmations,
-            "began to confirm only after this stop:",
-        )
+            "cannot confirm with only a passkey or voting key:",
+            |it| it.obstacle == Some(Obstacle::NoMachineKey),
+        )?;
+        self.clause(f, "began to confirm only after this stop:", |it| {
+            it.obstacle == Some(Obstacle::PredatesConfirmations)
+        })
     }
 }
 
@@ -520,7 +583,7 @@ mod tests {
             member("d", &[]),
         ]);
         let rest =
-            "; nothing was running at b; still running at c (1 lost); no confirmation from d";
+            "; nothing was running at b; lost contact with a process at c; no confirmation from d";
         assert_eq!(
             group.to_string(),
             format!("stopped at 2 of 4 members within 0.4 s{rest}")

@@ -7,7 +7,7 @@ use std::io::Read;
 
 use serde::{Deserialize, Serialize};
 
-use super::confirmation::{Confirmation, Confirmer, DecidedStop, GroupOutcome};
+use super::confirmation::{Confirmation, Confirmer, DecidedStop, GroupOutcome, last_approval};
 use super::file::{MalformedReceipt, ReceiptEntry};
 use super::history::registered_keys;
 use super::select::select;
@@ -246,6 +246,10 @@ impl StopReceipt {
             Event::ConsensusReached(count) => count.total,
             _ => 0,
         };
+        let signed_at = last_approval(about().filter_map(|entry| match &entry.event {
+            Event::VoteCast(signed) => Some(signed.content()),
+            _ => None,
+        }));
         Ok(VerifiedStop {
             ledger,
             proposal,
@@ -256,7 +260,8 @@ impl StopReceipt {
             cause,
             decided_at: decision.timestamp,
             as_of,
-            members: GroupOutcome::of(stop, members.into_iter(), &statements, None),
+            members: GroupOutcome::of(stop, members.into_iter(), &statements, None)
+                .timed_from(signed_at),
         })
     }
 }

@@ -61,6 +61,8 @@ pub struct Status<'a> {
     pub confirmations: Vec<ConfirmedStop>,
     pending_stops: Vec<PendingStop>,
     health: Health,
+    has_lost_lease: bool,
+    has_silent_machine: bool,
     dropped: Vec<DroppedDecision>,
 }
 
@@ -89,8 +91,28 @@ impl<'a> Status<'a> {
         let mut notices = timeline.notices(names);
         notices.retain(|notice| notice.is_shown_to(inquiry.member));
 
+        // `althing leases` reports what can't be read.
+        let points = EnforcementPoints::of(node);
+        let confirmations = points.recent_stops(authorizer);
+        let is_own = inquiry.access == Access::Own;
+        let has_lost_lease = is_own
+            && points
+                .leases()
+                .is_ok_and(|leases| leases.iter().any(|lease| lease.lost));
+        let has_silent_machine = is_own
+            && confirmations
+                .iter()
+                .any(|stop| stop.members.needs_attention())
+            && points.other_machines().is_ok_and(|machines| {
+                machines
+                    .iter()
+                    .any(|machine| !machine.unreported.is_empty())
+            });
+
         Ok(Self {
             inquiry,
+            has_lost_lease,
+            has_silent_machine,
             authorizer,
             timeline,
             notices,
@@ -103,7 +125,7 @@ impl<'a> Status<'a> {
             pending_stops: PendingStop::all(node, &report)?,
             node: report,
             blocks: blocks::visible(authorizer, inquiry.access),
-            confirmations: EnforcementPoints::of(node).recent_stops(authorizer),
+            confirmations,
             health: authorizer.health(),
             dropped: authorizer.dropped(),
         })

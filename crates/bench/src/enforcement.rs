@@ -71,6 +71,18 @@ impl Running {
             .ok_or_else(|| format!("expected {word}, found {line:?}").into())
     }
 
+    /// Waits until it uses less than a tenth of a core, or for a minute.
+    fn await_idle(&self) -> Outcome {
+        for _ in 0..15 {
+            let before = self.cpu_time()?;
+            thread::sleep(Duration::from_secs(4));
+            if self.cpu_time()? - before < 40.0 {
+                break;
+            }
+        }
+        Ok(())
+    }
+
     /// User and system time of all threads, in clock ticks.
     fn cpu_time(&self) -> Outcome<f64> {
         let stat = fs::read_to_string(format!("/proc/{}/stat", self.0.id()))?;
@@ -223,6 +235,13 @@ fn gate_cost() -> Outcome {
         )
     };
     let denying = |denial| move |model| if is_revoked(model) { denial } else { ":true}" };
+
+    // A server replays its whole ledger once after its start, and opens a lease with each grant's first request. Neither
+    // is the cost of a decision, so both servers get a round that is not counted.
+    load(&opa, ask_opa, denying(":false}"))?;
+    althing.0.await_idle()?;
+    load(&althing, ask_gate, denying("\"revoked\""))?;
+    althing.0.await_idle()?;
     compare(
         &mut [(
             &format!("CPU time per decision of `/v1/gate`, {GRANTS} grants"),

@@ -31,7 +31,7 @@ struct Measurement {
 
 /// Measures with the host up and no other peers.
 pub fn revoke() -> Outcome {
-    report("", None, 1.0)
+    report("", None, 0.15)
 }
 
 /// Measures with every member's server as a peer, and the ballot sent to one of them.

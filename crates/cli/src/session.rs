@@ -199,6 +199,11 @@ impl CliSession {
         )
     }
 
+    /// Offers an optional step. Without a terminal, the answer is no.
+    pub fn offer(&self, question: &str) -> bool {
+        self.may_ask() && ask_terminal(question, Answer::No)
+    }
+
     /// Asks for confirmation of a step that can't be undone, if the session is interactive.
     ///
     /// # Errors

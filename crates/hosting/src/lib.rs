@@ -76,18 +76,23 @@ pub mod internal {
         Serving, SyncOptions, check_address,
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
+    pub use crate::node::{Original, OtherMachine, set_original};
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
     pub use crate::protocol::exchange::Summary;
-    pub use crate::protocol::leases::{Lease, Point};
+    pub use crate::protocol::leases::{Lease, Point, ReplicaReport};
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
     pub use crate::store::confirmations::Holdings;
-    pub use crate::store::installation::restored::{Restoration, discard_history, mark_restored};
+    pub use crate::store::installation::restored::{
+        Restoration, discard_history, mark_moved, mark_restored,
+    };
     pub use crate::store::installation::roster::ReplicaId;
+    pub use crate::store::lease_locks::LeaseLock;
     pub use crate::store::leases::RENEWAL;
     pub use crate::store::place::{check_room, is_node_running, link_node_keys};
     pub use crate::transport::cluster::{ClusterStatus, RECORD_STATE};
     pub use crate::transport::connection::{ClusterStart, Connection, Connector};
+    pub use crate::transport::http::ISOLATION_HEADER;
 }
 
 /// A panic can't leave these values inconsistent: they are caches of what is on disk.

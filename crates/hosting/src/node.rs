@@ -12,9 +12,11 @@ mod database;
 mod election;
 mod error;
 mod exchange;
+mod freshness;
 mod gate;
 mod gossip;
 mod heartbeats;
+mod key_health;
 mod leasing;
 mod mesh;
 mod outcomes;
@@ -39,6 +41,7 @@ use crate::replica::{Replica, Settings};
 use crate::store::installation::pins::Pins;
 use crate::store::installation::restored;
 use crate::store::place::followed_host;
+use crate::transport::breaker::Breaker;
 use althing::authorization::{
     Answer, Authorizer, HeadError, Installation, Question, Role, Unavailable,
 };
@@ -50,8 +53,10 @@ use althing::{Context, Head, Ledger, SubjectName, Subscription, Timestamp};
 
 pub use actions::{AlsoSigned, Committed, Plans, StopOutcome, StopRequest, Submission};
 pub use builder::{JoinOptions, NodeBuilder, Serving};
+pub use confirm::{Original, OtherMachine, set_original};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
+pub(crate) use freshness::HEARTBEAT;
 pub use heartbeats::FindVotingKey;
 pub use leasing::OpenLease;
 pub use mesh::Mesh;
@@ -109,6 +114,7 @@ pub struct Node {
     /// Held while kept ballots are recorded, so that no deadline comes in between.
     collecting: Mutex<()>,
     peers: gossip::Peers,
+    freshness: freshness::Freshness,
     confirming: confirm::Confirming,
     /// Only a server has this, and only a server hosts in the background.
     server: Option<builder::Server>,
@@ -233,6 +239,10 @@ impl Node {
 
     pub(crate) fn dir(&self) -> &Path {
         &self.settings.dir
+    }
+
+    pub(crate) fn breaker(&self) -> Option<&Breaker> {
+        self.settings.breaker.as_deref()
     }
 
     pub(crate) const fn is_cache(&self) -> bool {

@@ -24,6 +24,7 @@ use crate::store::installation::restored;
 use crate::store::place::{change_role, followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::REQUEST_TIMEOUT;
+use crate::transport::breaker::Breaker;
 use crate::transport::connection::{Connection, Connector, HostError};
 use crate::transport::http::HttpHost;
 use althing::authorization::{Fault, Role};
@@ -50,6 +51,8 @@ pub(crate) struct Settings {
     pub wait: LockTimeout,
     /// How long a server may stay silent.
     pub timeout: Duration,
+    /// Shortens that for a command.
+    pub breaker: Option<Arc<Breaker>>,
     /// Replaces HTTP.
     pub connector: Option<Connector>,
     /// How to ask several servers.
@@ -66,6 +69,7 @@ impl Settings {
             keys,
             wait: LockTimeout::default(),
             timeout: REQUEST_TIMEOUT,
+            breaker: None,
             connector: None,
             executor: Executor::Threads,
             loader: ViewLoader::new(dir, Arc::new(MlDsaVerifier)),
@@ -88,7 +92,11 @@ impl Settings {
     ) -> Result<Connection, HostError> {
         match &self.connector {
             Some(connector) => Ok(connector(url)),
-            None => Ok(Arc::new(HttpHost::peer(url, allows_private, self.timeout)?)),
+            None => {
+                let mut peer = HttpHost::peer(url, allows_private, self.timeout)?;
+                peer.breaker.clone_from(&self.breaker);
+                Ok(Arc::new(peer))
+            }
         }
     }
 
@@ -130,6 +138,7 @@ impl Settings {
         }
         let mut host = HttpHost::new(url, Vec::new())?;
         (host.key_store, host.read_token, host.timeout) = (self.keys.clone(), token, self.timeout);
+        host.breaker.clone_from(&self.breaker);
         Ok(Arc::new(host))
     }
 }

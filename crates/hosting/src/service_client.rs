@@ -1,13 +1,14 @@
 //! Requests from an application to its own `althing serve`.
 
 use std::fmt;
+use std::sync::Once;
 use std::time::Duration;
 
 use serde_json::Value;
 use ureq::Agent;
 
-use crate::transport::connect;
 use crate::transport::connection::HostError;
+use crate::transport::{connect, resolver};
 
 const READ_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -18,6 +19,7 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 pub struct ServiceClient {
     agent: Agent,
     url: String,
+    first_lookup: Once,
 }
 
 impl fmt::Debug for ServiceClient {
@@ -34,7 +36,11 @@ impl ServiceClient {
     pub fn new(url: &str) -> Result<Self, HostError> {
         let (agent, _) = connect(url)?;
         let url = url.trim_end_matches('/').to_owned();
-        Ok(Self { agent, url })
+        Ok(Self {
+            agent,
+            url,
+            first_lookup: Once::new(),
+        })
     }
 
     /// Sends a GET request, or a POST request if there is a body.
@@ -62,6 +68,12 @@ impl ServiceClient {
         body: Option<&Value>,
         timeout: Duration,
     ) -> Result<Value, HostError> {
+        self.first_lookup.call_once(|| {
+            if let Ok(uri) = self.url.parse() {
+                resolver::prefetch(&uri, self.agent.config());
+            }
+        });
+
         let target = format!("{}{path}", self.url);
         let sent = match body {
             None => prepare(self.agent.get(target), query, header, timeout).call(),

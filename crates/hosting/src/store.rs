@@ -6,7 +6,9 @@
 pub(crate) mod confirmations;
 pub(crate) mod installation;
 pub(crate) mod kept_checkpoints;
+pub(crate) mod lease_locks;
 pub(crate) mod leases;
+pub(crate) mod listed_replicas;
 pub(crate) mod place;
 pub(crate) mod queue;
 pub(crate) mod statements;

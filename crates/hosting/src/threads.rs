@@ -1,6 +1,6 @@
 //! The only threads and sleeps of this crate.
 //!
-//! No thread outlives its owner. One that is still signing while the process exits finds the cryptographic library
+//! No thread that signs outlives its owner. One that is still signing while the process exits finds the cryptographic library
 //! shut down, which aborts the process.
 
 use std::io;
@@ -14,6 +14,14 @@ use althing::ledger::reading_pages;
 
 pub(crate) fn sleep(duration: Duration) {
     thread::sleep(duration);
+}
+
+/// Starts a thread that nobody waits for. It is only for a system call that can't be interrupted, and must not sign.
+pub(crate) fn detach(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    thread::Builder::new()
+        .name(name.to_owned())
+        .spawn(run)
+        .map(drop)
 }
 
 /// Calls `attempt` until it returns a value, with `pause` in between. Returns `None` once `limit` has passed.

@@ -3,12 +3,13 @@
 //! The layers above talk to the traits in [`connection`], so tests and the simulator can replace the network. This
 //! folder carries the messages of `peers` and `protocol`, and decides nothing about them.
 
+pub(crate) mod breaker;
 pub(crate) mod cluster;
 pub(crate) mod connection;
 pub(crate) mod http;
 mod private;
 mod proxy;
-mod resolver;
+pub(crate) mod resolver;
 mod roots;
 
 use std::io::ErrorKind;

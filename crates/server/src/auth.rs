@@ -4,6 +4,7 @@
 //! caller and never a credential.
 
 pub(crate) mod access;
+pub(crate) mod expiring;
 pub(crate) mod passkeys;
 pub(crate) mod signing_log;
 pub mod tokens;

@@ -14,6 +14,7 @@ use tokio::time::timeout;
 use crate::api::metrics::Metrics;
 use crate::api::records::RecordDesk;
 use crate::auth::access::{AccessMode, Client};
+use crate::auth::expiring::ExpiringTokens;
 use crate::auth::tokens::TokenFile;
 use crate::error::HttpError;
 use crate::http::shares::{FairShares, ShareGuard};
@@ -62,6 +63,7 @@ pub(crate) struct Service {
     pub(crate) mail_from: Option<MailAddress>,
     pub(crate) sends_mail: bool,
     pub(crate) tokens: TokenFile,
+    pub(crate) expiring_tokens: ExpiringTokens,
     pub(crate) cookies: LoginCookies,
     pub(crate) patience: Duration,
     pub(crate) url: PublicUrl,
@@ -165,6 +167,7 @@ impl Service {
             mail_from: server_options.mail_from.clone(),
             sends_mail: config.mail.is_some(),
             tokens: TokenFile::of_ledger(&config.ledger),
+            expiring_tokens: ExpiringTokens::default(),
             dir: config.ledger,
             cookies: LoginCookies::new(
                 config.tls.is_some() || config.url.is_secure(),

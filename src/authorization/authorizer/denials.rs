@@ -68,7 +68,7 @@ impl Authorizer {
             ..Verdict::without_grant(CheckReason::Granted)
         };
 
-        let problem = match self.objection(standing.id, true, self.interval(at)) {
+        let problem = match self.objection(standing.id, true, None, self.interval(at)) {
             Some((reason, denial)) => {
                 standing.permission = Permission::Denied;
                 standing.local_denials.push(DenialCause {

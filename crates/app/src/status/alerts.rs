@@ -16,6 +16,8 @@ pub enum Alert<'a> {
     Blocked(&'a Block),
     DroppedDecision(&'a DroppedDecision),
     PendingStop(&'a PendingStop),
+    LostLease,
+    SilentMachine,
     KeptEvidence(&'a str),
     AwaitsReplicas,
     /// The host answers, but has left this statement out.
@@ -35,6 +37,13 @@ impl Status<'_> {
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
         alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
+
+        if self.has_lost_lease {
+            alerts.push(Alert::LostLease);
+        }
+        if self.has_silent_machine {
+            alerts.push(Alert::SilentMachine);
+        }
 
         let node = &self.node;
         alerts.extend(
@@ -74,6 +83,7 @@ impl Alert<'_> {
             Self::PendingStop(_) => "STOPPED:",
             Self::KeptEvidence(_) | Self::Kept(..) => "Kept:",
             Self::AwaitsReplicas => "WAITING:",
+            Self::LostLease | Self::SilentMachine => "NO CONTACT:",
             Self::Missing(_) => "MISSING:",
             Self::RefusedBatches(_) => "REFUSED:",
         }
@@ -89,6 +99,12 @@ impl Alert<'_> {
                 }
             }
             Self::Blocked(block) => blocked(block),
+            Self::LostLease => "a process has gone silent, and may still be running. \
+                `althing leases` names it."
+                .to_owned(),
+            Self::SilentMachine => "another machine of this member has not reported on a stop, \
+                and may still run its subject. `althing leases` names it."
+                .to_owned(),
             Self::DroppedDecision(dropped) => format!(
                 "{} was {}, but a failover dropped that decision. It still applies here: have the group \
                  decide it again, or run `althing unblock --dropped {}`.",

@@ -12,6 +12,7 @@ use std::cell::Cell;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::path::{Component, Path, PathBuf};
+use std::time::{Duration, UNIX_EPOCH};
 
 use flate2::Compression;
 use flate2::read::GzDecoder;
@@ -24,6 +25,7 @@ use zeroize::Zeroizing;
 use super::{JOURNALS, KEYS, LEDGER};
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use althing::side_files::LEASES;
 use althing::storage::files;
 use althing::{Digest, LedgerId, Timestamp};
 
@@ -73,6 +75,8 @@ impl Header {
 pub struct Item {
     pub name: String,
     pub mode: u32,
+    /// In POSIX seconds, if not the time of the backup.
+    pub modified: Option<u64>,
     pub content: Content,
 }
 
@@ -88,13 +92,15 @@ pub enum Content {
 
 /// Writes an archive.
 pub fn write(output: impl Write, header: &Header, items: &[Item]) -> io::Result<()> {
+    let created_at = header.created_at.as_micros() / 1_000_000;
     let mut writer = Writer {
         tar: tar::Builder::new(GzEncoder::new(output, Compression::fast())),
-        modified: header.created_at.as_micros() / 1_000_000,
+        modified: created_at,
         sums: String::new(),
     };
     writer.add_bytes(HEADER, 0o600, &serde_json::to_vec(header)?)?;
     for item in items {
+        writer.modified = item.modified.unwrap_or(created_at);
         match &item.content {
             Content::Directory => {
                 let mut entry = writer.entry(EntryType::Directory, item.mode, 0);
@@ -169,6 +175,7 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
         let kind = entry.header().entry_type();
         let mode = entry.header().mode().map_err(damaged)?;
+        let modified = entry.header().mtime().map_err(damaged)?;
         allowance.set(entry.size().saturating_add(MAX_METADATA_BYTES));
         let mut content = Hashed::new(entry);
         if header.is_none() && name == HEADER {
@@ -189,6 +196,9 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
             return Err(unexpected(&name));
         } else if let Some(target) = target {
             unpack(&mut content, &target.join(&name), kind, mode)?;
+            if is_open_lease(&name) {
+                set_modified(&target.join(&name), modified)?;
+            }
         }
         io::copy(&mut content, &mut io::sink()).map_err(damaged)?;
         if kind.is_file() {
@@ -202,6 +212,19 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
         Some(header) if is_complete => Ok(header),
         _ => Err(damaged("it ends early")),
     }
+}
+
+/// The time of such a file is the lease's last renewal, so a restore must not set it to the present.
+pub fn is_open_lease(name: &str) -> bool {
+    name.ends_with(".open") && Path::new(name).starts_with(LEASES.path(Path::new(LEDGER)))
+}
+
+fn set_modified(path: &Path, seconds: u64) -> Result<(), CliError> {
+    let time = UNIX_EPOCH
+        .checked_add(Duration::from_secs(seconds))
+        .unwrap_or(UNIX_EPOCH);
+    let set = files::open(path).and_then(|file| file.set_modified(time));
+    set.map_err(|error| CliError::file(path, &error))
 }
 
 fn is_in_a_known_directory(name: &str) -> bool {
@@ -329,6 +352,7 @@ mod tests {
 
     fn file(name: &str, content: &str) -> Item {
         Item {
+            modified: None,
             name: name.to_owned(),
             mode: 0o600,
             content: Content::Bytes(Zeroizing::new(content.into())),

@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use zeroize::Zeroizing;
 
-use super::archive::{Content, Item, changed};
+use super::archive::{Content, Item, changed, is_open_lease};
 use super::{JOURNALS, KEYS, LEDGER, MACHINES};
 use crate::error::CliError;
 use althing::KeyStore;
@@ -72,6 +72,7 @@ impl Snapshot {
         snapshot.items.push(Item {
             name: LEDGER.to_owned(),
             mode: own_mode(files::examine_dir(&dir).map_err(at(&dir))?.mode()),
+            modified: None,
             content: Content::Directory,
         });
         let later = [LEDGER, DECISIONS, RECORDS];
@@ -183,6 +184,7 @@ impl Snapshot {
         self.items.push(Item {
             name: name.to_owned(),
             mode: own_mode(found.mode()),
+            modified: is_open_lease(name).then(|| found.mtime().unsigned_abs()),
             content,
         });
         if found.is_dir() {

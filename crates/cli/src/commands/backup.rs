@@ -16,11 +16,12 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{escaped, fields, plural};
-use althing::authorization::{Installation, Role};
+use althing::authorization::{Fault, Installation, Role};
 use althing::ledger::LedgerView;
 use althing::side_files::NODE_KEYS;
 use althing::storage::files;
 use althing::{KeyStore, LedgerId, MlDsaVerifier, Timestamp};
+use althing_hosting::internal::{EnforcementPoints, mark_moved};
 
 /// Arguments of `backup`.
 #[derive(Debug, Args)]
@@ -38,6 +39,9 @@ pub struct BackupArgs {
     /// Include the voting and machine keys, as they are stored.
     #[arg(long)]
     with_keys: bool,
+    /// For a move: disable this installation, so that `althing restore --moved` need not wait for the others.
+    #[arg(long = "final")]
+    is_final: bool,
 }
 
 #[derive(Serialize)]
@@ -49,6 +53,7 @@ struct BackupReport {
     entries: u64,
     records: u64,
     keys: usize,
+    is_final: bool,
 }
 
 impl CommandReport for BackupReport {
@@ -59,13 +64,19 @@ impl CommandReport for BackupReport {
             0 => "none; keep a copy of the key directory, or add --with-keys".to_owned(),
             count => plural(count, "private key"),
         };
+        let next = if self.is_final {
+            "\nThis installation is disabled. Stop its server, and on the new machine run `althing restore FILE --moved`\n\
+             and `althing serve`, at the same address.\n"
+        } else {
+            ""
+        };
         fields(&[
             ("backup", escaped(&self.file)),
             ("role", self.role.to_string()),
             ("entries", format!("{}, all verified", self.entries)),
             ("records", self.records.to_string()),
             ("keys", keys),
-        ])
+        ]) + next
     }
 }
 
@@ -83,6 +94,49 @@ pub fn run(
     }
     check_destination(&args.file, is_piped, dir)?;
     althing::storage::check_exists(dir)?;
+
+    let local = Installation::at(dir);
+    if !args.is_final || local.has(Fault::Moved) {
+        return back_up(args, is_piped, session, output);
+    }
+    disable(session)
+        .and_then(|()| back_up(args, is_piped, session, output))
+        // Without an archive, nothing can take this installation's place.
+        .inspect_err(|_| local.clear(Fault::Moved))
+}
+
+fn disable(session: &CliSession) -> Result<(), CliError> {
+    session.expect_online()?;
+    let dir = session.ledger_dir();
+    let role = Installation::at(dir).role();
+    if session.upstream().is_some() || !matches!(role, Role::Host | Role::Replica) {
+        let message = "only a host or a replica with its own ledger directory needs --final";
+        return Err(
+            CliError::usage("usage", message).hint("stop it, and move it with an ordinary backup")
+        );
+    }
+
+    let leases = EnforcementPoints::of(session.unsynced_node()?).leases()?;
+    if !leases.is_empty() {
+        session.warn(
+            "models are running. Those that ask the server go on, but a wrapper that uses this directory itself stops \
+             its model, and the new installation shows its lease as lost",
+        );
+    }
+    Ok(mark_moved(
+        dir,
+        &session.view_for_lookups()?,
+        session.wait(),
+    )?)
+}
+
+fn back_up(
+    args: &BackupArgs,
+    is_piped: bool,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
+    let dir = session.ledger_dir();
     let role = Installation::at(dir).role();
     let keys = keys_of(session, role)?;
 
@@ -111,6 +165,7 @@ pub fn run(
         entries: view.head.seq,
         records,
         keys: key_count,
+        is_final: args.is_final,
     };
     if is_piped {
         let written = write(io::stdout().lock(), &header, &snapshot);

@@ -48,6 +48,14 @@ after the backup is then allowed again."
     /// Stop listing the statements that were lost and need a new signature.
     #[command(after_long_help = help!("  althing host dismiss"))]
     Dismiss,
+    /// Tell the group that this member no longer has a server.
+    #[command(after_long_help = help!(
+        "  althing host withdraw-address
+
+The host then no longer expects to hear from it. Stop the server first, and run this wherever the
+member's machine key is. `althing serve --url` announces an address again."
+    ))]
+    WithdrawAddress,
 }
 
 /// Arguments of `host stand`.
@@ -172,6 +180,17 @@ pub fn run(
             done(format!("Confirmed that the time is {now}."));
         }
         HostCommand::Resume => done(resume(session)?),
+        HostCommand::WithdrawAddress => {
+            session.expect_online()?;
+            let url = Replication::of(session.node()?).withdraw_address()?;
+            done(match url {
+                Some(url) => format!(
+                    "Withdrew {}. Servers that are out of reach learn of it later.",
+                    escaped(&url)
+                ),
+                None => "This member has no announced address.".to_owned(),
+            });
+        }
         HostCommand::Dismiss => {
             let count = session.node()?.dismiss_lost()?;
             done(format!("Dismissed {}.", plural(count, "lost statement")));

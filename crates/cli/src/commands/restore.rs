@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use uuid::Uuid;
 
 use crate::backup::archive::{self, Header};
 use crate::backup::install::Staging;
@@ -16,13 +17,14 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{escaped, fields};
 use crate::upstream::local_data;
-use althing::authorization::{Installation, PinnedHead, Role};
+use althing::authorization::{Fault, Installation, PinnedHead, Role};
 use althing::ledger::LedgerView;
 use althing::records::RecordLog;
 use althing::storage::{FileStore, LedgerFiles};
 use althing::{LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{
-    Restoration, SyncOptions, discard_history, link_node_keys, mark_restored,
+    Original, Restoration, SyncOptions, discard_history, link_node_keys, mark_restored,
+    set_original,
 };
 use althing_views::text;
 
@@ -34,11 +36,15 @@ pub(super) const GIVE_UP_QUESTION: &str =
 pub(super) const GIVEN_UP: &str = "This installation no longer waits. It allows what was revoked after the backup, so \
                                    repeat what the group has decided since.";
 
+const RETIRE_QUESTION: &str =
+    "Is the installation that this backup was made of gone for good, with every model that it ran?";
+
 /// Arguments of `restore`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing restore clinic.tar.gz
   althing restore clinic.tar.gz --ledger test/ledger --keys test/keys --state test/state
+  althing restore final.tar.gz --moved
   althing restore --in-place
 
 The ledger directory must be empty, and nothing is changed unless the whole archive verifies.
@@ -58,6 +64,12 @@ pub struct RestoreArgs {
     /// Do nothing if the directory already holds a ledger.
     #[arg(long, requires = "file")]
     if_missing: bool,
+    /// The backup was made with --final, and nothing has been started from it yet: go on without waiting.
+    #[arg(long, conflicts_with_all = ["discard_history", "if_missing"])]
+    moved: bool,
+    /// The installation that the backup was made of is gone, with every model that it ran.
+    #[arg(long, conflicts_with_all = ["moved", "discard_history"])]
+    retire_original: bool,
 }
 
 #[derive(Serialize)]
@@ -67,7 +79,7 @@ struct RestoreReport {
     role: Role,
     backup_at: Option<Timestamp>,
     entries: u64,
-    /// `None` if only the history was discarded.
+    /// `None` after a move, or if only the history was discarded.
     records: Option<u64>,
     /// Those who have to report before the installation allows or signs anything.
     waits_for: Vec<String>,
@@ -75,6 +87,12 @@ struct RestoreReport {
     missing: Option<String>,
     has_keys: bool,
     is_database: bool,
+    /// What became of the installation that the backup was made of.
+    original: Original,
+    /// Its id, if it confirmed stops.
+    original_id: Option<Uuid>,
+    /// True if the backup disabled it.
+    is_final: bool,
     #[serde(skip)]
     has_discarded: bool,
 }
@@ -102,7 +120,27 @@ impl CommandReport for RestoreReport {
         if let Some(missing) = &self.missing {
             text += &format!("The backup lacks later entries: {}.\n", escaped(missing));
         }
+        if self.original == Original::Moved {
+            return text
+                + "Start `althing serve`. It takes the place of the disabled installation, and waits for nobody.\n";
+        }
+
         text += &self.next_step();
+        if self.is_final && self.missing.is_none() {
+            text += "This is a final backup. For a planned move, restore it with --moved instead, which skips the wait.\n";
+        }
+        match self.original_id {
+            Some(_) if self.original == Original::Gone => {
+                text += "The old installation is retired as soon as this one can sign.\n"
+            }
+            Some(id) => {
+                text += &format!(
+                    "Stops stay unconfirmed until the old installation is retired. Once it is gone and this one no longer \
+                     waits, run `althing leases --clear {id}`.\n"
+                )
+            }
+            None => {}
+        }
         text + "Repeat the blocks, token revocations, erasures and retractions since the backup.\n"
     }
 }
@@ -121,6 +159,9 @@ impl RestoreReport {
             missing: None,
             has_keys: member_key.is_some(),
             is_database: session.upstream().is_some(),
+            original: Original::Unknown,
+            original_id: None,
+            is_final: false,
             has_discarded: false,
         })
     }
@@ -170,7 +211,7 @@ pub fn run(
         session.confirm_loss(GIVE_UP_QUESTION)?;
     }
     let (view, mut report) = match &args.file {
-        Some(file) => restore_archive(file, session)?,
+        Some(file) => restore_archive(file, args, session)?,
         None => restore_in_place(args, session)?,
     };
     if args.discard_history {
@@ -197,6 +238,7 @@ pub fn run(
 
 fn restore_archive(
     file: &Path,
+    args: &RestoreArgs,
     session: &CliSession,
 ) -> Result<(LedgerView, RestoreReport), CliError> {
     let input = open(file)?;
@@ -224,7 +266,7 @@ fn restore_archive(
 
     staging.install_keys(keys)?;
     staging.install_journals(keys)?;
-    let report = note_restore(&dir, &view, Some(header.created_at), pinned, session)?;
+    let report = note_restore(&dir, &view, Some(header.created_at), pinned, args, session)?;
     staging.finish()?;
     if report.role == Role::ClusterNode && keys.dir().exists() {
         link_node_keys(target, keys.dir()).map_err(|error| CliError::file(target, &error))?;
@@ -241,7 +283,7 @@ fn restore_in_place(
     let pinned = missing_head(dir, &view, session)?;
     let report = if args.in_place {
         verify_records(dir, &view.state, session)?;
-        note_restore(dir, &view, None, pinned, session)?
+        note_restore(dir, &view, None, pinned, args, session)?
     } else {
         RestoreReport::of(dir, &view, session)?
     };
@@ -254,20 +296,53 @@ fn note_restore(
     view: &LedgerView,
     backup_at: Option<Timestamp>,
     pinned: Option<PinnedHead>,
+    args: &RestoreArgs,
     session: &CliSession,
 ) -> Result<RestoreReport, CliError> {
+    let is_final = Installation::at(dir).has(Fault::Moved);
     let restoration = match session.upstream() {
         // The database has every entry, and is read before any answer or signature.
         Some(_) => Restoration {
+            is_move: false,
             peers: Vec::new(),
             seen: pinned.map(|pinned| pinned.seq),
         },
-        None => mark_restored(dir, view, session.keys(), pinned.as_ref())?,
+        None => mark_restored(
+            dir,
+            view,
+            session.keys(),
+            pinned.as_ref(),
+            args.moved,
+            session.now(),
+        )?,
     };
-    let restore = RecordLog::at(dir).note_restore(backup_at, session.wait(), session.now())?;
+
+    let set = |original| set_original(dir, original).map_err(|error| CliError::file(dir, &error));
+    let original_id = set(Original::Unknown)?;
+    let original = if restoration.is_move {
+        Original::Moved
+    } else if original_id.is_some() && (args.retire_original || session.offer(RETIRE_QUESTION)) {
+        Original::Gone
+    } else {
+        Original::Unknown
+    };
+    set(original)?;
+    if args.retire_original && original_id.is_none() {
+        session.warn("the backup does not say which installation it is of; if `althing leases` lists it, clear it there");
+    }
+
+    // A move loses no records, so they go on under the same anchors.
+    let mut records = None;
+    if !restoration.is_move {
+        let restore = RecordLog::at(dir).note_restore(backup_at, session.wait(), session.now())?;
+        records = Some(restore.kept());
+    }
     Ok(RestoreReport {
         backup_at,
-        records: Some(restore.kept()),
+        records,
+        original,
+        original_id,
+        is_final,
         waits_for: restoration.peers,
         missing: restoration
             .seen

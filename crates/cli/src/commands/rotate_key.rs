@@ -8,9 +8,11 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
+use crate::style::escaped;
 use althing::ledger::signing::claim;
 use althing::rules::Command;
 use althing::rules::action::Action;
+use althing_hosting::internal::EnforcementPoints;
 
 /// Arguments of `rotate-key`.
 #[derive(Debug, Args)]
@@ -45,7 +47,22 @@ pub fn run(
         let changes = preview::changes(&state.preview(&change).changes);
         let command = Command::RotateKey(Box::new(signer.rotate(keys, state, now)?));
         rotate.signing.judge(&command, state, now)?;
+        if has_other_installations(session) {
+            session.warn(&format!(
+                "this member has a server or another installation. Each needs the files machines/{}.* from this key \
+                 directory; one that lacks them is no peer, and allows nothing once its login ends",
+                escaped(&rotate.new)
+            ));
+        }
         session.confirm(&format!("Your key changes:\n\n{changes}\n"))?;
         Ok(command)
     })
+}
+
+/// Every server enrols, so it is among the member's machines. If they can't be listed, there may be some.
+fn has_other_installations(session: &CliSession) -> bool {
+    let listed = session
+        .node()
+        .and_then(|node| Ok(EnforcementPoints::of(node).other_machines()?));
+    !listed.is_ok_and(|machines| machines.iter().all(|machine| !machine.signs))
 }

@@ -14,17 +14,13 @@ use crate::style::escaped;
 use althing::SubjectName;
 use althing::authorization::PinnedHead;
 use althing::ledger::Moment;
-use althing::receipts::confirmation::Outcome;
 use althing::records::UseCounts;
 use althing::rules::State;
 use althing::values::id::NodeId;
 use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_app::status::{Inquiry, Status};
-use althing_hosting::Node;
-use althing_hosting::internal::{
-    ClusterRole, ConfirmedStop, EnforcementPoints, Plans, Replication,
-};
+use althing_hosting::internal::{ClusterRole, EnforcementPoints, Plans, Replication};
 use althing_views::moment::MomentViews as _;
 use althing_views::wording::vocabulary::Vocabulary;
 use group::{SeenHead, StatusReport};
@@ -39,16 +35,6 @@ pub struct StatusArgs {
     /// A member: its name or id. [default: the one whose key is yours]
     #[arg(long = "as", value_name = "MEMBER")]
     member: Option<String>,
-}
-
-/// What to do if this installation's member is not confirmed because of another of its installations.
-fn confirmation_hint(node: &Node, state: &State, stops: &[ConfirmedStop]) -> Option<&'static str> {
-    let name = state.members.name_of(node.own_member(state)?).to_string();
-    let mut silent = stops
-        .iter()
-        .flat_map(|stop| stop.members.with(Outcome::Unconfirmed));
-    (silent.any(|member| member.member == name) && !EnforcementPoints::of(node).other_installations().ok()?.is_empty())
-        .then_some("this member's other installations have to confirm too; `althing leases` lists them, and `--clear` retires one that is gone")
 }
 
 /// Runs `althing status`.
@@ -115,9 +101,6 @@ pub fn run(
         cluster: cluster.unwrap_or_default(),
     })?;
 
-    if let Some(hint) = confirmation_hint(node, authorizer.state(), &status.confirmations) {
-        output.note(hint);
-    }
     for id in member
         .into_iter()
         .flat_map(|member| Plans::of(node).unsigned_stops(member))

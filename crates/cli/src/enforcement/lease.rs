@@ -1,6 +1,7 @@
 //! A wrapper's lease: taking it, renewing it while waiting for the next decision, and ending it.
 
-use std::sync::Arc;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ use super::warnings::warn;
 use crate::error::CliError;
 use althing::ledger::past::AsOf;
 use althing::{Context, GrantKind, Seconds};
-use althing_hosting::internal::{Changes, EnforcementPoints, Lease, Point, RENEWAL};
+use althing_hosting::internal::{Changes, EnforcementPoints, Lease, LeaseLock, Point, RENEWAL};
 use althing_hosting::{HostError, Node};
 
 /// Expiry and staleness change no file. When either is near, a local ledger is asked again this often.
@@ -20,6 +21,12 @@ pub const TICK: Duration = Duration::from_secs(1);
 
 /// The shortest time between two questions to a server that does not hold a request until it has news.
 pub const POLL: Duration = Duration::from_millis(250);
+
+/// The locks of the leases that have not ended. They belong to the process, because a free lock says that it has died.
+fn locks() -> MutexGuard<'static, BTreeMap<Uuid, LeaseLock>> {
+    static LOCKS: Mutex<BTreeMap<Uuid, LeaseLock>> = Mutex::new(BTreeMap::new());
+    LOCKS.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// Keeps a lease alive. It belongs to the thread that asks for decisions.
 pub struct Holder {
@@ -31,6 +38,7 @@ pub struct Holder {
     due: Instant,
     has_failed: bool,
     has_warning: bool,
+    has_expiring_token: bool,
     /// The last decision, if it allowed.
     allowed: Option<Decision>,
     /// True if the server has just said that the same grant still allows the lease.
@@ -58,8 +66,19 @@ impl Holder {
             machine: machine_name(),
             started_at: authority.now(),
             is_recorded: true,
+            last_seen: None,
+            renewed_with: None,
             end: None,
         };
+        let locked = match &**authority {
+            Authority::Local { node, .. } => EnforcementPoints::of(node).lock(&lease),
+            Authority::Remote(server) => server.lock(&lease),
+        };
+        // Without the lock, a kill leaves the lease lost until the operator clears it.
+        if let Ok(Some(lock)) = locked {
+            locks().insert(lease.id, lock);
+        }
+
         let mut holder = Self {
             authority: Arc::clone(authority),
             lease,
@@ -68,6 +87,7 @@ impl Holder {
             due: Instant::now(),
             has_failed: false,
             has_warning: false,
+            has_expiring_token: false,
             allowed: None,
             is_unchanged: false,
             has_spool: true,
@@ -179,7 +199,19 @@ impl Holder {
     fn renew_at(&mut self, server: &Server, wait: Option<Duration>) -> Result<bool, HostError> {
         let reply = server.hold(&self.lease, wait);
         match &reply {
-            Ok(reply) => self.report(None, reply["warning"].as_str().map(str::to_owned)),
+            Ok(reply) => {
+                self.report(None, reply["warning"].as_str().map(str::to_owned));
+                let expiry = reply["token_expires_at"].as_str();
+                if !self.has_expiring_token
+                    && let Some(at) = expiry
+                {
+                    warn(
+                        "this wrapper needs a new token soon",
+                        &format!("it gets no decisions after {at}"),
+                    );
+                }
+                self.has_expiring_token = expiry.is_some();
+            }
             // The check that follows reports an outage.
             Err(HostError::Unreachable { .. }) if wait.is_some() => {}
             Err(error) => {
@@ -214,6 +246,7 @@ impl Holder {
 /// Ends a lease. Call this only once nothing runs under it any more.
 pub fn end(authority: &Authority, lease: Lease, cause: &str, is_denied: bool) {
     let lease = lease.ended(authority.now(), cause, is_denied);
+    let lock = locks().remove(&lease.id);
     match authority {
         Authority::Remote(server) => server.end(&lease),
         Authority::Local { node, .. } => {
@@ -221,6 +254,9 @@ pub fn end(authority: &Authority, lease: Lease, cause: &str, is_denied: bool) {
                 warn("the stop was not recorded", &error.to_string());
             }
         }
+    }
+    if let Some(lock) = lock {
+        lock.release();
     }
 }
 

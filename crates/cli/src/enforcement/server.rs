@@ -17,7 +17,7 @@ use althing::Digest;
 use althing::ledger::clock::system_time;
 use althing::records::RecordEvent;
 use althing::storage::files;
-use althing_hosting::internal::Lease;
+use althing_hosting::internal::{Lease, LeaseLock};
 use althing_hosting::{HostError, ServiceClient};
 
 /// How long the server may take to store leases.
@@ -159,6 +159,14 @@ impl Server {
         }
     }
 
+    /// Lets the next wrapper with this state directory prove the end of a lease, should this one be killed.
+    pub fn lock(&self, lease: &Lease) -> io::Result<Option<LeaseLock>> {
+        match &self.spool {
+            Some(dir) => LeaseLock::take(dir, lease),
+            None => Ok(None),
+        }
+    }
+
     fn spool(&self, lease: &Lease) -> io::Result<PathBuf> {
         let missing = || io::Error::other("there is no state directory for a spool");
         let dir = self.spool.as_ref().ok_or_else(missing)?;
@@ -190,6 +198,10 @@ impl Server {
                 self.deliver(&lease).ok()?;
                 files::remove_if_there(&dir.join(name)).ok()?;
             }
+        }
+        for (lease, lock) in LeaseLock::killed(dir, system_time()) {
+            self.deliver(&lease).ok()?;
+            lock.release();
         }
         Some(())
     }

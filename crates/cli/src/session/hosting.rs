@@ -3,6 +3,7 @@
 use super::CliSession;
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use althing::authorization::{Fault, Installation};
 use althing::ledger::signing::{JournaledKey, SignError};
 use althing::rules::State;
 use althing::values::id::NodeId;
@@ -24,8 +25,12 @@ impl CliSession {
             return Ok(None);
         };
         match MachineKey::of_member(&self.keys, &view.state)? {
-            // The group may have registered a key that this replica hasn't heard of yet.
-            None if self.followed()?.is_some() => Ok(MachineKey::all(&self.keys)?.pop()),
+            // The group may have registered a key that this replica or backup hasn't heard of yet.
+            None if self.followed()?.is_some()
+                || Installation::at(&self.ledger).has(Fault::Restored) =>
+            {
+                Ok(MachineKey::all(&self.keys)?.pop())
+            }
             key => Ok(key),
         }
     }

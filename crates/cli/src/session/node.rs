@@ -27,6 +27,7 @@ impl CliSession {
             .on_progress(on_progress.flatten())
             .keys(self.keys.clone())
             .other_keys(super::default_keys())
+            .interactive()
             .ledger_options(options)
             .given_time(self.global.now)
             .pinned_heads(self.memory.heads())

@@ -3,6 +3,7 @@
 mod confirming;
 mod cursors;
 mod following;
+mod hearing;
 mod proving;
 mod restoring;
 mod stopping;

@@ -9,20 +9,14 @@ use zeroize::Zeroizing;
 
 use super::relay;
 use crate::error::CopyError;
-use crate::node::{Node, NodeBuilder, NodeError, SyncOptions};
+use crate::node::{HEARTBEAT, Node, NodeBuilder, NodeError, SyncOptions};
+use crate::protocol::timers::head_start;
 use crate::store::place::followed_host;
 use crate::store::statements::dropped_statements;
 use crate::threads::{StopSignal, Threads};
 use crate::transport::connection::{Connection, HostError};
 use althing::authorization::{Installation, Role};
-use althing::values::time::Seconds;
 use althing::{Command, Entry, KeyStore, Ledger, LedgerId, Timestamp};
-
-/// The longest time between two syncs. New entries end the wait at once.
-const HEARTBEAT: Duration = Duration::from_secs(5);
-
-/// The shortest one, however fresh a grant wants its answers.
-const MIN_HEARTBEAT: Duration = Duration::from_millis(200);
 
 /// The pause after a failure, and between a host's steps.
 const RETRY: Duration = Duration::from_millis(500);
@@ -240,6 +234,13 @@ impl Node {
 }
 
 fn run(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
+    match node.breaker() {
+        Some(breaker) => breaker.while_following(|| keep_up(node, signal, warn)),
+        None => keep_up(node, signal, warn),
+    }
+}
+
+fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
     let mut reported = Vec::new();
     loop {
         let started = Instant::now();
@@ -255,7 +256,11 @@ fn run(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
             warn(problem);
         }
         reported = problems;
-        let interval = heartbeat(node);
+        let interval = if node.is_host() {
+            HEARTBEAT
+        } else {
+            node.heartbeat()
+        };
         let mut pause = match &outcome {
             Ok(_) | Err(NodeError::Copy(CopyError::Host(HostError::Unreachable { .. }))) => {
                 RETRY.min(interval)
@@ -264,12 +269,18 @@ fn run(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
             Err(_) => (started.elapsed() * 4).clamp(RETRY, HEARTBEAT * 6),
         };
         if outcome.is_ok() {
-            let seen = node.ledger().last_view().map_or(0, |view| view.head.seq);
+            node.reassure_host();
+            let (members, stops) = node.members_and_stops();
             let started = Instant::now();
-            let lines = interruptibly(node, signal, |host| host?.entries(seen, interval).ok());
-            pause = match lines {
-                Some(lines) if !lines.is_empty() => Duration::ZERO,
-                _ => pause.saturating_sub(started.elapsed()),
+            let has_news = interruptibly(node, signal, |host| {
+                host.is_some_and(|host| node.await_entries(&host, interval))
+            });
+            pause = if !has_news {
+                pause.saturating_sub(started.elapsed())
+            } else if node.members_and_stops() == (members, stops) {
+                Duration::ZERO
+            } else {
+                head_start(members)
             };
         }
         if !signal.pause(pause) {
@@ -310,22 +321,6 @@ fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<
         problems.extend(dropped.iter().map(|dropped| dropped.describe(&view.state)));
     }
     problems
-}
-
-/// A quarter of the strictest freshness limit, so that a healthy host never misses one.
-fn heartbeat(node: &Node) -> Duration {
-    let Some(view) = node.ledger().last_view().filter(|_| !node.is_host()) else {
-        return HEARTBEAT;
-    };
-    let now = node.ledger().now();
-    let grants = view.state.grants.ending_after(now.min(view.state.now));
-    let live = (grants.into_iter().map(|(_, grant)| grant))
-        .filter(|grant| grant.ended.is_none() && grant.expires_at.is_none_or(|end| now < end));
-    let limits = live
-        .filter_map(|grant| grant.terms.fresh_within)
-        .chain(node.ledger().max_staleness());
-    let strictest = limits.min().unwrap_or(Seconds::DAY);
-    (Duration::from_secs(strictest.get()) / 4).clamp(MIN_HEARTBEAT, HEARTBEAT)
 }
 
 impl fmt::Debug for Follower {

@@ -78,10 +78,12 @@ struct Relay {
     next_heartbeat: Instant,
     seen: Option<DirectoryStamp>,
     seen_confirmations: Option<Stamp>,
+    store_contacts_at: Option<Duration>,
 }
 
 /// Runs until the signal comes.
 pub(super) fn run(node: Arc<Node>, signal: &StopSignal) {
+    node.begin_relaying();
     let (events, received) = channel();
     let wake = events.clone();
     let mut relay = Relay {
@@ -96,6 +98,7 @@ pub(super) fn run(node: Arc<Node>, signal: &StopSignal) {
         next_heartbeat: Instant::now(),
         seen: None,
         seen_confirmations: None,
+        store_contacts_at: None,
     };
     let interrupt = move || drop(wake.send(Event::Stopped));
     signal.interrupting(interrupt, || {
@@ -142,14 +145,31 @@ impl Relay {
         for effect in self.links.due(now) {
             self.carry_out(effect);
         }
+        // The replies to one round of probes arrive together, and share a write.
+        if self.node.has_unstored_contacts()
+            && now >= *self.store_contacts_at.get_or_insert(now + TICK / 2)
+        {
+            self.store_contacts_at = None;
+            self.node.store_contacts();
+        }
         let timeout = self.links.next_timeout(now);
         timeout.map_or(TICK, |at| TICK.min(at - now))
     }
 
     fn report_local(&mut self, summary: Summary) {
+        let (members, stops) = self.node.members_and_stops();
+        self.links
+            .handle(Input::Ledger { members, stops }, self.started.elapsed());
+        let peers = self.node.peer_list(true);
+        let heartbeat = (self.node.is_host() && !peers.is_empty()).then(|| self.node.heartbeat());
+        self.links
+            .handle(Input::Heartbeat(heartbeat), self.started.elapsed());
+        // An address may have been announced or withdrawn.
+        self.node.store_contacts();
+
         let local = Input::Local {
             summary,
-            peers: self.node.peer_list(true),
+            peers,
             is_announced: self.node.is_announced(),
         };
         self.links.handle(local, self.started.elapsed());
@@ -305,9 +325,10 @@ impl Relay {
     fn probe(&mut self, peer: Peer, ticket: Digest, before: Summary) -> Option<()> {
         let member = self.member()?;
         let connection = self.node.connect_to_peer(&peer, SHORT_TIMEOUT).ok()?;
-        self.request(connection, move |_, connection, _| {
+        self.request(connection, move |node, connection, _| {
             // No summary has this tag, so the peer answers at once.
             let found = connection.news(member, ticket, Digest::of(b"")).ok()?;
+            node.note_contact(peer.member, found.term);
             Some(Event::Input(Input::Probed {
                 peer,
                 before,

@@ -12,10 +12,12 @@ use std::time::{Duration, Instant};
 use super::follower::Follower;
 use crate::node::cosigning::CheckpointKeeper;
 use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
+use crate::protocol::timers::head_start;
 use crate::store::leases::RENEWAL;
 use crate::threads::{StopSignal, Threads};
 use crate::time::{age, stamp, touch};
 use althing::Seconds;
+use althing::authorization::Installation;
 use althing::side_files::{ATTENDANT, CONFIRMATIONS, LEASES, PENDING_STOPS};
 use althing::storage::files;
 
@@ -188,7 +190,14 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
     let (mut seen, mut due, mut reported) = (None, Instant::now(), None);
     let mut keeper = node.instance().map(|_| CheckpointKeeper::default());
     let mut seen_stops = stamp(&PENDING_STOPS.path(node.dir()));
+    let (_, mut seen_recorded) = node.members_and_stops();
     loop {
+        let (members, recorded) = node.members_and_stops();
+        if recorded != seen_recorded && !signal.pause(head_start(members)) {
+            return;
+        }
+        seen_recorded = recorded;
+
         let stops = stamp(&PENDING_STOPS.path(node.dir()));
         if std::mem::replace(&mut seen_stops, stops) != seen_stops && !signal.pause(HEAD_START) {
             return;
@@ -198,6 +207,8 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
             [LEASES, CONFIRMATIONS, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
         let current = Some((node.ledger().last_view().map(|view| view.head), files));
         if current != seen || started >= due {
+            // On a disk that is already full, the next round tries again.
+            let _ = Installation::at(node.dir()).reserve_inodes();
             let round = node.attend(Duration::ZERO);
             let pause = match &round {
                 Ok(None) => TICK,

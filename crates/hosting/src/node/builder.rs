@@ -271,6 +271,7 @@ impl NodeBuilder {
             gate: Mutex::default(),
             changing: Mutex::default(),
             peers: super::gossip::Peers::default(),
+            freshness: super::freshness::Freshness::default(),
             confirming: super::confirm::Confirming::default(),
             server: None,
             settings,
@@ -327,6 +328,13 @@ impl NodeBuilder {
         self
     }
 
+    /// Gives up on a hung server within three seconds in all, because somebody is waiting. Joining, serving and
+    /// following keep their usual timeouts.
+    pub fn interactive(mut self) -> Self {
+        self.settings.breaker = Some(Arc::default());
+        self
+    }
+
     /// Replaces HTTP. Peers are then asked one after the other, so that a simulation repeats.
     pub fn connector(mut self, connector: Connector) -> Self {
         self.settings.connector = Some(connector);
@@ -341,6 +349,7 @@ impl NodeBuilder {
         join: JoinOptions<'_>,
     ) -> Result<(Arc<Node>, SyncReport), NodeError> {
         let mut replica = self.replica()?;
+        replica.settings.breaker = None;
         replica.copy.key = join.key.map(|key| key.open()).transpose()?;
         let now = match self.options.given_time {
             Some(_) => althing::ledger::clock::system_time(),
@@ -368,6 +377,7 @@ impl NodeBuilder {
 
     /// Opens the node behind a server.
     pub fn serve(mut self, serving: Serving) -> Result<Arc<Node>, NodeError> {
+        self.settings.breaker = None;
         if let Some(observer) = serving.observer {
             self.ledger_options.observer = observer;
         }

@@ -1,20 +1,21 @@
 //! Turning this installation's leases into records and signed confirmations.
 
+mod forwarding;
+mod identity;
+mod machines;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::gossip::TIMEOUT;
 use super::parts::EnforcementPoints;
 use super::{Node, NodeError};
-use crate::error::CopyError;
-use crate::protocol::leases::{LeaseEnd, Start, Stop, Stored};
+use crate::protocol::leases::{LeaseEnd, ListedReplica, SILENT_REPLICA, Start, Stop, Stored};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use crate::store::leases::{self, MAX_LEASES};
 use crate::store::place::Lock;
@@ -22,8 +23,11 @@ use crate::threads;
 use althing::authorization::{Authorizer, Fault, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
-use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, HOST_TOKEN, LEASES};
+use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
 use althing::{Digest, NodeId, ProposalId, Records, Seconds, State, Timestamp};
+use identity::Identity;
+pub use identity::{Original, set_original};
+pub use machines::OtherMachine;
 
 /// How long a command waits for another process's round.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
@@ -46,6 +50,12 @@ pub(super) struct Confirming {
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Progress {
     seed: Uuid,
+    /// What it last signed as.
+    #[serde(default)]
+    identity: Option<Identity>,
+    /// After a restore: what the operator said of the installation that the backup was made of.
+    #[serde(default)]
+    original: Original,
     /// The last entry when it began to keep leases. It can't speak of earlier stops.
     since: u64,
     is_off: bool,
@@ -63,6 +73,9 @@ struct Progress {
     recorded: BTreeMap<Uuid, bool>,
     /// On a fleet: the ended leases that its member's server has.
     forwarded: BTreeSet<Uuid>,
+    /// Likewise the lost ones. Sending one again would undo its clearing at the server.
+    #[serde(default)]
+    forwarded_lost: BTreeSet<Uuid>,
     unrecorded: Vec<RecordEvent>,
 }
 
@@ -78,7 +91,8 @@ struct Signer<'a> {
 impl Signer<'_> {
     /// The member's latest valid statements on a stop, by installation.
     fn statements(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
-        let mut own = self.node.verified(&self.store, stop, self.state);
+        let names = self.store.names_by(self.member, stop);
+        let mut own = self.node.verified(&self.store, names, self.state);
         own.retain(|statement| statement.member == self.member);
         own.into_iter().map(|it| (it.installation, it)).collect()
     }
@@ -86,11 +100,7 @@ impl Signer<'_> {
     /// As [`statements`](Self::statements), with those under the member's earlier keys. They were verified on arrival,
     /// and an installation that has not signed again since a rotation may still be running.
     fn ever_signed(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
-        let member = self.member.digest().to_string();
-        let names = self
-            .store
-            .names_of(stop)
-            .filter(|name| name.contains(&member));
+        let names = self.store.names_by(self.member, stop);
         let own = names.filter_map(|name| Some(self.store.read(name)?.content().clone()));
         own.map(|it| (it.installation, it)).collect()
     }
@@ -216,14 +226,14 @@ impl Signer<'_> {
     fn report(
         &mut self,
         stop: &Stop,
-        count: PointCount,
+        mut count: PointCount,
         progress: &mut Progress,
     ) -> io::Result<()> {
         let mut others = self.ever_signed(ENROLMENTS);
         let enrolment = others.remove(&self.installation);
         others.retain(|_, other| other.enrols_for(stop.entry));
-        let others = others.into_keys().collect();
-        let count = Some(PointCount { others, ..count });
+        count.others.extend(others.into_keys());
+        let count = Some(count);
         let known = self.statements(stop.proposal).remove(&self.installation);
         let mut known = known.unwrap_or_else(|| self.blank());
         let enrolled_at = enrolment.filter(|_| stop.entry.is_none()).map(|it| it.at);
@@ -281,43 +291,6 @@ impl EnforcementPoints<'_> {
     pub fn last_confirmed_at(&self) -> Option<Timestamp> {
         self.node.progress().ok()?.last_signed_at
     }
-
-    /// The ids of the member's other installations that have to confirm its stops.
-    pub fn other_installations(&self) -> Result<Vec<Uuid>, NodeError> {
-        let view = self.node.ledger.view()?;
-        let Some(signer) = self.node.signer(&view.state, &self.node.progress()?) else {
-            return Ok(Vec::new());
-        };
-        let mut others = signer.ever_signed(ENROLMENTS);
-        others.retain(|id, other| *id != signer.installation && other.since.is_some());
-        Ok(others.into_keys().collect())
-    }
-
-    /// Declares that another of the member's installations is gone, together with everything that it ran.
-    pub fn retire(&self, installation: Uuid) -> Result<(), NodeError> {
-        let authorizer = self.node.ledger.authorizer()?;
-        self.node.change_progress(|progress| {
-            let Some(mut signer) = self.node.signer(authorizer.state(), progress) else {
-                return Ok(());
-            };
-            let stops = Stop::recent(&authorizer).into_iter();
-            for stop in stops.map(|stop| stop.proposal).chain([ENROLMENTS]) {
-                let known = signer.ever_signed(stop).remove(&installation);
-                let is_open =
-                    |known: &Confirmation| !known.stop.iter().any(PointCount::is_finished);
-                if let Some(mut known) = known.filter(is_open) {
-                    known.since = None;
-                    if let Some(count) = &mut known.stop {
-                        count.stopped = count.running.saturating_sub(count.outlasted);
-                        (count.lost, count.within_ms) = (0, None);
-                        count.last_stopped_at = Some(authorizer.now());
-                    }
-                    signer.sign(known, progress)?;
-                }
-            }
-            Ok(signer.sign_again(installation, progress)?)
-        })
-    }
 }
 
 impl Node {
@@ -330,20 +303,23 @@ impl Node {
 
     /// Does one round. Returns whether something is still under way, or `None` if another process kept the lock.
     pub(crate) fn attend(&self, timeout: Duration) -> Result<Option<bool>, NodeError> {
+        EnforcementPoints::of(self).end_killed();
         self.change_progress_within(timeout, |progress| {
             // In this order: a lease that is missing here was taken later, and its point checks again before it starts.
             let authorizer = self.ledger.authorizer()?;
+            // Likewise, a replica's report is stored after the leases that it covers.
+            let replicas = self.listed_replicas(&authorizer)?;
             let leases = leases::load(self.dir(), authorizer.now())?;
             self.confirming.lease_count.store(leases.len(), Relaxed);
             let ids: BTreeSet<Uuid> = leases.iter().map(|stored| stored.lease.id).collect();
             progress.recorded.retain(|id, _| ids.contains(id));
-            progress.forwarded.retain(|id| ids.contains(id));
             queue_events(&leases, progress);
 
             let mut kept = BTreeSet::new();
-            let signed = self.confirm_stops(&authorizer, &leases, progress, &mut kept);
+            let signed = self.confirm_stops(&authorizer, &leases, &replicas, progress, &mut kept);
             let recorded = self.record_events(progress);
-            let is_forwarding = self.forward_leases(&leases, progress, &mut kept)?;
+            let is_forwarding =
+                self.forward_leases(&authorizer, &leases, &replicas, progress, &mut kept)?;
             let is_unfinished = recorded.and(signed)?;
             self.prune(&authorizer, &leases, &kept)?;
             Ok(is_unfinished || is_forwarding)
@@ -355,6 +331,7 @@ impl Node {
         &self,
         authorizer: &Authorizer,
         leases: &[Stored],
+        replicas: &[ListedReplica],
         progress: &mut Progress,
         kept: &mut BTreeSet<Uuid>,
     ) -> Result<bool, NodeError> {
@@ -373,6 +350,7 @@ impl Node {
         stops.retain(|stop| stop.entry.is_none_or(|entry| entry > progress.since));
         let (known, mut offset) = (std::mem::take(&mut progress.starts), None);
         let mut counts = Vec::new();
+        let mut is_unfinished = false;
         for stop in &stops {
             let counted = |start| -> Vec<&Stored> {
                 let applies = |stored: &&Stored| stop.applies_to(&stored.lease, start, authorizer);
@@ -389,9 +367,13 @@ impl Node {
             }
             let counted = counted(start);
             kept.extend(counted.iter().map(|stored| stored.lease.id));
-            counts.push(stop.count(&counted, start, authorizer));
+            is_unfinished |= counted.iter().any(|stored| stored.lease.end.is_none());
+
+            let mut count = stop.count(&counted, start, authorizer);
+            count_replicas(&mut count, stop, replicas, authorizer.state());
+            counts.push(count);
         }
-        let is_unfinished = !counts.iter().all(PointCount::is_finished);
+
         // A server may get its first lease when it can't reach anyone, so it enrols beforehand.
         let must_enrol =
             self.server.is_some() || leases.iter().any(|stored| stored.lease.end.is_none());
@@ -403,6 +385,7 @@ impl Node {
         let Some(mut signer) = signer.flatten() else {
             return Ok(false);
         };
+        signer.succeed_original(authorizer, progress)?;
         signer.follow_rotation(progress)?;
         let recent: BTreeSet<_> = stops.iter().map(|stop| stop.proposal).collect();
         // A changed vote or `unblock --dropped` has ended such a stop here, so its points may run again.
@@ -426,23 +409,14 @@ impl Node {
         if self.is_cache || self.role() == Role::Copy {
             return None;
         }
-        if self.local().has(Fault::Restored) {
+        if self.local().has(Fault::Restored) || self.local().has(Fault::Moved) {
             return None;
         }
-        // The lock is never replaced, so a copy or a restore has another, and can't overwrite what the original says. A
-        // copy by hard links has the same lock, but in a newer directory.
-        let lock = CONFIRMING_LOCK.path(self.dir()).symlink_metadata().ok()?;
-        let born = [&lock, &self.dir().metadata().ok()?].map(|file| {
-            let created = file.created().ok();
-            let created = created.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
-            created.unwrap_or_default().as_nanos()
-        });
-        let hash = Digest::of(format!("{} {} {born:?}", progress.seed, lock.ino()).as_bytes());
         Some(Signer {
             node: self,
             state,
             member: self.own_member(state)?,
-            installation: Uuid::from_bytes(*hash.as_bytes().first_chunk()?),
+            installation: Identity::of(self.dir(), progress)?.id,
             store: ConfirmationStore::open(self.dir()),
         })
     }
@@ -456,42 +430,6 @@ impl Node {
             progress.unrecorded.clear();
         }
         Ok(())
-    }
-
-    /// Reports a fleet's leases to its member's server. Returns whether that has to be done again soon.
-    fn forward_leases(
-        &self,
-        leases: &[Stored],
-        progress: &mut Progress,
-        kept: &mut BTreeSet<Uuid>,
-    ) -> Result<bool, NodeError> {
-        let is_due = |stored: &&Stored| match stored.lease.end {
-            Some(_) => !progress.forwarded.contains(&stored.lease.id),
-            None => !stored.is_lost,
-        };
-        let due = leases.iter().filter(is_due);
-        let due: Vec<_> = due.map(|stored| stored.lease.clone()).collect();
-        // A member's installation that lacks its new key must not have its points counted as the host's.
-        let is_fleet = progress.key.is_none() || HOST_TOKEN.exists(self.dir());
-        let Some((_, server)) = (is_fleet && !due.is_empty())
-            .then(|| self.upstream(TIMEOUT))
-            .flatten()
-        else {
-            return Ok(false);
-        };
-        kept.extend(due.iter().map(|lease| lease.id));
-        for some in due.chunks(100) {
-            match server.hold(some, self.ledger.now()) {
-                // An earlier release confirms nothing, so it needs no leases.
-                Err(error) if !error.is_unknown_route() => {
-                    return Err(CopyError::Host(error).into());
-                }
-                _ => {}
-            }
-            let ended = some.iter().filter(|lease| lease.end.is_some());
-            progress.forwarded.extend(ended.map(|lease| lease.id));
-        }
-        Ok(true)
     }
 
     /// Removes the leases that ended well before the ledger was last known to be complete.
@@ -522,6 +460,8 @@ impl Node {
             Some(progress) => progress,
             None => Progress {
                 seed: Uuid::new_v4(),
+                identity: None,
+                original: Original::Unknown,
                 since: self.ledger.view()?.head.seq,
                 is_off: false,
                 member: None,
@@ -531,6 +471,7 @@ impl Node {
                 reported: BTreeSet::new(),
                 recorded: BTreeMap::new(),
                 forwarded: BTreeSet::new(),
+                forwarded_lost: BTreeSet::new(),
                 unrecorded: Vec::new(),
             },
         })
@@ -572,6 +513,19 @@ impl Node {
             CONFIRMING.store(self.dir(), &progress)?;
         }
         outcome.map(Some)
+    }
+}
+
+/// Adds the replicas that have not reported on a stop. Nobody knows what a retired one ran until then, so it counts as
+/// one point.
+fn count_replicas(count: &mut PointCount, stop: &Stop, replicas: &[ListedReplica], state: &State) {
+    for replica in replicas.iter().filter(|replica| replica.has_missed(stop)) {
+        if let Some(at) = replica.retired_at {
+            count.running += 1;
+            stop.count_retired(count, 1, at, state);
+        } else {
+            count.others.insert(SILENT_REPLICA);
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use crate::store::installation::restored;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::place::{self, followed_host, is_same_url};
 use crate::store::statements::sent;
-use crate::time::seconds;
+use crate::time::{agree, seconds};
 use althing::authorization::quorum::{is_attested, vouched_at};
 use althing::authorization::{Fault, Role, host_signature};
 use althing::ledger::LedgerView;
@@ -59,6 +59,10 @@ impl Replication<'_> {
         if self.node.is_host() {
             self.node.collect(&message.ballots)?;
             self.node.note_delivery(header.from);
+            // A request stays valid for hours, so a replayed one must not count.
+            if message.is_announced && agree(header.at, self.node.now()) {
+                self.node.note_contact(header.from, message.summary.term);
+            }
         }
         self.node.refresh_stop_news();
         Ok(SyncMessage {
@@ -170,6 +174,7 @@ impl Node {
         };
         let mut message = SyncMessage {
             summary: summary(view, &pooled, &book, confirmations),
+            is_announced: self.is_announced(),
             is_urgent,
             // A file that can't be read must not hold up a stop.
             seen: restored::missing(self.dir(), view).unwrap_or_default(),
@@ -411,7 +416,9 @@ impl Node {
 }
 
 fn for_another() -> NodeError {
-    Reason::Recipient.because("the request is for another member or ledger")
+    Reason::Recipient.because(
+        "the request is for another member or ledger, or this server lacks its current machine key",
+    )
 }
 
 pub(super) fn summary(

@@ -1,5 +1,6 @@
 //! Gathering the facts that decide whether this installation may write. [`admit`] decides.
 
+use std::path::Path;
 use std::sync::atomic::Ordering::SeqCst;
 
 use super::parts::Replication;
@@ -8,11 +9,12 @@ use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::lock;
+use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason, WriteFacts, admit};
 use crate::protocol::start::{Phase, Start};
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::installation::restored::{self, Wait};
-use crate::store::installation::roster::{ReplicaId, Roster};
+use crate::store::installation::roster::{ReplicaId, Roster, Tokens};
 use crate::store::place::{self, Lock};
 use crate::time::{agree, seconds};
 use althing::authorization::{Fault, Role};
@@ -43,11 +45,12 @@ pub(super) struct Gate {
 
 impl Gate {
     /// A wait for every known replica.
-    fn new_start(&self, state: &State, at: Timestamp) -> Start {
+    fn new_start(&self, dir: &Path, state: &State, at: Timestamp) -> Start {
+        let tokens = Tokens::load(dir);
         let known = || {
             self.roster
                 .current(state)
-                .filter(|(_, member)| *member != Some(state.host.node))
+                .filter(|(key, member)| tokens.is_awaited(key, *member, Facts::new(state, at)))
         };
         Start {
             at,
@@ -80,6 +83,7 @@ impl Replication<'_> {
 impl Node {
     /// Examines the clock and the history before a server gives its first answer.
     pub(super) fn start_serving(&self) -> Result<(), NodeError> {
+        self.check_not_moved()?;
         let (view, now) = (self.ledger.view()?, self.now());
         let mut roster = Roster::load(self.dir());
         roster.skip_outage(self.dir(), now);
@@ -122,6 +126,7 @@ impl Node {
 
     /// What happens to `commands` now. This also lets a server's writer record deadlines, or keeps it from doing so.
     pub(super) fn admission(&self, commands: &[Command]) -> Result<Admission, NodeError> {
+        self.check_not_moved()?;
         let (role, view) = (self.role(), self.ledger.view());
         // A replica keeps statements even while its own ledger can't be read.
         let view = view.or_else(|error| {
@@ -145,11 +150,14 @@ impl Node {
         {
             self.start_hosting(&view, true);
             self.review_restore(&view)?;
-            (facts.is_entitled, facts.doubt) = (true, self.doubt(commands, &view)?);
+            // The wait may just have ended, and with it the right to run without the host's key.
+            facts.is_entitled = self.claim(role, &view.state)?;
+            facts.doubt = self.doubt(commands, &view)?;
             facts.phase = self.phase(&view.state);
             if self.server.is_some() {
                 self.ledger.pause_deadlines(
-                    facts.doubt.is_some()
+                    !facts.is_entitled
+                        || facts.doubt.is_some()
                         || facts.phase != Phase::Running
                         || self.holds_ballots(&view.state),
                 );
@@ -191,7 +199,9 @@ impl Node {
                 self.is_entitled.store(true, SeqCst);
             }
         }
-        Ok(self.is_entitled.load(SeqCst))
+        // A backup may name a key that was rotated and destroyed since. The host writes nothing while it waits, and the
+        // replicas return the rotation.
+        Ok(self.is_entitled.load(SeqCst) || role == Role::Host && restored::is_waiting(self.dir()))
     }
 
     fn doubt(&self, commands: &[Command], view: &LedgerView) -> Result<Option<Reason>, NodeError> {
@@ -226,6 +236,7 @@ impl Node {
     }
 
     pub(super) fn check_history(&self, state: &State) -> Result<(), NodeError> {
+        self.check_not_moved()?;
         match self.missing_history(state) {
             Some(reason) => Err(self.declined(reason, state)),
             None => Ok(()),
@@ -251,7 +262,7 @@ impl Node {
         }
         if self.server.is_some() && guards::has_replicas(self.dir()) {
             // The replicas could not deliver their kept ballots meanwhile, so the usual start begins only now.
-            let mut start = gate.new_start(&view.state, self.now());
+            let mut start = gate.new_start(self.dir(), &view.state, self.now());
             start.unreported.clear();
             gate.start = Some(start);
         }
@@ -330,7 +341,7 @@ impl Node {
         (gate.trusted_at, gate.is_trusted) =
             (trusted.or(needs_word.then_some(view.state.now)), None);
         let has_replicas = guards::has_replicas(self.dir());
-        let start = gate.new_start(&view.state, self.now());
+        let start = gate.new_start(self.dir(), &view.state, self.now());
         gate.claims = Claims::default();
         gate.start = (waits && has_replicas && self.server.is_some()).then_some(start);
         drop(gate);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::value::to_raw_value;
 
 use super::exchange::summary;
-use super::{Node, NodeError};
+use super::{Node, NodeError, Replication};
 use crate::error::CopyError;
 use crate::peers::{
     self, AddressBook, Announcement, CachedBook, CachedStops, PeerRequest, RequestHeader, StopFeed,
@@ -18,7 +18,7 @@ use crate::protocol::exchange::{SharedStops, Summary};
 use crate::protocol::links::Peer;
 use crate::protocol::role::Reason;
 use crate::protocol::statements::proposal_of;
-use crate::store::place::{followed_host, is_same_url};
+use crate::store::place::{followed_host, is_node_running, is_same_url};
 use crate::time::difference;
 use crate::transport::connection::{Connection, HostError};
 use crate::{keyring, lock, transport};
@@ -49,6 +49,8 @@ pub(super) struct Peers {
     /// Followed addresses that turned out to be another member's server than the host's.
     relays: Mutex<BTreeSet<(NodeId, String)>>,
     has_announced: AtomicBool,
+    /// True if this process polls in the background, where a hung peer delays nobody.
+    is_relaying: AtomicBool,
     /// The members that each peer serves, or why it could not be asked.
     pub(super) answers: Mutex<BTreeMap<Peer, Result<Vec<NodeId>, String>>>,
     /// The summary, and the tag of the stop feed.
@@ -70,6 +72,27 @@ impl Peers {
     /// Returns whether a peer has supplied a statement since the last call.
     pub(super) fn take_received(&self) -> bool {
         self.has_received.swap(false, SeqCst)
+    }
+}
+
+impl Replication<'_> {
+    /// Tells the group that this member has no server any more. Returns the address that it had.
+    pub fn withdraw_address(&self) -> Result<Option<String>, NodeError> {
+        let node = self.node;
+        let state = &node.ledger.view()?.state;
+        let no_key = || SignError::NoMember { was_known: false };
+        let book = node.stored_book();
+        let known = book.address_of(node.own_member(state).ok_or_else(no_key)?);
+        let Some(url) = known.and_then(|known| known.content().address()) else {
+            return Ok(None);
+        };
+
+        let signed = node
+            .sign_announcement(Some((Announcement::WITHDRAWN, known)), state)
+            .ok_or_else(no_key)?;
+        AddressBook::update(node.dir(), |book| book.learn(&signed, state))?;
+        node.gossip(false);
+        Ok(Some(url.to_owned()))
     }
 }
 
@@ -95,6 +118,20 @@ impl Node {
                 .executor
                 .map(&peers, |peer| self.exchange_once(peer));
         }
+        self.store_contacts();
+    }
+
+    /// Makes an exchange with the followed server, even if the summaries are equal.
+    pub(super) fn exchange_with_followed(&self) {
+        for peer in self.peer_list(false) {
+            if peer.is_followed {
+                self.exchange_once(&peer);
+            }
+        }
+    }
+
+    pub(crate) fn begin_relaying(&self) {
+        self.peers.is_relaying.store(true, SeqCst);
     }
 
     /// The outcome is noted for `status`.
@@ -155,30 +192,19 @@ impl Node {
         let (state, followed) = (&view.state, self.followed_url());
         let has_peers = match self.role() {
             Role::Host | Role::Replica => true,
-            // The node's broadcast is the usual way. The server's peers still bring stops if the node hangs or is cut off.
-            Role::ClusterNode => self.server.is_some(),
+            // The node's broadcast is the usual way. The peers still bring stops if the node hangs, is cut off or is down.
+            Role::ClusterNode => {
+                self.server.is_some()
+                    || self.peers.is_relaying.load(SeqCst)
+                    || !is_node_running(self.dir())
+            }
             _ => false,
         };
         if !has_peers || self.own_member(state).is_none() {
             return Vec::new();
         }
         let book = self.book(&view);
-        let announced = book.addresses(state).filter_map(|signed| {
-            Some((
-                signed.content().node,
-                signed.content().url.as_ref()?.as_str(),
-            ))
-        });
-        // After a handover, the former host's address is the new host's.
-        let is_hosts = |url: &str| {
-            state
-                .host
-                .url
-                .iter()
-                .any(|host| is_same_url(host.as_str(), url))
-        };
-        let announced =
-            announced.filter(|(member, url)| *member == state.host.node || !is_hosts(url));
+        let announced = book.servers(state);
         let former = book.former_hosts().filter(|_| with_former_hosts);
         // What it follows is the host's server, unless that has said otherwise. A cluster's nodes ask the former host's,
         // which is told of an election that they did not sign.
@@ -263,6 +289,7 @@ impl Node {
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
         if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
             lock(&self.peers.terms).insert(peer.member, summary.term);
+            self.note_contact(peer.member, summary.term);
             let is_former =
                 |book: &AddressBook| book.former_hosts().any(|(_, url)| url == peer.url);
             if peer.is_followed || is_former(&self.stored_book()) {
@@ -489,10 +516,8 @@ impl Node {
             // Another server of this member may have announced itself since; the two must not take turns.
             let is_meant = known
                 .content()
-                .url
-                .as_ref()
-                .is_some_and(|known| known.as_str() == url)
-                || self.peers.has_announced.load(SeqCst);
+                .address()
+                .is_some_and(|known| known == url || self.is_announced());
             is_meant && Announcement::is_valid(known, &view.state)
         };
         if !known.as_ref().is_some_and(is_current) {

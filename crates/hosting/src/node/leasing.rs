@@ -5,13 +5,16 @@ use std::io;
 use std::sync::atomic::Ordering::Relaxed;
 
 use serde::Serialize;
+use uuid::Uuid;
 
 use super::NodeError;
 use super::parts::EnforcementPoints;
 use crate::changes::Changes;
-use crate::protocol::leases::{Lease, Point, Stop, Stored};
+use crate::protocol::leases::{KILLED, Lease, Point, Stop, Stored};
+use crate::store::lease_locks::LeaseLock;
 use crate::store::leases::{self, MAX_LEASES};
 use crate::time::{difference, shifted};
+use althing::side_files::LEASES;
 use althing::{GrantId, Subject, Timestamp};
 
 /// An enforcement point that has not ended.
@@ -33,11 +36,14 @@ pub struct OpenLease {
     pub started_at: Timestamp,
     /// True if it no longer renews the lease, so that nobody knows whether it runs.
     pub lost: bool,
+    /// Its last renewal, if it is lost.
+    pub lost_since: Option<Timestamp>,
 }
 
 impl OpenLease {
     fn of(Stored { lease, is_lost }: Stored) -> Self {
         Self {
+            lost_since: is_lost.then(|| lease.known_until()),
             id: lease.id.to_string().chars().take(8).collect(),
             point: lease.point,
             subject: lease.subject,
@@ -60,7 +66,10 @@ impl std::fmt::Display for OpenLease {
         for (key, value) in &self.context {
             write!(f, ", {key}={value}")?;
         }
-        f.write_str(if self.lost { ": LOST" } else { "" })
+        match self.lost_since {
+            Some(at) => write!(f, ": lost contact at {at}"),
+            None => Ok(()),
+        }
     }
 }
 
@@ -72,10 +81,22 @@ impl EnforcementPoints<'_> {
         mut lease: Lease,
         clocks: Option<(Timestamp, Timestamp)>,
     ) -> Result<(), NodeError> {
+        // The point has to keep the lease for the installation that has taken this one's place.
+        self.node.check_not_moved()?;
         let offset = clocks.map_or(0, |(theirs, own)| difference(own, theirs));
+        let now = self.node.ledger.now();
+        let last_seen = lease
+            .last_seen
+            .take()
+            .map(|at| shifted(at, offset).min(now));
+        let is_killed = lease.end.as_ref().is_some_and(|end| end.cause == KILLED);
+
         let known = leases::known(self.node.dir(), lease.id);
         if let Some(known) = &known {
             (lease.started_at, lease.entry) = (known.started_at, known.entry);
+        } else if is_killed && last_seen.is_none() {
+            // The proof can come months after the operator has cleared the lease.
+            return Ok(());
         } else if self.node.confirming.lease_count.fetch_add(1, Relaxed) >= MAX_LEASES {
             let message = "this installation has too many leases; run `althing leases`";
             return Err(io::Error::other(message).into());
@@ -83,8 +104,13 @@ impl EnforcementPoints<'_> {
             lease.started_at = shifted(lease.started_at, offset);
             self.node.begin_confirming();
         }
+
         if let Some(mut end) = lease.end.take() {
-            end.at = shifted(end.at, offset).min(self.node.ledger.now());
+            if end.is_inferred() {
+                lease.last_seen =
+                    last_seen.or_else(|| leases::renewed_at(self.node.dir(), lease.id));
+            }
+            end.at = shifted(end.at, offset).min(now);
             end.decision = (self.node.authorizer().ok().filter(|_| end.denied)).and_then(|now| {
                 let stops = Stop::recent(&now).into_iter();
                 let causes = stops.filter(|stop| stop.ends(&lease, end.at, &now));
@@ -93,7 +119,37 @@ impl EnforcementPoints<'_> {
             lease.grant = known.as_ref().map_or(lease.grant, |known| known.grant);
             lease.end = Some(end);
         }
-        Ok(leases::store(self.node.dir(), &lease, known.as_ref())?)
+        Ok(leases::store(
+            self.node.dir(),
+            &lease,
+            known.as_ref(),
+            last_seen.unwrap_or(now),
+        )?)
+    }
+
+    /// Renews the leases whose `renewed_with` is `set`.
+    pub fn renew_together(&self, set: Uuid) -> Result<(), NodeError> {
+        Ok(leases::renew_together(
+            self.node.dir(),
+            set,
+            self.node.ledger.now(),
+        )?)
+    }
+
+    /// Lets this installation prove the end of a lease, should this process be killed.
+    pub fn lock(&self, lease: &Lease) -> io::Result<Option<LeaseLock>> {
+        LeaseLock::take(&LEASES.path(self.node.dir()), lease)
+    }
+
+    /// Ends the leases of local wrappers whose processes are provably gone.
+    pub(super) fn end_killed(&self) {
+        let dir = LEASES.path(self.node.dir());
+        for (lease, lock) in LeaseLock::killed(&dir, self.node.ledger.now()) {
+            // After a failure the lease stays lost, and the next round tries again.
+            if self.hold(lease, None).is_ok() {
+                lock.release();
+            }
+        }
     }
 
     /// The points that have not ended: the lost ones first, then by subject and age.

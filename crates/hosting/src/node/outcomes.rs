@@ -117,10 +117,10 @@ impl Node {
         let state = &authorizer.view().state;
         stops.sort_by_key(|stop| std::cmp::Reverse(stop.at));
         let store = ConfirmationStore::open(self.dir());
-        let enrolments = self.verified(&store, ENROLMENTS, state);
+        let enrolments = self.verified(&store, store.names_of(ENROLMENTS), state);
         let host_start = self.confirms_since();
         let outcome = |stop: Stop| {
-            let statements = self.verified(&store, stop.proposal, state);
+            let statements = self.verified(&store, store.names_of(stop.proposal), state);
             let members = state.members.ever().filter(|(_, member)| match stop.entry {
                 Some(_) => {
                     member.joined_at <= stop.at && member.left_at.is_none_or(|at| at >= stop.at)
@@ -138,7 +138,8 @@ impl Node {
                 entry: stop.entry,
             };
             let statements: Vec<_> = statements.iter().chain(&enrolments).collect();
-            let members = GroupOutcome::of(decided, members, &statements, host_start);
+            let members = GroupOutcome::of(decided, members, &statements, host_start)
+                .timed_from(stop.signed_at(state));
             ConfirmedStop {
                 remaining_grants: match &stop.target {
                     FreezeTarget::Subject(subject) => remaining_grants(subject, authorizer),
@@ -156,11 +157,11 @@ impl Node {
         stops.into_iter().map(outcome).collect()
     }
 
-    /// The statements on a stop whose signatures verify under the current keys, the oldest of an installation first.
-    pub(super) fn verified(
+    /// The statements in these files whose signatures verify under the current keys, the oldest of an installation first.
+    pub(super) fn verified<'a>(
         &self,
         store: &ConfirmationStore,
-        stop: ProposalId,
+        names: impl Iterator<Item = &'a String>,
         state: &State,
     ) -> Vec<Confirmation> {
         let key_of = |statement: &Confirmation| {
@@ -178,7 +179,7 @@ impl Node {
             known.insert(name.clone(), (key_of(&statement)?, statement.clone()));
             Some(statement)
         };
-        store.names_of(stop).filter_map(verify).collect()
+        names.filter_map(verify).collect()
     }
 
     /// What this installation has on the latest stops.

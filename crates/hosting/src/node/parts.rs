@@ -47,6 +47,10 @@ impl<'a> Replication<'a> {
     /// Notes that a replica has synced, with its version if it reports one. With `entries`, it has no more than that.
     pub fn note_replica(&self, replica: &ReplicaId, version: Option<&str>, entries: Option<u64>) {
         self.node.note_replica(replica, version, entries);
+        if let Some(entries) = entries {
+            // Until this is stored, the member is only not confirmed.
+            let _ = self.node.note_fetched(replica, entries);
+        }
     }
 }
 

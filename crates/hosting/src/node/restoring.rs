@@ -7,11 +7,13 @@ use super::parts::Replication;
 use super::{Node, NodeError};
 use crate::history::Seen;
 use crate::lock;
+use crate::protocol::facts::Facts;
 use crate::protocol::restore::{Heard, Report};
 use crate::protocol::role::Reason;
-use crate::store::installation::restored::{self, Wait, is_peer};
-use crate::store::installation::roster::ReplicaId;
+use crate::store::installation::restored::{self, Wait};
+use crate::store::installation::roster::{ReplicaId, Tokens};
 use althing::NodeId;
+use althing::authorization::Fault;
 use althing::ledger::LedgerView;
 
 /// What each replica has last said of its ledger, by its key in the roster.
@@ -46,6 +48,7 @@ impl Claims {
 impl Replication<'_> {
     /// Fails while the installation waits after a restore, and so must not vouch for its ledger.
     pub fn check_not_restored(&self) -> Result<(), NodeError> {
+        self.node.check_not_moved()?;
         if restored::is_waiting(self.node.dir()) {
             let detail =
                 "the installation was restored from a backup, and its peers have not reported yet";
@@ -56,14 +59,12 @@ impl Replication<'_> {
 }
 
 impl Node {
-    /// Tells the followed server again what this member has seen. The relay exchanges only while the summaries differ,
-    /// and a report can change without that, as when this member gives its history up.
-    pub(super) fn report_to_waiting_host(&self) {
-        for peer in self.peer_list(false) {
-            if peer.is_followed {
-                self.exchange_once(&peer);
-            }
+    /// Fails if a final backup has disabled this installation.
+    pub(super) fn check_not_moved(&self) -> Result<(), NodeError> {
+        if self.local().has(Fault::Moved) {
+            return Err(Reason::Moved.because("this installation was disabled by its final backup"));
         }
+        Ok(())
     }
 
     /// Applies the rule on a host, and returns whether the wait is over.
@@ -80,10 +81,16 @@ impl Node {
     fn reports(&self, wait: &Wait, view: &LedgerView) -> Vec<(String, Report)> {
         let state = &view.state;
         let was_elected = wait.spans_election(state);
+        let tokens = Tokens::load(self.dir());
+        let facts = Facts::new(state, self.now());
         // A replica with a token can't say exactly what it has, as an elected host needs it to.
-        let counts =
-            |member: Option<NodeId>| is_peer(member, state) && (member.is_some() || !was_elected);
-        let known = wait.replicas.iter().filter(|(_, member)| counts(*member));
+        let counts = |key: &str, member: Option<NodeId>| {
+            tokens.is_awaited(key, member, facts) && (member.is_some() || !was_elected)
+        };
+        let known = wait
+            .replicas
+            .iter()
+            .filter(|(key, member)| counts(key, *member));
         let mut peers: BTreeSet<_> = known.map(|(key, _)| key.clone()).collect();
         if was_elected {
             // The backup is not a host's, so it does not say which members have a replica.
@@ -96,7 +103,7 @@ impl Node {
         let gate = lock(&self.gate);
         // A replica that joined after the backup counts once it has been heard.
         for (key, member) in gate.roster.current(state) {
-            if counts(member) && gate.claims.0.contains_key(key) {
+            if counts(key, member) && gate.claims.0.contains_key(key) {
                 peers.insert(key.clone());
             }
         }

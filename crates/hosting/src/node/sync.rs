@@ -95,6 +95,10 @@ impl Node {
                 ..last
             });
         }
+        // A background process may have other keys than this command, and it is the one that has to hear of stops.
+        if self.role() == Role::Replica && !self.is_polled() {
+            self.review_keys(synced.is_ok());
+        }
         self.refresh_stops();
         // The exchange ran beside the fetch, so it could not ask about a stop that the fetch has brought.
         if let Some(before) = stops.filter(|_| synced.is_ok() && !self.is_host()) {
@@ -120,6 +124,8 @@ impl Node {
     }
 
     fn sync_host(&self, replica: &mut Replica) -> Result<SyncReport, NodeError> {
+        // Its key now cosigns elsewhere, with another journal.
+        self.check_not_moved()?;
         Ok(self.with(replica, |replica| {
             let warning = replica.sync(self.now())?.warning;
             Ok(SyncReport {
@@ -168,7 +174,8 @@ impl Node {
         if let Err(NodeError::Copy(CopyError::Host(error))) = &outcome
             && error.is_waiting_after_restore()
         {
-            self.report_to_waiting_host();
+            // A report can change while the summaries stay equal, as when this member gives its history up.
+            self.exchange_with_followed();
         }
         self.refresh_stops();
         outcome.map(|warning| self.unconfirmed_term().or(warning))
@@ -177,7 +184,9 @@ impl Node {
     fn replica_step(&self, replica: &mut Replica) -> Result<Option<CopyError>, NodeError> {
         self.stop_hosting();
         self.leave_self(replica)?;
-        let warning = self.sync_host(replica)?.warning;
+        let synced = self.sync_host(replica);
+        self.review_keys(synced.is_ok());
+        let warning = synced?.warning;
         if self.ledger.view().is_err() && !matches!(warning, Some(CopyError::Silent(_))) {
             // Another process replaced the files, and the host has just vouched for what they hold now.
             self.ledger.begin_anew(self.dir())?;
@@ -290,6 +299,34 @@ impl Node {
                 Ok(change_role(self.dir(), None)?)
             }
         }
+    }
+
+    /// The numbers of members and of recorded stops, by which the background work is paced.
+    pub(crate) fn members_and_stops(&self) -> (usize, usize) {
+        let Some(view) = self.ledger.last_view() else {
+            return (0, 0);
+        };
+        (
+            view.state.members.iter().count(),
+            view.state.proposals.passed_stops().count(),
+        )
+    }
+
+    /// Waits for the followed server's next entries, and stores them at once. Returns whether there were any.
+    pub(crate) fn await_entries(&self, server: &Connection, wait: Duration) -> bool {
+        let Some(head) = self.ledger.last_view().map(|view| view.head) else {
+            return false;
+        };
+        let followed = self.followed_url();
+        let lines = server.entries(head.seq, wait).unwrap_or_default();
+        if !lines.is_empty() && self.followed_url() == followed {
+            // The sync that follows fetches them again, and finds out what is wrong with them.
+            let _ = self.with(&mut lock(&self.follower), |replica| {
+                Ok(replica.copy.store(head, &lines)?)
+            });
+            self.refresh_stops();
+        }
+        !lines.is_empty()
     }
 
     /// The server that this node follows.

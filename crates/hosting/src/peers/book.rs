@@ -72,6 +72,25 @@ impl AddressBook {
             .filter(|signed| state.members.present(signed.content().node).is_some())
     }
 
+    /// The current members that have a server, with its address.
+    pub(crate) fn servers<'a>(
+        &'a self,
+        state: &'a State,
+    ) -> impl Iterator<Item = (NodeId, &'a str)> {
+        let announced = self.addresses(state).map(Signed::content);
+        let servers =
+            announced.filter_map(|announced| Some((announced.node, announced.address()?)));
+        // After a handover, the former host's address is the new host's.
+        let is_hosts = |url: &str| {
+            state
+                .host
+                .url
+                .iter()
+                .any(|host| is_same_url(host.as_str(), url))
+        };
+        servers.filter(move |(member, url)| *member == state.host.node || !is_hosts(url))
+    }
+
     pub(crate) fn address_of(&self, member: NodeId) -> Option<&Signed<Announcement>> {
         self.addresses.get(&member)
     }

@@ -31,6 +31,18 @@ impl StatementContent for Announcement {
 }
 
 impl Announcement {
+    /// Takes the place of the address of a member that has no server any more. Earlier releases pass it on like any
+    /// address that they can't use, whereas they would drop an announcement without one.
+    pub(crate) const WITHDRAWN: &'static str = "withdrawn";
+
+    /// The server's address, unless there is none.
+    pub(crate) fn address(&self) -> Option<&str> {
+        self.url
+            .as_ref()
+            .map(Label::as_str)
+            .filter(|url| *url != Self::WITHDRAWN)
+    }
+
     /// Returns whether the member signed it for this ledger. The member may have been removed since.
     pub(crate) fn is_valid(signed: &Signed<Self>, state: &State) -> bool {
         let key = state
@@ -74,6 +86,9 @@ pub struct SyncMessage {
     /// True if a denial waits for this exchange, so that both sides leave the confirmations for a later one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_urgent: bool,
+    /// True if the sender is a server with an announced address, and not just any of its member's installations.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_announced: bool,
     /// From a restored replica: how far it knows the ledger to have gone, if its own lacks that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seen: Option<Seen>,

@@ -2,7 +2,10 @@
 
 mod count;
 mod lease;
+mod replica;
 
 pub(crate) use count::{Start, Stop};
+pub(crate) use lease::{CLEARED, KILLED, LeaseEnd, Stored};
 pub use lease::{Lease, Point};
-pub(crate) use lease::{LeaseEnd, Stored};
+pub use replica::ReplicaReport;
+pub(crate) use replica::{ListedReplica, SILENT_REPLICA};

@@ -38,6 +38,13 @@ pub(crate) enum Input {
         /// True if the peers have an address at which to call this process.
         is_announced: bool,
     },
+    /// What the ledger shows now.
+    Ledger {
+        members: usize,
+        stops: usize,
+    },
+    /// How often to ask every peer, if this is a host, which has to know that it has missed nothing.
+    Heartbeat(Option<Duration>),
     /// The confirmations here may no longer be those in the summary.
     ConfirmationsChanged,
     /// With the pause that a failure calls for.
@@ -90,6 +97,7 @@ struct Link {
     /// The stops that both sides last had in common.
     agreed: Option<Digest>,
     differs_since: Option<Duration>,
+    has_other_head: bool,
     is_exchanging: bool,
     is_polling: bool,
     has_failed: bool,
@@ -127,6 +135,9 @@ pub(crate) struct Links {
     publish_at: Option<Duration>,
     /// The first new stop since the confirmations were last published.
     held_since: Option<Duration>,
+    members: usize,
+    recorded_stops: Option<usize>,
+    heartbeat: Option<Duration>,
     next_probe: Duration,
     probes: usize,
     effects: Vec<Effect>,
@@ -146,6 +157,22 @@ impl Links {
                 self.mine = Some(summary);
                 self.is_announced = is_announced;
                 self.set_peers(peers);
+            }
+            Input::Ledger { members, stops } => {
+                self.members = members;
+                if self
+                    .recorded_stops
+                    .replace(stops)
+                    .is_some_and(|known| known != stops)
+                {
+                    self.hold_back(now);
+                }
+            }
+            Input::Heartbeat(interval) => {
+                if self.heartbeat != interval {
+                    self.next_probe = now;
+                }
+                self.heartbeat = interval;
             }
             Input::ConfirmationsChanged => {
                 let at = now + self.background_pause();
@@ -199,7 +226,9 @@ impl Links {
     }
 
     fn background_pause(&self) -> Duration {
-        let fives = u32::try_from(self.links.len().div_ceil(5)).unwrap_or(u32::MAX);
+        // Every member's confirmations arrive, even if all of them come through the host.
+        let others = self.links.len().max(self.members.saturating_sub(1));
+        let fives = u32::try_from(others.div_ceil(5)).unwrap_or(u32::MAX);
         Timer::Background.duration() * fives.max(1)
     }
 
@@ -297,22 +326,26 @@ impl Links {
         }
     }
 
-    /// Asks the peers in turn. Any of them will do, since a stop reaches every server that has an address.
+    /// A host asks all peers. Others ask them in turn: any will do, since a stop reaches every server with an address.
     fn start_probe(&mut self, now: Duration) {
-        if self.is_announced || now < self.next_probe {
+        if self.is_announced && self.heartbeat.is_none() || now < self.next_probe {
             return;
         }
-        self.next_probe = now + Timer::Probe.duration();
+        self.next_probe = now + self.heartbeat.unwrap_or(Timer::Probe.duration());
+
         let links = self.links.iter();
-        let polled: Vec<_> = links
+        let mut polled: Vec<_> = links
             .filter_map(|(peer, it)| Some((peer, it.theirs?)))
             .collect();
-        if let Some((peer, (before, ticket))) = polled.get(self.probes % polled.len().max(1)) {
+        if self.heartbeat.is_none() && !polled.is_empty() {
+            polled = vec![polled[self.probes % polled.len()]];
             self.probes += 1;
+        }
+        for (peer, (before, ticket)) in polled {
             self.effects.push(Effect::Probe {
-                peer: Peer::clone(peer),
-                ticket: *ticket,
-                before: *before,
+                peer: peer.clone(),
+                ticket,
+                before,
             });
         }
     }
@@ -381,6 +414,12 @@ impl Link {
             self.differs_since = None;
             return None;
         }
+        // New entries get their time to come from the host, however long the confirmations have differed.
+        let has_other_head = theirs.head != mine.head;
+        if has_other_head && !self.has_other_head && theirs.stops == mine.stops {
+            self.differs_since = None;
+        }
+        self.has_other_head = has_other_head;
         let since = *self.differs_since.get_or_insert(now);
         // Peers fetch what a server has gained as soon as their poll returns. If every server also pushed it, each
         // stop would take an exchange between every pair.
@@ -392,7 +431,7 @@ impl Link {
         if now < since + Timer::Lag.duration() {
             return None;
         }
-        if has_other_stops || theirs.head != mine.head {
+        if has_other_stops || has_other_head {
             return Some(Urgency::Soon);
         }
         Some(Urgency::Background)

@@ -1,7 +1,7 @@
 //! Whether a write is recorded, forwarded, kept or refused.
 
 use super::start::Phase;
-use althing::authorization::Role;
+use althing::authorization::{Fault, Role};
 
 pub(crate) const NO_MEMBER: &str = "session.no-member";
 pub(crate) const WRONG_CLOCK: &str = "session.clock";
@@ -53,6 +53,8 @@ pub enum Reason {
     },
     /// The installation was restored, and is waiting for its peers.
     Restored,
+    /// A final backup has disabled the installation.
+    Moved,
 }
 
 impl Reason {
@@ -68,6 +70,7 @@ impl Reason {
             Self::Standing => "host.standing",
             Self::Starting => "host.starting",
             Self::Restored => "restore.waiting",
+            Self::Moved => "ledger.moved",
             Self::NoCheckpoint => "host.trouble",
             Self::Ahead => "entries.after",
             Self::OtherCandidacy => "host.other-candidacy",
@@ -98,6 +101,7 @@ impl Reason {
                 "keep `althing serve` running on the host, or end the wait with `althing host confirm-time` there"
             }
             Self::Restored => super::restore::HINT,
+            Self::Moved => Fault::Moved.hint(),
             Self::NoMember => {
                 "use the member's current machine key, or a read token: `althing join URL --token-file FILE`"
             }
@@ -116,6 +120,7 @@ impl Reason {
                 | Self::Standing
                 | Self::Starting
                 | Self::Restored
+                | Self::Moved
                 | Self::NoCheckpoint
         )
     }

@@ -12,7 +12,7 @@ pub(crate) enum Timer {
     /// Entries usually come from the host within this time, and peers fetch new stops by themselves. Waiting saves an
     /// exchange with every peer.
     Lag,
-    /// For every five peers: the time between two exchanges that only carry confirmations or addresses, and for which
+    /// For every five other members: the time between two exchanges that only carry confirmations or addresses, and for which
     /// new confirmations are collected before the peers are told. Every member confirms every stop to every other, and
     /// that must not take the processor from the next stop.
     Background,
@@ -44,4 +44,10 @@ impl Timer {
             Self::Refused | Self::Burst => 30_000,
         })
     }
+}
+
+/// How long an installation that has just fetched a stop leaves the host to those that have not. Cosigning and
+/// confirming take far more work than a denial, and each member's share grows with the group.
+pub(crate) fn head_start(members: usize) -> Duration {
+    Duration::from_millis(10 * members.min(25) as u64)
 }

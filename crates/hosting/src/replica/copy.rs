@@ -56,6 +56,8 @@ pub struct LedgerCopy {
     writer: Option<Writer>,
     /// The last stored checkpoint, whose signatures need no second check.
     verified: Option<Checkpoint>,
+    /// A checkpoint that was dated too far ahead of this clock when it arrived.
+    early: Option<Checkpoint>,
     pub(crate) loader: ViewLoader,
     /// True if opening must use neither the snapshot nor `checked`.
     pub(crate) verifies_all: bool,
@@ -107,6 +109,7 @@ impl LedgerCopy {
             view: None,
             writer: None,
             verified: None,
+            early: None,
             loader: ViewLoader::new(dir, Arc::new(MlDsaVerifier)),
             verifies_all: false,
         }

@@ -13,7 +13,7 @@ use crate::store::leases::{create_dir, list};
 use althing::receipts::confirmation::{Confirmation, MAX_INSTALLATIONS};
 use althing::side_files::CONFIRMATIONS;
 use althing::storage::files;
-use althing::{Digest, MlDsaVerifier, ProposalId, Signed, State};
+use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, Signed, State};
 
 /// Stands for the enrolments where a stop is expected.
 pub(crate) const ENROLMENTS: ProposalId = ProposalId::from_uuid(Uuid::nil());
@@ -67,6 +67,14 @@ impl ConfirmationStore {
 
     pub(crate) fn names_of(&self, stop: ProposalId) -> impl Iterator<Item = &String> {
         self.starting_with(format!("{stop}."))
+    }
+
+    pub(crate) fn names_by(
+        &self,
+        member: NodeId,
+        stop: ProposalId,
+    ) -> impl Iterator<Item = &String> {
+        self.starting_with(format!("{stop}.{}.", member.digest()))
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -7,15 +7,15 @@
 use std::collections::BTreeSet;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use uuid::Uuid;
 
-use crate::protocol::leases::{Lease, Point, Stored};
-use crate::time::{age, touch};
-use althing::Timestamp;
+use crate::protocol::leases::{CLEARED, Lease, Point, Stored};
+use crate::time::{difference, shifted};
 use althing::side_files::LEASES;
 use althing::storage::files;
+use althing::{Seconds, Timestamp};
 
 /// How often a point renews its lease.
 pub const RENEWAL: Duration = Duration::from_secs(5);
@@ -26,6 +26,8 @@ const LOST_AFTER: Duration = Duration::from_secs(20);
 /// The most leases of one installation. Their files must fit in a directory listing.
 pub(crate) const MAX_LEASES: usize = 40_000;
 
+/// Longer than any stop counts a lease.
+const SET_RETENTION: Seconds = Seconds::days(31);
 const MAX_BYTES: u64 = 64 << 10;
 
 fn path(dir: &Path, id: Uuid, state: &str) -> PathBuf {
@@ -47,22 +49,74 @@ pub(crate) fn known(dir: &Path, id: Uuid) -> Option<Lease> {
     read(&path(dir, id, "open")).ok()?
 }
 
-/// Stores a start, a renewal or an end. The first end counts.
-pub(crate) fn store(dir: &Path, lease: &Lease, known: Option<&Lease>) -> io::Result<()> {
-    let (open, ended) = (path(dir, lease.id, "open"), path(dir, lease.id, "ended"));
+/// When an open lease was last renewed.
+pub(crate) fn renewed_at(dir: &Path, id: Uuid) -> Option<Timestamp> {
+    let modified = path(dir, id, "open")
+        .symlink_metadata()
+        .ok()?
+        .modified()
+        .ok()?;
+    let micros = modified.duration_since(UNIX_EPOCH).ok()?.as_micros();
+    Timestamp::from_micros(micros.try_into().ok()?)
+}
+
+/// Stores a start, a renewal or an end, as of `at`. The first end counts, but a renewal overwrites one that was only
+/// inferred, since the point was alive after all.
+pub(crate) fn store(
+    dir: &Path,
+    lease: &Lease,
+    known: Option<&Lease>,
+    at: Timestamp,
+) -> io::Result<()> {
+    let ended = path(dir, lease.id, "ended");
     if files::exists(&ended)? {
         return Ok(());
     }
-    let target = if lease.end.is_some() { ended } else { open };
+
+    let target = match &lease.end {
+        Some(end) if !end.is_inferred() => ended,
+        Some(_) if known.is_some_and(|known| known.end.is_some()) => return Ok(()),
+        _ => path(dir, lease.id, "open"),
+    };
     if known != Some(lease) {
         write(&target, lease)?;
     }
-    touch(&files::open(&target)?)
+    touch(&target, at)
 }
 
-/// Ends a lost lease on the operator's word. A renewal overwrites this, since the point was alive after all.
+fn touch(path: &Path, at: Timestamp) -> io::Result<()> {
+    files::open(path)?.set_modified(UNIX_EPOCH + Duration::from_micros(at.as_micros()))
+}
+
+/// Renews every lease that names `set`, by touching one empty file.
+pub(crate) fn renew_together(dir: &Path, set: Uuid, now: Timestamp) -> io::Result<()> {
+    let file = path(dir, set, "open");
+    if !files::exists(&file)? {
+        // Each server process leaves one behind, which dates the end of its leases.
+        for id in ids(dir)? {
+            let is_old =
+                renewed_at(dir, id).is_some_and(|at| at.saturating_add(SET_RETENTION) < now);
+            if is_old && files::len(&path(dir, id, "open")).is_ok_and(|length| length == 0) {
+                files::remove_if_there(&path(dir, id, "open"))?;
+            }
+        }
+        create_dir(&LEASES.path(dir))?;
+        files::create_new(&file, 0o600)?;
+    }
+    touch(&file, now)
+}
+
+fn ids(dir: &Path) -> io::Result<BTreeSet<Uuid>> {
+    let names = list(&LEASES.path(dir))?;
+    Ok(names
+        .iter()
+        .filter_map(|name| name.split_once('.')?.0.parse().ok())
+        .collect())
+}
+
+/// Ends a lost lease on the operator's word.
 pub(crate) fn clear(dir: &Path, lease: Lease, now: Timestamp) -> io::Result<()> {
-    let lease = lease.ended(now, "cleared", false);
+    let lease = lease.ended(now, CLEARED, false);
     write(&path(dir, lease.id, "open"), &lease)
 }
 
@@ -100,12 +154,8 @@ pub(crate) fn list(path: &Path) -> io::Result<Vec<String>> {
 
 /// All leases. One that can't be read is an error, because its point may be running.
 pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
-    let names = list(&LEASES.path(dir))?;
-    let ids = names
-        .iter()
-        .filter_map(|name| name.split_once('.')?.0.parse().ok());
     let mut all = Vec::new();
-    for id in ids.collect::<BTreeSet<Uuid>>() {
+    for id in ids(dir)? {
         let open = path(dir, id, "open");
         let Some(mut lease) = read(&path(dir, id, "ended"))
             .transpose()
@@ -114,19 +164,31 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
         else {
             continue;
         };
-        let silence = age(&open).filter(|age| lease.end.is_none() && *age > LOST_AFTER);
-        // Nothing passes a gate whose server is gone.
-        if let Some(silence) = silence.filter(|_| lease.point == Point::Gate) {
-            let micros = i64::try_from((silence - RENEWAL).as_micros()).unwrap_or(0);
-            lease = lease.ended(crate::time::shifted(now, -micros), "idle", false);
+
+        let mut is_lost = false;
+        if lease.end.is_none() {
+            let together = lease.renewed_with.and_then(|set| renewed_at(dir, set));
+            let renewed_at = renewed_at(dir, id).max(together).unwrap_or(now);
+            // After the clock was set back, the size of the step counts as silence.
+            is_lost =
+                Duration::from_micros(difference(now, renewed_at).unsigned_abs()) > LOST_AFTER;
+            if renewed_at <= now || !is_lost {
+                lease.last_seen = Some(renewed_at.min(now));
+            }
         }
-        let is_lost = silence.is_some() && lease.end.is_none();
+        // Nothing passes a gate whose server is gone.
+        if is_lost && lease.point == Point::Gate {
+            let at = shifted(lease.known_until(), RENEWAL.as_micros() as i64);
+            lease = lease.ended(at.min(now), "idle", false);
+            is_lost = false;
+        }
         all.push(Stored { lease, is_lost });
     }
     Ok(all)
 }
 
 pub(crate) fn remove(dir: &Path, id: Uuid) -> io::Result<()> {
+    files::remove_if_there(&path(dir, id, "lock"))?;
     // In this order, so that a crash can't reopen it.
     files::remove_if_there(&path(dir, id, "open"))?;
     files::remove_if_there(&path(dir, id, "ended"))

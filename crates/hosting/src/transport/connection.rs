@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::history::RestoredEntries;
 use crate::peers::{PeerRequest, StopFeed, SyncMessage};
 use crate::protocol::exchange::Summary;
-use crate::protocol::leases::Lease;
+use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::protocol::role::Reason;
 use crate::store::confirmations::Holdings;
 use althing::receipts::confirmation::Confirmation;
@@ -80,6 +80,12 @@ pub trait HostConnection {
         Ok(Vec::new())
     }
 
+    /// For how long the host could have missed a revocation, if the server said so with its last checkpoint.
+    #[doc(hidden)]
+    fn isolation(&self) -> Option<Duration> {
+        None
+    }
+
     /// Makes the requests that are under way fail, and all later ones.
     #[doc(hidden)]
     fn shut_down(&self) {}
@@ -116,7 +122,12 @@ pub trait HostConnection {
 
     /// Reports a fleet's leases. `now` is the caller's time.
     #[doc(hidden)]
-    fn hold(&self, _leases: &[Lease], _now: Timestamp) -> Result<(), HostError> {
+    fn hold(
+        &self,
+        _leases: &[Lease],
+        _report: Option<&ReplicaReport>,
+        _now: Timestamp,
+    ) -> Result<(), HostError> {
         Err(unsupported())
     }
 }

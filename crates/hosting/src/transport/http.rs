@@ -1,7 +1,7 @@
 //! The HTTPS connection to a host.
 
-use std::sync::Mutex;
-use std::time::{Duration, UNIX_EPOCH};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -13,9 +13,10 @@ use crate::history::RestoredEntries;
 use crate::login::{self, HostLogin};
 use crate::peers::{self, PeerRequest, StopFeed, SyncMessage};
 use crate::protocol::exchange::{self, Summary};
-use crate::protocol::leases::Lease;
+use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
 use crate::time::seconds;
+use crate::transport::breaker::Breaker;
 use crate::transport::cluster::ClusterStatus;
 use crate::transport::connection::{ClusterStart, HostConnection, HostError};
 use crate::transport::{self, CONNECT, REQUEST_TIMEOUT, connect};
@@ -32,6 +33,10 @@ use althing::{Checkpoint, Command, NodeId, Timestamp};
 /// The most bytes of an answer: the longest batch, and more.
 const MAX_BYTES: u64 = 80 << 20;
 
+const CHECKPOINT: &str = "/v1/checkpoint";
+/// With a checkpoint: for how many milliseconds the host could have missed a revocation, if its polls are overdue.
+pub const ISOLATION_HEADER: &str = "x-althing-isolated-ms";
+
 /// A host at an address.
 pub struct HttpHost {
     agent: Agent,
@@ -44,10 +49,12 @@ pub struct HttpHost {
     pub(crate) read_token: Option<Zeroizing<String>>,
     /// The longest silence. A transfer that makes progress may take any time.
     pub(crate) timeout: Duration,
+    pub(crate) breaker: Option<Arc<Breaker>>,
     /// True for a peer, whose replies are limited in size and in total time.
     is_peer: bool,
     session: Mutex<Option<Zeroizing<String>>>,
     clock_offset: Mutex<Option<i64>>,
+    isolation: Mutex<Option<Duration>>,
 }
 
 impl std::fmt::Debug for HttpHost {
@@ -102,6 +109,8 @@ impl HttpHost {
             timeout: REQUEST_TIMEOUT,
             session: Mutex::default(),
             clock_offset: Mutex::default(),
+            isolation: Mutex::default(),
+            breaker: None,
         }
     }
 
@@ -164,10 +173,16 @@ impl HttpHost {
         wait: Duration,
     ) -> Result<Answer, HostError> {
         let url = format!("{}{path}", self.url);
+        // A host whose disk hangs still answers for its entries from memory, but signs nothing.
+        let may_be_slow = path != CHECKPOINT;
+        let timeout = match &self.breaker {
+            Some(breaker) => breaker.timeout(&self.url, self.timeout, may_be_slow, Instant::now()),
+            None => self.timeout,
+        };
         let attempt = || match body {
-            None => self.prepare(self.agent.get(&url), wait).call(),
+            None => self.prepare(self.agent.get(&url), wait, timeout).call(),
             Some(body) => self
-                .prepare(self.agent.post(&url), wait)
+                .prepare(self.agent.post(&url), wait, timeout)
                 .header("content-type", "application/json")
                 .send(body),
         };
@@ -176,6 +191,10 @@ impl HttpHost {
             Err(error) if transport::was_closed(&error) => attempt(),
             sent => sent,
         };
+        if let (Some(breaker), Ok(_) | Err(ureq::Error::Timeout(_))) = (&self.breaker, &sent) {
+            breaker.note(&self.url, sent.is_ok(), Instant::now());
+        }
+
         let failed = |error: ureq::Error| HostError::Unreachable {
             url: self.url.clone(),
             problem: error.to_string(),
@@ -184,6 +203,12 @@ impl HttpHost {
         let status = response.status().as_u16();
         let date = response.headers().get("date").filter(|_| status == 200);
         *lock(&self.clock_offset) = date.and_then(|date| offset_of(date.to_str().ok()?));
+        if path == CHECKPOINT {
+            let stated = response.headers().get(ISOLATION_HEADER);
+            let millis = stated.and_then(|value| value.to_str().ok()?.parse().ok());
+            *lock(&self.isolation) = millis.map(Duration::from_millis);
+        }
+
         let body = response
             .body_mut()
             .with_config()
@@ -199,18 +224,23 @@ impl HttpHost {
         })
     }
 
-    fn prepare<B>(&self, mut request: RequestBuilder<B>, wait: Duration) -> RequestBuilder<B> {
+    fn prepare<B>(
+        &self,
+        mut request: RequestBuilder<B>,
+        wait: Duration,
+        timeout: Duration,
+    ) -> RequestBuilder<B> {
         if let Some(token) = lock(&self.session).as_ref().or(self.read_token.as_ref()) {
             request = request.header("authorization", format!("Bearer {}", token.as_str()));
         }
-        let connect = Some(self.timeout.min(CONNECT));
+        let connect = Some(timeout.min(CONNECT));
         request
             .config()
-            .timeout_global(self.is_peer.then(|| wait.saturating_add(self.timeout)))
+            .timeout_global(self.is_peer.then(|| wait.saturating_add(timeout)))
             .timeout_resolve(connect)
             .timeout_connect(connect)
-            .timeout_per_write(Some(self.timeout))
-            .timeout_per_read(Some(wait.saturating_add(self.timeout)))
+            .timeout_per_write(Some(timeout))
+            .timeout_per_read(Some(wait.saturating_add(timeout)))
             .build()
     }
 
@@ -297,12 +327,12 @@ impl HostConnection for HttpHost {
     }
 
     fn checkpoint(&self) -> Result<Checkpoint, HostError> {
-        self.note(&self.ask("/v1/checkpoint", None, Duration::ZERO)?)
+        self.note(&self.ask(CHECKPOINT, None, Duration::ZERO)?)
     }
 
     fn cosign(&self, checkpoint: &Checkpoint) -> Result<Checkpoint, HostError> {
         let body = json!({"checkpoint": checkpoint.to_string()}).to_string();
-        self.note(&self.ask("/v1/checkpoint", Some(&body), Duration::ZERO)?)
+        self.note(&self.ask(CHECKPOINT, Some(&body), Duration::ZERO)?)
     }
 
     fn submit(&self, command: &Command) -> Result<Vec<u64>, HostError> {
@@ -373,6 +403,10 @@ impl HostConnection for HttpHost {
         notes.map(|note| self.note(note.as_bytes())).collect()
     }
 
+    fn isolation(&self) -> Option<Duration> {
+        *lock(&self.isolation)
+    }
+
     fn shut_down(&self) {
         self.agent.clone().shutdown();
     }
@@ -413,8 +447,14 @@ impl HostConnection for HttpHost {
         Ok(self.read::<ClusterStatus>(&answer)?.start)
     }
 
-    fn hold(&self, leases: &[Lease], now: Timestamp) -> Result<(), HostError> {
-        let (path, body) = (format!("/v1/leases?clock={now}"), json!({"leases": leases}));
+    fn hold(
+        &self,
+        leases: &[Lease],
+        report: Option<&ReplicaReport>,
+        now: Timestamp,
+    ) -> Result<(), HostError> {
+        let path = format!("/v1/leases?clock={now}");
+        let body = json!({"leases": leases, "replica": report});
         self.ask(&path, Some(&body.to_string()), Duration::ZERO)
             .map(drop)
     }

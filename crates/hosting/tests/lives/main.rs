@@ -26,6 +26,8 @@ mod network;
 mod peers;
 mod random;
 mod recovery;
+mod routine;
+mod running;
 mod signing;
 mod starting;
 mod stops;

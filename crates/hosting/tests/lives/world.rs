@@ -13,10 +13,12 @@ use althing::ledger::signing::{JournaledKey, ProposalDraft, SignError, claim};
 use althing::rules::statements::hash_of;
 use althing::testing::{SignatureMode, actions, genesis};
 use althing::{
-    Action, Command, Decision, Event, Genesis, KeyAlgorithm, MlDsaVerifier, Policy, Refusal, State,
-    Statement, Timestamp,
+    Action, Command, Decision, Event, Genesis, GrantKind, GrantTerms, KeyAlgorithm, MlDsaVerifier,
+    Policy, Refusal, State, Statement, Timestamp,
 };
-use althing_hosting::internal::{Replication, SyncOptions};
+use althing_hosting::internal::{
+    Original, Replication, SyncOptions, mark_moved, mark_restored, set_original,
+};
 use althing_hosting::{CopyError, MachineKey, NodeError};
 use althing_simulator::machines::{self, Machines};
 
@@ -383,6 +385,42 @@ impl World {
     pub fn restore(&self, member: usize, loses_journal: bool) {
         self.restore_files(member, loses_journal);
         self.start(member);
+    }
+
+    /// `althing restore --in-place`, and a start.
+    pub fn start_restored(&self, machine: usize, original: Original) {
+        self.stop(machine);
+        let dir = self.dir(machine);
+        let keys = &self.machines[machine].keys;
+        let is_move = original == Original::Moved;
+        mark_restored(
+            dir,
+            &self.view(machine),
+            keys,
+            None,
+            is_move,
+            self.clock(machine),
+        )
+        .unwrap();
+        set_original(dir, original).unwrap();
+        self.start(machine);
+    }
+
+    /// `althing backup --final`
+    pub fn disable(&self, machine: usize) {
+        mark_moved(self.dir(machine), &self.view(machine), Default::default()).unwrap();
+    }
+
+    /// A grant that replaces the model's live ones.
+    pub fn renewal(&self, model: &str) -> Action {
+        let mut terms = GrantTerms::unlimited(actions::model(model));
+        terms.replaces = self
+            .view(0)
+            .state
+            .grants
+            .standing(GrantKind::Model, &terms.subject)
+            .collect();
+        Action::AuthorizeModel(terms)
     }
 
     pub fn restore_files(&self, member: usize, loses_journal: bool) {

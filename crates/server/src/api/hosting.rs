@@ -19,7 +19,7 @@ use althing::ledger::clock::system_time;
 use althing::rules::statement::Signed;
 use althing::rules::statements::HostElection;
 use althing::values::time::Seconds;
-use althing_hosting::internal::{ClusterRole, Elections, Replication};
+use althing_hosting::internal::{ClusterRole, Elections, ISOLATION_HEADER, Replication};
 use althing_hosting::{HostLogin, RestoredEntries};
 
 /// The longest time that somebody waits for entries.
@@ -127,7 +127,17 @@ fn note(checkpoint: &Checkpoint) -> Response {
 
 /// Answers with the ledger's head as the host signed it within the last minute, and with the signatures of others.
 pub(crate) async fn checkpoint(State(service): State<Arc<Service>>) -> Result<Response, HttpError> {
-    Ok(note(&service.on_node(|node| node.checkpoint(None)).await?))
+    let signed =
+        service.on_node(|node| Ok((node.checkpoint(None)?, Replication::of(node).isolation())));
+    let (checkpoint, isolation) = signed.await?;
+    let mut response = note(&checkpoint);
+    if let Some(age) = isolation {
+        let millis = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
+        response
+            .headers_mut()
+            .insert(ISOLATION_HEADER, millis.into());
+    }
+    Ok(response)
 }
 
 /// A checkpoint with signatures of members.

@@ -1,40 +1,37 @@
 //! Leases of enforcement points on other machines and of gates, and the members' confirmations of stops.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+mod gates;
+
+use std::sync::Arc;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::Json;
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
-use uuid::Uuid;
 
 use crate::api::description::{Endpoint, post};
 use crate::api::hosting::MAX_WAIT;
-use crate::auth::access::{self, Client, TokenScope};
+use crate::auth::access::{self, TokenScope};
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
-use althing::authorization::{Answer, Authorizer, Question};
+use crate::tasks::resources::imminent_expiry;
+use althing::authorization::Authorizer;
 use althing::ledger::clock::system_time;
 use althing::receipts::confirmation::Confirmation;
-use althing::{GrantId, Signed, Timestamp};
-use althing_hosting::Node;
+use althing::{Signed, Timestamp};
 use althing_hosting::internal::{
-    BackgroundWorker, EnforcementPoints, Holdings, Lease, Point, RENEWAL, Replication,
+    BackgroundWorker, EnforcementPoints, Holdings, Lease, ReplicaReport, Replication,
 };
+pub(crate) use gates::{Gates, keep_gates};
 
 pub(crate) const ROUTE: &str = "/v1/leases";
 
 /// Expiry and staleness change no file, so answers are worked out again this often.
 const TICK: Duration = Duration::from_secs(1);
-
-/// How long after its last allowed request a gate counts as working.
-const GATE_IDLE: Duration = Duration::from_secs(60);
 
 /// The most leases in one request.
 const MAX_BATCH: usize = 100;
@@ -45,7 +42,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .says("Starts, renews or ends leases. With `wait`, it answers as soon as one is no longer allowed")
             .takes("clock wait")
             .reads("leases:array")
-            .gives("althing.leases/1", "allowed:boolean unchanged:boolean warning:string?"),
+            .gives("althing.leases/1", "allowed:boolean unchanged:boolean warning:string? token_expires_at:string?"),
         post("fetchConfirmations", "/v1/confirmations", confirmations, TokenScope::Read)
             .says("The members' signed confirmations of the stops in `has`, except those that it lists")
             .reads("has:object")
@@ -56,6 +53,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 #[derive(Deserialize)]
 struct Leases {
     leases: Vec<Lease>,
+    replica: Option<ReplicaReport>,
 }
 
 async fn hold(
@@ -73,7 +71,10 @@ async fn hold(
         return Err(HttpError::new(status, "access.token-missing", message)
             .hint("the operator can create one with `althing token create NAME --scope record`"));
     }
-    let Leases { mut leases } = body.parse()?;
+    let Leases {
+        mut leases,
+        replica,
+    } = body.parse()?;
     drop(body);
     let is_long = |lease: &Lease| lease.machine.len() > 255 || lease.context.len() > 128;
     if leases.len() > MAX_BATCH || leases.iter().any(is_long) {
@@ -81,16 +82,19 @@ async fn hold(
         return Err(HttpError::bad_request("body.malformed", message));
     }
     let token = asker.token()?;
+    let token_expires_at = token
+        .as_ref()
+        .and_then(|token| imminent_expiry(token, arrived_at));
     let may_record = token.is_none_or(|token| access::require(&token, TokenScope::Record).is_ok());
     for lease in &mut leases {
         lease.is_recorded &= may_record;
     }
     let (service, stored) = (&asker.service, leases.clone());
     let clocks = clocks.map(|theirs| (theirs, arrived_at));
+    let client = asker.replica();
     service
         .on_node(move |node| {
-            (stored.into_iter())
-                .try_for_each(|lease| EnforcementPoints::of(node).hold(lease, clocks))
+            EnforcementPoints::of(node).receive(client.as_ref(), &stored, replica.as_ref(), clocks)
         })
         .await?;
 
@@ -112,6 +116,7 @@ async fn hold(
         "schema": "althing.leases/1",
         "allowed": is_unchanged || now.as_ref().is_some_and(holds),
         "unchanged": is_unchanged,
+        "token_expires_at": token_expires_at,
         "warning": now.and_then(|now| now.health().warning()),
     })))
 }
@@ -158,82 +163,4 @@ pub(crate) fn watch(service: Arc<Service>) -> std::io::Result<thread::JoinHandle
     };
     let thread = thread::Builder::new().name("changes".into());
     thread.spawn(run)
-}
-
-/// The leases that the server holds for proxies, which keep no state: one for each grant and client.
-#[derive(Default)]
-pub(crate) struct Gates(Mutex<OpenGates>);
-
-type OpenGates = BTreeMap<(Option<GrantId>, Arc<str>), Gate>;
-
-struct Gate {
-    lease: Lease,
-    used: Instant,
-    stored: Option<Instant>,
-}
-
-impl Gates {
-    fn lock(&self) -> MutexGuard<'_, OpenGates> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Notes an allowed request, without waiting for the disk.
-    pub(crate) fn passed(&self, client: &Client, question: Question<'_>, answer: &Answer) {
-        let (grant, used) = (answer.verdict().grant, Instant::now());
-        let open = || Gate {
-            lease: Lease {
-                id: Uuid::new_v4(),
-                point: Point::Gate,
-                kind: question.kind,
-                subject: question.subject.clone(),
-                context: Lease::pairs(question.context),
-                grant,
-                entry: answer.entry(),
-                machine: client.id.to_string(),
-                started_at: answer.at(),
-                is_recorded: true,
-                end: None,
-            },
-            used,
-            stored: None,
-        };
-        let key = (grant, Arc::clone(&client.id));
-        self.lock().entry(key).or_insert_with(open).used = used;
-    }
-
-    /// Stores the leases that are new, due for renewal, denied or idle.
-    fn store(&self, node: &Node, now: &Authorizer) {
-        let mut due = Vec::new();
-        self.lock().retain(|_, gate| {
-            let answer = gate.lease.ask(|question| now.authorize(question));
-            let denial = answer.ok().filter(|answer| !answer.is_allowed());
-            let cause = (denial.as_ref().map(Answer::reason))
-                .or((gate.used.elapsed() > GATE_IDLE).then_some("idle"));
-            if let Some(cause) = cause {
-                let lease = gate.lease.clone();
-                due.push(lease.ended(system_time(), cause, denial.is_some()));
-            } else if gate.stored.is_none_or(|stored| stored.elapsed() >= RENEWAL) {
-                gate.stored = Some(Instant::now());
-                due.push(gate.lease.clone());
-            }
-            cause.is_none()
-        });
-        let failures = due
-            .into_iter()
-            .filter_map(|lease| EnforcementPoints::of(node).hold(lease, None).err());
-        if let Some(error) = failures.reduce(|first, _| first) {
-            tracing::warn!(%error, "the lease of a gate could not be stored");
-        }
-    }
-}
-
-pub(crate) async fn keep_gates(service: Arc<Service>) {
-    let mut answers = service.answers.subscribe();
-    while answers.changed().await.is_ok() {
-        let now = answers.borrow_and_update().clone();
-        if let Some(now) = now.filter(|_| !service.gates.lock().is_empty()) {
-            let service = Arc::clone(&service);
-            let _ = spawn_blocking(move || service.gates.store(&service.node, &now)).await;
-        }
-    }
 }

@@ -6,8 +6,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::tasks::resources::Resources;
+use crate::tasks::resources::{Resources, imminent_expiry};
 use althing::authorization::{Authorizer, Health};
+use althing::ledger::clock::system_time;
 use althing::receipts::confirmation::Outcome;
 use althing::values::time::Seconds;
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
@@ -211,6 +212,15 @@ pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeRepo
         "Freezes and revocations that deny here and are not in the ledger.",
         authorizer.pending().len(),
     );
+    let unrecordable = report
+        .pending_stops
+        .iter()
+        .filter(|stop| stop.state == althing_hosting::StopState::Unrecordable);
+    out += &gauge(
+        "stops_to_sign_again",
+        "Pending stops that can't enter the ledger without new signatures.",
+        unrecordable.count(),
+    );
     out += &gauge(
         "host_signature_age_seconds",
         "Age of the host's last signature; 0 on the host.",
@@ -251,6 +261,15 @@ pub(crate) fn resources(resources: &Resources) -> String {
         size += &format!("althing_disk_size_bytes{labels} {}\n", disk.size);
     }
     let mut out = available + &size;
+    let expiring = resources
+        .tokens
+        .iter()
+        .filter_map(|token| imminent_expiry(token, system_time()));
+    out += &gauge(
+        "tokens_expiring",
+        "Tokens that are in use and expire soon.",
+        expiring.count(),
+    );
     if let Some(validity) = resources.certificate {
         out += &gauge(
             "tls_certificate_expiry_timestamp_seconds",

@@ -29,8 +29,15 @@ impl From<Unavailable> for HttpError {
 /// Whether the ledger has the group's latest decisions, as far as this installation knows. Notices wait until it does,
 /// because "it stays approved" is false if a revocation is missing.
 pub(crate) fn is_current(authorizer: &Authorizer) -> bool {
-    // These two faults are about what others are missing.
-    [OK, Fault::MissingKey.name(), Fault::Omitted.name()].contains(&authorizer.health().state())
+    // In these states the ledger has all that the host has recorded.
+    [
+        OK,
+        "isolated",
+        Fault::MissingKey.name(),
+        Fault::NoPeer.name(),
+        Fault::Omitted.name(),
+    ]
+    .contains(&authorizer.health().state())
 }
 
 /// Logs and mails each change of health. What was sent is kept in memory, because a full disk is one of the things
@@ -125,6 +132,7 @@ impl Alerts {
             UNREADABLE,
             "silent",
             "no-quorum",
+            "isolated",
             "stale",
         ]
         .contains(&state);

@@ -1,19 +1,22 @@
-//! What runs out in time unless somebody sees to it: the TLS certificate and disk space.
+//! What runs out in time unless somebody sees to it: the TLS certificate, tokens, disk space, and stops that the
+//! ledger can't take.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::MailSettings;
+use crate::auth::tokens::ApiToken;
 use crate::http::tls::Validity;
 use crate::service::Service;
 use crate::tasks::health::repeat;
 use althing::Timestamp;
 use althing::ledger::clock::system_time;
 use althing::values::time::Seconds;
+use althing_hosting::{StopProgress, StopState};
 use althing_views::text;
 
-const INTERVAL: Duration = Duration::from_secs(60);
+const INTERVAL: Duration = Duration::from_secs(15);
 
 /// A warning is repeated this often while its cause lasts.
 const REMINDER: Duration = Duration::from_secs(86_400);
@@ -46,6 +49,8 @@ impl Disk {
 pub(crate) struct Resources {
     pub(crate) certificate: Option<Validity>,
     pub(crate) disks: Vec<Disk>,
+    /// The tokens in use that have an expiry.
+    pub(crate) tokens: Vec<ApiToken>,
 }
 
 impl Resources {
@@ -70,33 +75,77 @@ impl Resources {
         Self {
             certificate: served.and_then(|served| served.borrow().validity),
             disks: disks.collect(),
+            tokens: service
+                .expiring_tokens
+                .in_use(&service.tokens, system_time()),
         }
     }
 
     /// Each warning with its subject line. The directories usually share a disk, so only the first is named.
-    fn warnings(&self, now: Timestamp) -> Vec<(&'static str, String)> {
+    fn warnings(&self, now: Timestamp) -> Vec<(String, String)> {
         let mut warnings = Vec::new();
-        if let Some(validity) = self.certificate {
-            warnings.extend(expiry_warning(validity, now));
+        if let Some((subject, text)) = self
+            .certificate
+            .and_then(|validity| expiry_warning(validity, now))
+        {
+            warnings.push((subject.to_owned(), text));
         }
         if let Some(text) = self.disks.iter().find_map(Disk::warning) {
-            warnings.push(("the server's disk is almost full", text));
+            warnings.push(("the server's disk is almost full".to_owned(), text));
         }
+        warnings.extend(
+            self.tokens
+                .iter()
+                .filter_map(|token| token_warning(token, now)),
+        );
         warnings
     }
 }
 
-fn expiry_warning(validity: Validity, now: Timestamp) -> Option<(&'static str, String)> {
+fn ends_soon(validity: Validity, now: Timestamp) -> bool {
     let until = validity.until.as_micros();
     let left = until.saturating_sub(now.as_micros());
     // Automatic renewal usually leaves a third of the lifetime, however short that is.
     let lifetime = until.saturating_sub(validity.from.as_micros());
-    if left > (lifetime / 5).min(EXPIRY_NOTICE.get() * 1_000_000) {
+    left <= (lifetime / 5).min(EXPIRY_NOTICE.get() * 1_000_000)
+}
+
+/// When a token expires, if it is time to warn of that.
+pub(crate) fn imminent_expiry(token: &ApiToken, now: Timestamp) -> Option<Timestamp> {
+    let until = token.expires_at?;
+    let from = token.created_at;
+    (now < until && ends_soon(Validity { from, until }, now)).then_some(until)
+}
+
+fn token_warning(token: &ApiToken, now: Timestamp) -> Option<(String, String)> {
+    let text = format!(
+        "The token of {} is in use, and is valid until {} UTC. After that, its replicas hear of no stop, and its \
+         wrappers stop their models. Give them a new one from `althing token create`, and revoke this one.",
+        token.name,
+        text::time(imminent_expiry(token, now)?)
+    );
+    Some((format!("token {} expires soon", token.id), text))
+}
+
+fn stop_warning(stop: &StopProgress) -> Option<(String, String)> {
+    if stop.state != StopState::Unrecordable {
         return None;
     }
-    let subject = match left {
-        0 => "the server's TLS certificate has expired",
-        _ => "the server's TLS certificate expires soon",
+    let subject = format!("the stop of {} needs signing again", stop.subject);
+    Some((
+        subject,
+        format!("{stop} Until then, other members may allow it."),
+    ))
+}
+
+fn expiry_warning(validity: Validity, now: Timestamp) -> Option<(&'static str, String)> {
+    if !ends_soon(validity, now) {
+        return None;
+    }
+    let subject = if now < validity.until {
+        "the server's TLS certificate expires soon"
+    } else {
+        "the server's TLS certificate has expired"
     };
     let text = format!(
         "The certificate is valid until {} UTC. After that, replicas hear of no stop from this server, and wrappers \
@@ -108,7 +157,7 @@ fn expiry_warning(validity: Validity, now: Timestamp) -> Option<(&'static str, S
 
 /// Logs and mails the warnings.
 pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
-    let mut announced = BTreeMap::<&str, Instant>::new();
+    let mut announced = BTreeMap::<String, Instant>::new();
     let mut due = Instant::now();
     repeat(move || {
         let now = Instant::now();
@@ -117,8 +166,13 @@ pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
         }
         due = now + INTERVAL;
         announced.retain(|_, at| now - *at < REMINDER);
-        for (subject, text) in Resources::of(&service).warnings(system_time()) {
-            if announced.contains_key(subject) {
+
+        let mut warnings = Resources::of(&service).warnings(system_time());
+        if let Ok(report) = service.node.report() {
+            warnings.extend(report.pending_stops.iter().filter_map(stop_warning));
+        }
+        for (subject, text) in warnings {
+            if announced.contains_key(&subject) {
                 continue;
             }
             tracing::warn!(text, "{subject}");

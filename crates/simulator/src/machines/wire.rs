@@ -10,7 +10,8 @@ use althing::storage::LedgerFiles;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command, Digest, LedgerError, Timestamp};
 use althing_hosting::internal::{
-    Elections, PeerRequest, ReplicaId, Replication, StopFeed, SyncMessage,
+    Elections, EnforcementPoints, Lease, PeerRequest, ReplicaId, ReplicaReport, Replication,
+    StopFeed, SyncMessage,
 };
 use althing_hosting::{CopyError, HostConnection, HostError, Node, NodeError, RestoredEntries};
 
@@ -208,6 +209,22 @@ impl<F: Faults> HostConnection for Wire<F> {
             Replication::of(node).heard_from_fleet(now);
             Replication::of(node).stop_feed()
         })
+    }
+
+    fn hold(
+        &self,
+        leases: &[Lease],
+        report: Option<&ReplicaReport>,
+        now: Timestamp,
+    ) -> Result<(), HostError> {
+        self.call(|node| {
+            let clocks = Some((now, node.ledger().now()));
+            EnforcementPoints::of(node).receive(Some(&self.caller()), leases, report, clocks)
+        })
+    }
+
+    fn isolation(&self) -> Option<Duration> {
+        Replication::of(&*self.network.node(self.to)?).isolation()
     }
 
     fn clock_offset(&self) -> Option<i64> {

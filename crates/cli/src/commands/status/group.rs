@@ -212,10 +212,11 @@ fn peers_text(node: &NodeReport) -> String {
             "without the host, a stop would reach {reached} of the {all} remaining members"
         );
         if !reach.not_reached.is_empty() {
-            line += &format!(
-                ", not {}; `althing serve --url URL` makes a member a peer",
-                reach.not_reached.join(", ")
-            );
+            line += &format!(", not {}", reach.not_reached.join(", "));
+        }
+        // A member whose server has failed is a peer already.
+        if reach.not_reached.len() > reach.problems.len() {
+            line += "; `althing serve --url URL` makes a member a peer";
         }
         lines.push(line);
         lines.extend(reach.problems.iter().cloned());

@@ -320,9 +320,14 @@ fn a_new_laptop_does_not_answer_for_a_server_that_went_down_before_a_rotation() 
         || laptop("status --json").json()["confirmations"][0]["members"][1]["outcome"].clone();
     let others = || laptop("leases --json").json()["other_installations"].clone();
     eventually(|| outcome() == "unconfirmed" && others()[0].is_string());
-    assert!(laptop("status").stderr.contains("other installations"));
+    assert!(
+        laptop("status")
+            .stdout
+            .contains("another machine of this member")
+    );
     laptop(&format!("leases --clear {}", others()[0].as_str().unwrap()));
-    assert_eq!(outcome(), "nothing-running");
+    // Nobody knows what the server ran until it was retired.
+    assert_eq!(outcome(), "stopped");
 }
 
 #[test]

@@ -18,6 +18,22 @@ fn eventually(mut holds: impl FnMut() -> bool) {
 }
 
 impl Group {
+    /// Starts another program with these further arguments, in the group's directory and environment.
+    #[cfg(target_os = "linux")]
+    fn start_as(&self, mut command: Command, line: &str) -> Running {
+        let usual = self.0.command(line);
+        command
+            .args(usual.get_args())
+            .current_dir(usual.get_current_dir().unwrap())
+            .env_clear();
+        command.envs(
+            usual
+                .get_envs()
+                .filter_map(|(name, value)| Some((name, value?))),
+        );
+        Running::start(command.stdout(Stdio::piped()).stderr(Stdio::piped()))
+    }
+
     fn status(&self) -> Value {
         self.run("status --json").exits(0).json()
     }
@@ -106,7 +122,7 @@ fn a_stop_counts_the_revoked_version_and_delegates_and_names_its_decision() {
 }
 
 #[test]
-fn a_lost_wrapper_counts_as_running_until_the_operator_clears_it() {
+fn a_killed_wrapper_has_lost_contact_until_the_operator_clears_it() {
     let group = Group::granting("authorize-model triage");
     let model = group.start(&format!("run triage -- {SERVER}"));
     assert_eq!(model.line(), "up");
@@ -122,10 +138,15 @@ fn a_lost_wrapper_counts_as_running_until_the_operator_clears_it() {
         group
             .run("status")
             .stdout
-            .contains("still running at ada (1 lost)")
+            .contains("lost contact with a process at ada")
     );
     group.run("leases --clear 00000000").exits(2);
+    assert!(group.run("status").stdout.contains("NO CONTACT:"));
     group.run(&format!("leases --clear {id}")).exits(0);
+    assert_eq!(
+        group.status()["confirmations"][0]["sentence"],
+        "stopped at 1 of 1 member; an operator declared a silent process or machine stopped at ada"
+    );
     assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
 
     group.run("leases --confirm off").exits(0);
@@ -146,7 +167,8 @@ fn a_process_that_runs_through_a_stop_is_not_counted_as_stopped() {
         group.pause_between_rounds(&model);
         group.decide(&format!("{stop} triage"));
         group.decide(&format!("{end} triage"));
-        assert_eq!(group.outcome(), json!(["outlasted", 1, 0]));
+        // The wrapper has not been heard from since.
+        assert_eq!(group.outcome(), json!(["still-running", 1, 0]));
         group.decide(&format!("{next} triage"));
         model.signal(Signal::CONT);
         assert_eq!(model.exit_code(), Some(3));
@@ -400,4 +422,127 @@ fn a_report_does_not_count_records_that_were_edited_or_deleted() {
     );
     fs::remove_dir_all(place.path("althing-ledger/records")).unwrap();
     assert!(report().exits(0).stderr.contains("`records` of ada"));
+}
+
+#[test]
+fn a_restore_keeps_the_time_at_which_contact_was_lost() {
+    let group = Group::granting("authorize-model triage");
+    let model = group.start(&format!("run triage -- {SERVER}"));
+    assert_eq!(model.line(), "up");
+    model.signal(Signal::KILL);
+    model.exit_code();
+    group.age_leases();
+    let lost_since =
+        || group.status()["leases"][0]["lost_since"].as_str().unwrap()[..19].to_owned();
+    let before = lost_since();
+
+    group.run("backup backup.tar.gz").exits(0);
+    fs::remove_dir_all(group.0.path("althing-ledger")).unwrap();
+    group
+        .run("restore backup.tar.gz --retire-original")
+        .exits(0);
+    assert_eq!(lost_since(), before);
+    assert_eq!(group.run("leases --json").json()["machines"], json!([]));
+}
+
+#[test]
+fn a_model_runs_through_a_move_of_its_server_and_is_counted_once() {
+    let group = Group::granting("authorize-model triage");
+    let serve = format!(
+        "serve --listen 127.0.0.1:{} --log off --json",
+        althing::testing::free_ports(1)
+    );
+    let server = group.start(&serve);
+    let url = server.json()["url"].as_str().unwrap().to_owned();
+    let model = group.start_remote(&url, &format!("run triage --tolerance 600 -- {SERVER}"));
+    assert_eq!(model.line(), "up");
+    group.status();
+
+    // A backup that fails disables nothing.
+    group.run("backup missing/final.tar.gz --final").exits(1);
+    group.run("check triage").exits(0);
+    drop(server);
+    group.run("backup final.tar.gz --final").exits(0);
+    assert!(
+        group
+            .run("check triage")
+            .exits(1)
+            .stderr
+            .contains("ledger.moved")
+    );
+
+    fs::rename(group.0.path("althing-ledger"), group.0.path("old")).unwrap();
+    group.run("restore final.tar.gz --moved").exits(0);
+    let server = group.start(&serve);
+    server.json();
+    group.decide("revoke-model triage");
+    assert_eq!(model.exit_code(), Some(3));
+    assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
+    assert_eq!(
+        group.run("records verify --json").exits(0).json()["restores"][0],
+        Value::Null
+    );
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn resume_starts_the_command_after_an_upgrade_has_removed_the_program() {
+    let group = Group::granting("authorize-model triage");
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
+    let program = dir.path().join("althing");
+    fs::hard_link(env!("CARGO_BIN_EXE_althing"), &program).unwrap();
+    let model = group.start_as(
+        Command::new(&program),
+        &format!("run triage --resume -- {SERVER}"),
+    );
+    assert_eq!(model.line(), "up");
+
+    fs::remove_file(program).unwrap();
+    group.decide("emergency-freeze triage");
+    model.says("waiting until");
+    group.decide("lift-freeze triage");
+    assert_eq!(model.line(), "up");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs root; `.ci/deploy` runs it"]
+fn as_root_the_lease_of_a_killed_container_ends_by_itself() {
+    let group = Group::granting("authorize-model triage");
+    let mut container = Command::new("unshare");
+    container.args([
+        "-pf",
+        "--mount-proc",
+        "--kill-child",
+        env!("CARGO_BIN_EXE_althing"),
+    ]);
+    let model = group.start_as(container, &format!("run triage -- {SERVER}"));
+    assert_eq!(model.line(), "up");
+    assert_eq!(group.status()["leases"][0]["point"], "run");
+
+    model.signal(Signal::KILL);
+    model.exit_code();
+    eventually(|| group.status()["leases"] == json!([]));
+    group.decide("revoke-model triage");
+    assert_eq!(group.outcome(), json!(["nothing-running", 0, 0]));
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs root; `.ci/deploy` runs it"]
+fn as_root_a_denial_reaches_a_wrapper_when_no_inode_is_free() {
+    let group = Group::granting("authorize-model triage");
+    let script = r#"
+        mv althing-ledger original && mkdir althing-ledger
+        mount -t tmpfs -o nr_inodes=100,mode=700 none althing-ledger && cp -a original/. althing-ledger || exit
+        "$0" run triage -- sh -c 'touch up; exec sleep 100' &
+        until [ -e up ] && [ -e althing-ledger/spare-3.tmp ]; do sleep 0.1; done
+        "$0" status >&2
+        for number in $(seq 100); do touch althing-ledger/filler-$number; done
+        "$0" block triage >&2
+        wait $!
+    "#;
+    let mut shell = Command::new("unshare");
+    shell.args(["-m", "sh", "-c", script, env!("CARGO_BIN_EXE_althing")]);
+    assert_eq!(group.start_as(shell, "").exit_code(), Some(3));
 }

@@ -186,6 +186,8 @@ impl Node {
             Some(reach) if is_unrecorded || self.is_host() && !reach.problems.is_empty() => {
                 reach.not_reached
             }
+            // Without a member's machine key, this installation has no peers to tell.
+            None if is_unrecorded && !self.is_host() => vec!["the other members".to_owned()],
             _ => Vec::new(),
         }
     }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::lease::{Lease, Stored};
+use super::lease::{CLEARED, Lease, Stored};
 use crate::protocol::clocks::{TOLERANCE, difference, shifted};
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::PointCount;
+use althing::receipts::confirmation::{PointCount, last_approval};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -79,11 +79,16 @@ impl Stop {
         pending.chain(authorizer.view().state.proposals.passed_stops())
     }
 
+    /// Returns whether the confirmations of a stop that was decided at `at` are still kept up to date.
+    pub(crate) fn is_recent(at: Timestamp, state: &State) -> bool {
+        state.now < at.saturating_add(RECENT)
+    }
+
     /// The pending stops, and those of the ledger's last 30 days.
     pub(crate) fn recent(authorizer: &Authorizer) -> Vec<Self> {
         let state = &authorizer.view().state;
         let ended = state.proposals.last_ended();
-        let recent = ended.take_while(|(_, end)| state.now < end.at.saturating_add(RECENT));
+        let recent = ended.take_while(|(_, end)| Self::is_recent(end.at, state));
         let mut votes: Vec<_> = recent.map(|(vote, _)| vote).collect();
         votes.sort_by_key(|vote| Reverse(vote.entry));
         let recorded = votes.into_iter().filter_map(Self::recorded);
@@ -148,6 +153,32 @@ impl Stop {
             .collect()
     }
 
+    /// Returns whether the lease's question was allowed again by `until`, even if a later stop denies it then.
+    fn has_allowed(&self, lease: &Lease, authorizer: &Authorizer, until: Timestamp) -> bool {
+        // Most leases started before the stop, and need no search of the votes.
+        until > self.at
+            && self.allows_at_any(
+                &self.possible_ends(authorizer.state()),
+                lease,
+                authorizer,
+                until,
+            )
+    }
+
+    /// As [`has_allowed`](Self::has_allowed), given the [possible ends](Self::possible_ends).
+    fn allows_at_any(
+        &self,
+        ends: &[Timestamp],
+        lease: &Lease,
+        authorizer: &Authorizer,
+        until: Timestamp,
+    ) -> bool {
+        let earlier = ends.iter().copied().filter(|end| *end < until);
+        earlier
+            .chain([until])
+            .any(|at| !self.is_denied(lease, authorizer, at))
+    }
+
     fn predates(&self, lease: &Lease) -> bool {
         self.entry.is_some_and(|entry| entry <= lease.entry)
     }
@@ -185,7 +216,52 @@ impl Stop {
                 && self.covers(lease, authorizer.state())
                 && self.is_denied(lease, authorizer, self.at)
                 // A point whose ledger lagged may have started only after the subject was allowed again.
-                && self.is_denied(lease, authorizer, self.host_time(lease.started_at, start))
+                && !self.has_allowed(lease, authorizer, self.host_time(lease.started_at, start))
+    }
+
+    /// Adds to `count` that a machine was declared gone at `at`, with `points` that it had not reported as ended.
+    pub(crate) fn count_retired(
+        &self,
+        count: &mut PointCount,
+        points: u32,
+        at: Timestamp,
+        state: &State,
+    ) {
+        if self.has_ended_by(at, state) {
+            count.lost += points;
+        } else {
+            count.stopped += points;
+            count.mark_declared();
+        }
+    }
+
+    /// Returns whether its subject may have been allowed again by `until`, in whatever context.
+    fn has_ended_by(&self, until: Timestamp, state: &State) -> bool {
+        if let (CheckReason::Revoked, FreezeTarget::Subject(subject)) = (self.reason, &self.target)
+        {
+            let ids = GrantKind::ALL
+                .iter()
+                .flat_map(|kind| state.grants.of(*kind, subject));
+            let mut grants = ids.filter_map(|id| state.grants.get(*id));
+            return grants.any(|grant| self.at < grant.granted_at && grant.granted_at <= until);
+        }
+        let is_frozen = |at| {
+            state
+                .grants
+                .freezes(at)
+                .any(|(target, _)| *target == self.target)
+        };
+        let mut ends = self.possible_ends(state).into_iter();
+        ends.any(|at| at <= until && !is_frozen(at))
+    }
+
+    /// The date of its deciding ballot.
+    pub(crate) fn signed_at(&self, state: &State) -> Option<Timestamp> {
+        if self.entry.is_none() {
+            return Some(self.at);
+        }
+        let electors = state.proposals.get(self.proposal)?.electorate.values();
+        last_approval(electors.filter_map(|elector| Some(elector.last_vote()?.ballot.content())))
     }
 
     /// Counts the leases that it [applies to](Self::applies_to).
@@ -210,23 +286,25 @@ impl Stop {
             [] => Vec::new(),
             _ => self.possible_ends(authorizer.state()),
         };
+        let mut is_declared = false;
         for Stored { lease, is_lost } in leases {
-            let ended_at = lease.end.as_ref().map(|end| end.at);
-            let last_seen = self.host_time(ended_at.unwrap_or(authorizer.now()), start);
-            count.running += 1;
             // A later stop must not pass for this one's effect.
-            let mut times = ends
-                .iter()
-                .copied()
-                .filter(|end| *end < last_seen)
-                .chain([last_seen]);
-            if !self.is_named_by(lease) && times.any(|at| !self.is_denied(lease, authorizer, at)) {
-                count.outlasted += 1;
-            } else if ended_at.is_some() {
-                count.stopped += 1;
-                count.last_stopped_at = count.last_stopped_at.max(ended_at);
-            } else {
-                count.lost += u32::from(*is_lost);
+            let was_allowed_by = |local: Timestamp| {
+                let until = self.host_time(local, start);
+                !self.is_named_by(lease) && self.allows_at_any(&ends, lease, authorizer, until)
+            };
+
+            count.running += 1;
+            match &lease.end {
+                _ if was_allowed_by(lease.known_until()) => count.outlasted += 1,
+                // Nobody will ever know whether it ended before the subject was allowed again.
+                Some(end) if was_allowed_by(end.at) => count.lost += 1,
+                Some(end) => {
+                    count.stopped += 1;
+                    is_declared |= end.cause == CLEARED;
+                    count.last_stopped_at = count.last_stopped_at.max(Some(end.at));
+                }
+                None => count.lost += u32::from(*is_lost),
             }
         }
         count.within_ms = count
@@ -234,6 +312,9 @@ impl Stop {
             .filter(|_| start.is_measured)
             .map(|last| last.as_micros().saturating_sub(start.at.as_micros()))
             .map(|micros| micros.div_ceil(1_000));
+        if is_declared {
+            count.mark_declared();
+        }
         count
     }
 }

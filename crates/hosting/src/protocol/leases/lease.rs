@@ -9,6 +9,13 @@ use althing::authorization::{Authorizer, Question};
 use althing::records::{EventKind, RecordEvent};
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject, Timestamp};
 
+/// The cause of an end that the operator has declared.
+pub(crate) const CLEARED: &str = "cleared";
+/// The cause of an end that another process has proved, after the wrapper was killed.
+pub(crate) const KILLED: &str = "killed";
+/// The Python package's name for [`KILLED`].
+const PROCESS_ENDED: &str = "process ended";
+
 /// What enforces the group's decisions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -49,6 +56,12 @@ pub struct Lease {
     /// True if its start and stop go into the records. A server sets this from the client's scopes.
     #[serde(default)]
     pub is_recorded: bool,
+    /// Its last renewal. A point leaves this out, since sending the lease is the renewal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_seen: Option<Timestamp>,
+    /// Names the set of leases that its holder renews all at once, as a server does with those of its gates.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renewed_with: Option<Uuid>,
     /// How it ended.
     #[serde(default)]
     pub end: Option<LeaseEnd>,
@@ -67,6 +80,13 @@ pub struct LeaseEnd {
     /// The freeze or revocation behind that denial. The installation fills this in.
     #[serde(default)]
     pub decision: Option<ProposalId>,
+}
+
+impl LeaseEnd {
+    /// Returns whether nobody saw the work end, so that it ended at some time between its last renewal and `at`.
+    pub(crate) fn is_inferred(&self) -> bool {
+        [CLEARED, KILLED, PROCESS_ENDED].contains(&self.cause.as_str())
+    }
 }
 
 const fn unknown() -> Timestamp {
@@ -96,6 +116,14 @@ impl Lease {
     pub fn is_unchanged(&self, authorizer: &Authorizer) -> bool {
         let answer = self.ask(|question| authorizer.authorize(question));
         answer.is_ok_and(|answer| answer.is_allowed() && answer.verdict().grant == self.grant)
+    }
+
+    /// The last time at which its work is known to have been running.
+    pub(crate) fn known_until(&self) -> Timestamp {
+        match &self.end {
+            Some(end) if !end.is_inferred() => end.at,
+            _ => self.last_seen.unwrap_or(self.started_at),
+        }
     }
 
     /// Ends it at `at`.

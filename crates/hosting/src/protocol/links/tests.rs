@@ -199,3 +199,31 @@ fn a_peer_that_still_differs_after_an_exchange_is_tried_again_later() {
     assert_eq!(exchanges(&mut links, 31_050), []);
     assert_eq!(exchanges(&mut links, 31_450), [peer(1)]);
 }
+
+#[test]
+fn a_host_probes_every_peer_with_each_heartbeat() {
+    let mut links = agreed(true);
+    links.handle(Input::Heartbeat(Some(at(500))), at(1_000));
+    let probes = [1_000, 1_499, 1_500].map(|millis| {
+        let effects = links.due(at(millis)).into_iter();
+        effects
+            .filter(|effect| matches!(effect, Effect::Probe { .. }))
+            .count()
+    });
+    assert_eq!(probes, [3, 0, 3]);
+}
+
+#[test]
+fn a_recorded_stop_holds_the_confirmations_back_by_the_size_of_the_group() {
+    let mut links = agreed(true);
+    let members = 21;
+    links.handle(Input::Ledger { members, stops: 0 }, at(1_000));
+    links.handle(Input::ConfirmationsChanged, at(1_000));
+    links.handle(Input::Ledger { members, stops: 1 }, at(2_000));
+    let published = [3_999, 4_000].map(|millis| {
+        links
+            .due(at(millis))
+            .contains(&Effect::PublishConfirmations)
+    });
+    assert_eq!(published, [false, true]);
+}

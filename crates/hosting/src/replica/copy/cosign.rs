@@ -1,19 +1,22 @@
 //! Storing the host's checkpoint, and adding this member's signature where that is safe.
 
+use std::io;
+
 use super::{CopyStatus, LedgerCopy, Synced};
 use crate::error::CopyError;
 use crate::heads::{merge, sign_head};
+use crate::history::contains;
 use crate::store::installation::restored;
 use crate::store::place::{self, Lock};
 use crate::time::{TOLERANCE, from_seconds, seconds};
 use crate::transport::connection::HostConnection;
 use crate::{candidacy, keyring};
-use althing::authorization::host_signature;
 use althing::authorization::quorum::{is_attested, quorum_time};
+use althing::authorization::{Contacts, host_signature};
 use althing::chain::line::Line;
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
-use althing::side_files::{CHECKPOINT, SETTLED};
+use althing::side_files::{CHECKPOINT, CONTACTS, SETTLED};
 use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
 
 /// The greatest age of a host signature that is still cosigned, in seconds.
@@ -53,7 +56,14 @@ impl LedgerCopy {
     ) -> Result<(), CopyError> {
         let state = &*view.state;
         let signed_at = host_time(shown, state).ok_or(CopyError::Unsigned)?;
-        check_not_future(signed_at, now)?;
+        // This comes first, so that an isolated host's new signature never looks fresh.
+        self.inherit_isolation(host, state, now)?;
+        if let Err(error) = check_not_future(signed_at, now) {
+            self.keep_when_due(shown, view, now)?;
+            return Err(error);
+        }
+        self.early = None;
+
         let at_host = shown.clone();
         *shown = self.keep_checkpoint(vec![shown.clone()], shown, state, now)?;
         check_not_future(seconds(state.now), now)?;
@@ -95,6 +105,53 @@ impl LedgerCopy {
         let own = own?;
         let all = vec![host.cosign(&own)?, own, at_host];
         *shown = self.keep_checkpoint(all, shown, state, now)?;
+        Ok(())
+    }
+
+    /// A replica is no fresher than its host.
+    fn inherit_isolation(
+        &self,
+        host: &dyn HostConnection,
+        state: &State,
+        now: Timestamp,
+    ) -> io::Result<()> {
+        let Some(age) = host.isolation() else {
+            return CONTACTS.remove(&self.dir);
+        };
+        let since = seconds(now).saturating_sub(age.as_secs());
+        let contacts = Contacts {
+            term: state.term,
+            inherited: Some(from_seconds(since.max(seconds(Timestamp::EARLIEST)))),
+            ..Contacts::default()
+        };
+        if Contacts::load(&self.dir) == contacts {
+            return Ok(());
+        }
+        CONTACTS.store(&self.dir, &contacts)
+    }
+
+    /// On a slow clock every checkpoint is from the future, so a renewal that passed at its deadline would never be
+    /// confirmed. This stores one once its date is near. The host has just shown a later one, so it gains no freshness
+    /// by signing ahead.
+    fn keep_when_due(
+        &mut self,
+        shown: &Checkpoint,
+        view: &LedgerView,
+        now: Timestamp,
+    ) -> Result<(), CopyError> {
+        let is_ahead = |early: &Checkpoint| {
+            host_time(early, &view.state).is_some_and(|at| check_not_future(at, now).is_err())
+        };
+        if self.early.as_ref().is_some_and(is_ahead) {
+            return Ok(());
+        }
+        if let Some(early) = self.early.replace(shown.clone())
+            && early.head().origin == shown.head().origin
+            && host_time(&early, &view.state).is_some()
+            && contains(view, &self.files(), early.head().tree)?
+        {
+            self.keep_checkpoint(vec![early.clone()], &early, &view.state, now)?;
+        }
         Ok(())
     }
 

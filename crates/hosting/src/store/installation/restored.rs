@@ -9,20 +9,21 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::guards;
-use super::roster::Roster;
+use super::roster::{Roster, Tokens};
 use crate::error::CopyError;
 use crate::history::{Seen, SeenHash, contains};
 use crate::keyring;
+use crate::protocol::facts::Facts;
 use crate::protocol::restore::{Awaited, HINT, Heard, WaitFacts, awaited, failover_advice};
 use crate::protocol::role::Reason;
-use crate::store::place::Lock;
+use crate::store::place::{Lock, check_room};
 use crate::time::seconds;
 use althing::authorization::{Fault, Installation, PinnedHead, PinnedHeads, Role};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::side_files::{CONFIRMING_LOCK, RESTORED};
-use althing::storage::LedgerFiles;
-use althing::{KeyStore, NodeId, State, Timestamp};
+use althing::storage::{FileStore, LedgerFiles, LockTimeout};
+use althing::{KeyStore, LedgerError, NodeId, State, Timestamp};
 
 /// A wait that has not ended.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -164,14 +165,39 @@ pub struct Restoration {
     pub peers: Vec<String>,
     /// The number of entries that this machine has signed or seen, if the backup lacks some of them.
     pub seen: Option<u64>,
+    /// True if it goes on where a final backup left off.
+    pub is_move: bool,
 }
 
 /// Tells the installation in `dir` that it was restored. `pinned` is a head that this machine saw and `view` lacks.
+/// `is_move` is the operator's word that this is a final backup, from which no installation has been started yet.
 pub fn mark_restored(
     dir: &Path,
     view: &LedgerView,
     keys: &KeyStore,
     pinned: Option<&PinnedHead>,
+    is_move: bool,
+    now: Timestamp,
+) -> Result<Restoration, CopyError> {
+    let local = Installation::at(dir);
+    if is_move && !local.has(Fault::Moved) {
+        let detail = "this is not a final backup, so its installation may have gone on since";
+        let hint = "make one with `althing backup --final`, or restore without --moved";
+        return Err(CopyError::coded("restore.not-final", detail, hint));
+    }
+    let restoration = begin_wait(dir, view, keys, pinned, is_move, now)?;
+    // Only now, so that a crash never leaves it enabled and not waiting.
+    local.clear(Fault::Moved);
+    Ok(restoration)
+}
+
+fn begin_wait(
+    dir: &Path,
+    view: &LedgerView,
+    keys: &KeyStore,
+    pinned: Option<&PinnedHead>,
+    is_move: bool,
+    now: Timestamp,
 ) -> Result<Restoration, CopyError> {
     // This makes it a new installation, which can't vouch for the leases that the backup lacks.
     CONFIRMING_LOCK.remove(dir)?;
@@ -196,8 +222,17 @@ pub fn mark_restored(
     let carried = earlier.as_ref().and_then(|wait| wait.missing(view, dir));
     let all = [signed, pinned, carried].into_iter().flatten();
     let seen = all.max_by_key(|seen| (seen.term, seen.entries));
+    // Later entries show that the backup has been used before, whatever the operator says.
+    if is_move && seen.is_none() && earlier.is_none() {
+        return Ok(Restoration {
+            is_move,
+            ..Restoration::default()
+        });
+    }
+
     let restoration = Restoration {
-        peers: peers(dir, &view.state),
+        is_move: false,
+        peers: peers(dir, &view.state, now),
         seen: seen.map(|seen| seen.entries),
     };
     let is_alone = restoration.peers.is_empty() && seen.is_none();
@@ -223,6 +258,15 @@ pub fn mark_restored(
     Ok(restoration)
 }
 
+/// Disables the installation in `dir` for its final backup, and waits for a write that is under way.
+pub fn mark_moved(dir: &Path, view: &LedgerView, wait: LockTimeout) -> Result<(), CopyError> {
+    // A fault that can't be stored would count only in this process.
+    check_room(dir)?;
+    Installation::at(dir).report(Fault::Moved, &view.tree_head(), "");
+    FileStore::open(dir, wait).map_err(LedgerError::from)?;
+    Ok(())
+}
+
 /// Ends the wait on the operator's word, and lets the installation go on from `view` although it has signed or seen
 /// other entries. A host without replicas may do so even if it does not know that it was restored.
 pub fn discard_history(
@@ -233,7 +277,7 @@ pub fn discard_history(
     now: Timestamp,
 ) -> Result<(), CopyError> {
     let local = Installation::at(dir);
-    let peers = peers(dir, &view.state);
+    let peers = peers(dir, &view.state, now);
     if !peers.is_empty() && !local.has(Fault::Restored) {
         let detail = format!(
             "this installation is not waiting after a restore, and later entries may still come from {}",
@@ -279,17 +323,14 @@ fn discard_signed(
     Ok(())
 }
 
-/// Returns whether a replica of the roster is one that a host waits for: a token's, or another current member's.
-pub(crate) fn is_peer(member: Option<NodeId>, state: &State) -> bool {
-    member.is_none_or(|member| member != state.host.node && state.members.present(member).is_some())
-}
-
-fn peers(dir: &Path, state: &State) -> Vec<String> {
+fn peers(dir: &Path, state: &State, now: Timestamp) -> Vec<String> {
     match Installation::at(dir).role() {
         Role::Host => {
             let roster = Roster::load(dir);
             let others = roster.current(state);
-            let others = others.filter(|(_, member)| is_peer(*member, state));
+            let tokens = Tokens::load(dir);
+            let others = others
+                .filter(|(key, member)| tokens.is_awaited(key, *member, Facts::new(state, now)));
             others.map(|(key, _)| roster.name_of(key, state)).collect()
         }
         Role::Replica => vec!["the host".to_owned()],

@@ -6,8 +6,9 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::peers::VERSION;
+use crate::protocol::facts::Facts;
 use crate::time::seconds;
-use althing::side_files::REPLICAS;
+use althing::side_files::{REPLICAS, TOKENS};
 use althing::{NodeId, Seconds, State, Timestamp};
 
 /// How long a silent replica stays known.
@@ -188,14 +189,17 @@ impl Roster {
         reporting.filter_map(|(_, member)| member).collect()
     }
 
+    /// Returns whether a replica has reported an earlier version than `first`.
+    pub(crate) fn is_before(&self, replica: &ReplicaId, first: &str) -> bool {
+        let version = self
+            .0
+            .get(&replica.key())
+            .and_then(|seen| seen.version.as_ref());
+        version.is_some_and(|version| parts(version) < parts(first))
+    }
+
     /// Names the replicas that run an earlier version than this one.
     pub(crate) fn outdated(&self, state: &State, now: Timestamp) -> Vec<String> {
-        let parts = |version: &str| {
-            version
-                .split(['.', '-', '+'])
-                .map_while(|part| part.parse::<u64>().ok())
-                .collect::<Vec<_>>()
-        };
         let named = self.current(state).filter_map(|(key, _)| {
             let Seen {
                 version,
@@ -213,5 +217,43 @@ impl Roster {
             (parts(version) < parts(VERSION)).then(|| format!("{name} ({version})"))
         });
         named.collect()
+    }
+}
+
+fn parts(version: &str) -> Vec<u64> {
+    let parts = version.split(['.', '-', '+']);
+    parts.map_while(|part| part.parse().ok()).collect()
+}
+
+/// What a host needs of its server's tokens, to tell which replicas can still report.
+#[derive(Default, Deserialize)]
+pub(crate) struct Tokens {
+    /// `None` if the file can't be read, which rules nobody out.
+    tokens: Option<Vec<Token>>,
+}
+
+#[derive(Deserialize)]
+struct Token {
+    id: String,
+    expires_at: Option<Timestamp>,
+}
+
+impl Tokens {
+    pub(crate) fn load(dir: &Path) -> Self {
+        TOKENS.load(dir).ok().flatten().unwrap_or_default()
+    }
+
+    /// Returns whether a host waits for a replica of its roster: another current member's, or one whose token has
+    /// neither been revoked nor expired.
+    pub(crate) fn is_awaited(&self, key: &str, member: Option<NodeId>, facts: Facts<'_>) -> bool {
+        if let Some(member) = member {
+            return member != facts.state.host.node
+                && facts.state.members.present(member).is_some();
+        }
+        let is_valid =
+            |token: &Token| token.id == key && token.expires_at.is_none_or(|end| facts.now < end);
+        self.tokens
+            .as_ref()
+            .is_none_or(|tokens| tokens.iter().any(is_valid))
     }
 }

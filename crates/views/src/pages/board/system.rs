@@ -23,7 +23,7 @@ use althing::Context;
 use althing::authorization::Authorizer;
 use althing::authorization::Question;
 use althing::authorization::Standings;
-use althing::receipts::confirmation::GroupOutcome;
+use althing::receipts::confirmation::{GroupOutcome, Outcome};
 use althing::records::UseCounts;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
@@ -150,7 +150,11 @@ pub fn still_running(names: &Names<'_>, stops: &[RecentStop<'_>]) -> Markup {
                         FreezeTarget::Everything => "A system",
                         FreezeTarget::Subject(subject) => (parts::said(&names.system(subject.as_str()))),
                     }
-                    " has not stopped everywhere"
+                    @if stop.members.with(Outcome::StillRunning).all(|member| member.has_only_lost_contact()) {
+                        " may not have stopped everywhere"
+                    } @else {
+                        " has not stopped everywhere"
+                    }
                 }
                 ": " (escaped(&members::confirmations(names, stop.members))) "."
             }

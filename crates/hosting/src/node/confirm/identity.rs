@@ -1,0 +1,99 @@
+//! Which installation a directory is. A copy or a restore is a new one, because it can't vouch for the leases that its
+//! original has taken since. Only a move keeps the identity.
+
+use std::io;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+use std::time::UNIX_EPOCH;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::{Progress, Signer};
+use althing::Digest;
+use althing::authorization::Authorizer;
+use althing::side_files::{CONFIRMING, CONFIRMING_LOCK};
+
+/// What the operator says of the installation that a backup was made of.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Original {
+    /// It may still be running.
+    #[default]
+    Unknown,
+    /// It is gone, with everything that it ran.
+    Gone,
+    /// Its final backup has disabled it, and this directory takes its place.
+    Moved,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(super) struct Identity {
+    pub(super) id: Uuid,
+    /// Differs in every copy of the directory.
+    directory: Uuid,
+}
+
+impl Identity {
+    pub(super) fn of(dir: &Path, progress: &Progress) -> Option<Self> {
+        // The lock is never replaced, so a copy or a restore has another. A copy by hard links has the same lock, but
+        // in a newer directory.
+        let lock = CONFIRMING_LOCK.path(dir).symlink_metadata().ok()?;
+        let born = [&lock, &dir.metadata().ok()?].map(|file| {
+            let created = file.created().ok();
+            let created = created.and_then(|at| at.duration_since(UNIX_EPOCH).ok());
+            created.unwrap_or_default().as_nanos()
+        });
+        let directory = id_from(&format!("{} {} {born:?}", progress.seed, lock.ino()));
+
+        let id = match progress.identity {
+            Some(last) if last.directory == directory || progress.original == Original::Moved => {
+                last.id
+            }
+            _ => directory,
+        };
+        Some(Self { id, directory })
+    }
+
+    /// As [`of`](Self::of), and keeps it, so that a backup knows which installation it is of.
+    pub(super) fn adopt(dir: &Path, progress: &mut Progress) -> Option<Self> {
+        progress.identity = Some(Self::of(dir, progress)?);
+        progress.original = Original::Unknown;
+        progress.identity
+    }
+}
+
+pub(super) fn id_from(text: &str) -> Uuid {
+    let hash = Digest::of(text.as_bytes());
+    Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+}
+
+/// Tells a restored directory what became of its original. Returns the id that the original signed as, if it is known.
+pub fn set_original(dir: &Path, original: Original) -> io::Result<Option<Uuid>> {
+    let Some(mut progress) = CONFIRMING.load::<Progress>(dir)? else {
+        return Ok(None);
+    };
+    progress.original = original;
+    CONFIRMING.store(dir, &progress)?;
+    Ok(progress
+        .key
+        .and(progress.identity)
+        .map(|identity| identity.id))
+}
+
+impl Signer<'_> {
+    /// Carries out what the operator said at the restore, when nothing could be signed yet.
+    pub(super) fn succeed_original(
+        &mut self,
+        authorizer: &Authorizer,
+        progress: &mut Progress,
+    ) -> io::Result<()> {
+        if let (Original::Gone, Some(original)) = (progress.original, progress.identity)
+            && original.id != self.installation
+        {
+            self.retire(original.id, authorizer, progress)?;
+        }
+        Identity::adopt(self.node.dir(), progress);
+        Ok(())
+    }
+}

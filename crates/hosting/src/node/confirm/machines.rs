@@ -1,0 +1,237 @@
+//! A member's other machines that can run models: its enrolled installations, and the replicas that follow this one
+//! with a token. The member is confirmed only once each of them has reported on a stop, or has been retired.
+
+use std::io;
+
+use serde::Serialize;
+use uuid::Uuid;
+
+use super::identity::id_from;
+use super::{Progress, Signer};
+use crate::lock;
+use crate::node::{EnforcementPoints, Node, NodeError};
+use crate::protocol::leases::{Lease, ListedReplica, ReplicaReport, SILENT_REPLICA, Stop};
+use crate::store::confirmations::ENROLMENTS;
+use crate::store::installation::roster::ReplicaId;
+use crate::store::listed_replicas;
+use althing::authorization::Authorizer;
+use althing::receipts::confirmation::Confirmation;
+use althing::{ProposalId, Timestamp};
+
+/// The first version whose replicas send a [`ReplicaReport`].
+const FIRST_REPORTING_VERSION: &str = "0.1.3";
+
+/// A machine that has to report on this member's stops.
+#[derive(Debug, Clone, Serialize)]
+pub struct OtherMachine {
+    /// What [`EnforcementPoints::retire`] takes.
+    pub id: Uuid,
+    /// True if it has the member's machine key, and so signs its own confirmations.
+    pub signs: bool,
+    /// When it last enrolled or reported on a recent stop, if it signs. It never tells the group its name.
+    pub last_signed_at: Option<Timestamp>,
+    /// The name of a replica's machine.
+    pub name: Option<String>,
+    /// The name of a replica's token.
+    pub token: Option<String>,
+    /// The recent stops that it has not reported on.
+    pub unreported: Vec<ProposalId>,
+}
+
+impl EnforcementPoints<'_> {
+    /// Stores the leases in a client's request, and lists the client if it is a replica. `clocks` are as for
+    /// [`hold`](Self::hold).
+    pub fn receive(
+        &self,
+        client: Option<&ReplicaId>,
+        leases: &[Lease],
+        report: Option<&ReplicaReport>,
+        clocks: Option<(Timestamp, Timestamp)>,
+    ) -> Result<(), NodeError> {
+        for lease in leases {
+            self.hold(lease.clone(), clocks)?;
+        }
+
+        let dir = self.node.dir();
+        let by_token = client.map(|client| id_from(&client.key()));
+        let is_older_replica = |client| {
+            lock(&self.node.gate)
+                .roster
+                .is_before(client, FIRST_REPORTING_VERSION)
+        };
+        let id = match (report, by_token) {
+            (Some(report), _) => report.id,
+            (None, Some(id)) if client.is_some_and(is_older_replica) => id,
+            // A wrapper asks this server for every decision, so it can't miss a stop and go on.
+            _ => return Ok(()),
+        };
+        listed_replicas::update(dir, id, |replica| {
+            replica.retired_at = None;
+            if let Some(lease) = leases.first() {
+                replica.machine = Some(lease.machine.clone());
+            }
+            if let Some(ReplicaId::Token { name, .. }) = client {
+                replica.token = Some(name.clone());
+            }
+            if let Some(report) = report {
+                replica.stops.clone_from(&report.stops);
+            }
+        })?;
+        Ok(())
+    }
+
+    /// The machines that have to report on this member's stops, besides this one.
+    pub fn other_machines(&self) -> Result<Vec<OtherMachine>, NodeError> {
+        let authorizer = self.node.ledger.authorizer()?;
+        let stops = Stop::recent(&authorizer);
+        let unreported = |is_awaited: &dyn Fn(&Stop) -> bool| {
+            stops
+                .iter()
+                .filter(|stop| is_awaited(stop))
+                .map(|stop| stop.proposal)
+                .collect()
+        };
+
+        let mut machines = Vec::new();
+        if let Some(signer) = self.node.signer(authorizer.state(), &self.node.progress()?) {
+            for (id, enrolment) in signer.ever_signed(ENROLMENTS) {
+                if id == signer.installation || enrolment.since.is_none() {
+                    continue;
+                }
+                let is_awaited = |stop: &Stop| {
+                    let count = signer
+                        .statements(stop.proposal)
+                        .remove(&id)
+                        .and_then(|report| report.stop);
+                    enrolment.enrols_for(stop.entry)
+                        && count.is_none_or(|count| count.decided_at < stop.at)
+                };
+                let reports = stops
+                    .iter()
+                    .filter_map(|stop| signer.statements(stop.proposal).remove(&id));
+                machines.push(OtherMachine {
+                    id,
+                    signs: true,
+                    last_signed_at: reports.map(|report| report.at).chain([enrolment.at]).max(),
+                    name: None,
+                    token: None,
+                    unreported: unreported(&is_awaited),
+                });
+            }
+        }
+
+        for (id, replica) in listed_replicas::load(self.node.dir())? {
+            if replica.retired_at.is_none() {
+                machines.push(OtherMachine {
+                    id,
+                    signs: false,
+                    last_signed_at: None,
+                    unreported: unreported(&|stop| replica.is_awaited(stop)),
+                    name: replica.machine,
+                    token: replica.token,
+                });
+            }
+        }
+        Ok(machines)
+    }
+
+    /// Declares that another of the member's machines is gone, together with everything that it ran.
+    pub fn retire(&self, machine: Uuid) -> Result<(), NodeError> {
+        let authorizer = self.node.ledger.authorizer()?;
+        if listed_replicas::get(self.node.dir(), machine)?.is_some() {
+            let retire = |replica: &mut ListedReplica| replica.retired_at = Some(authorizer.now());
+            return Ok(listed_replicas::update(self.node.dir(), machine, retire)?);
+        }
+        self.node.change_progress(
+            |progress| match self.node.signer(authorizer.state(), progress) {
+                Some(mut signer) => Ok(signer.retire(machine, &authorizer, progress)?),
+                None => Ok(()),
+            },
+        )
+    }
+}
+
+impl Signer<'_> {
+    /// Finishes another installation's reports in its name, and ends its enrolment.
+    pub(super) fn retire(
+        &mut self,
+        installation: Uuid,
+        authorizer: &Authorizer,
+        progress: &mut Progress,
+    ) -> io::Result<()> {
+        let Some(enrolment) = self.ever_signed(ENROLMENTS).remove(&installation) else {
+            return Ok(());
+        };
+        for stop in Stop::recent(authorizer) {
+            let known = self.ever_signed(stop.proposal).remove(&installation);
+            let is_silent = known.is_none() && enrolment.enrols_for(stop.entry);
+            let mut report = known.unwrap_or(Confirmation {
+                installation,
+                ..self.blank()
+            });
+            let count = report
+                .stop
+                .get_or_insert_with(|| stop.count(&[], stop.start(None), authorizer));
+
+            // Nobody knows what a silent machine ran, so it counts as one point.
+            let has_silent_replica = count.others.remove(&SILENT_REPLICA);
+            count.running = count
+                .running
+                .saturating_add(u32::from(is_silent || has_silent_replica));
+            let open = count
+                .running
+                .saturating_sub(count.stopped)
+                .saturating_sub(count.outlasted);
+            if open > 0 {
+                count.lost = 0;
+                stop.count_retired(count, open, authorizer.now(), self.state);
+                self.sign(report, progress)?;
+            }
+        }
+
+        self.sign(
+            Confirmation {
+                since: None,
+                ..enrolment
+            },
+            progress,
+        )?;
+        self.sign_again(installation, progress)
+    }
+}
+
+impl Node {
+    /// The listed replicas. A retired one is forgotten once no recent stop counts it.
+    pub(super) fn listed_replicas(
+        &self,
+        authorizer: &Authorizer,
+    ) -> io::Result<Vec<ListedReplica>> {
+        let mut listed = Vec::new();
+        for (id, replica) in listed_replicas::load(self.dir())? {
+            if replica
+                .retired_at
+                .is_some_and(|at| !Stop::is_recent(at, &authorizer.view().state))
+            {
+                listed_replicas::remove(self.dir(), id)?;
+            } else {
+                listed.push(replica);
+            }
+        }
+        Ok(listed)
+    }
+
+    /// A replica that is listed under its token reports on a stop by fetching the entries after it.
+    pub(in crate::node) fn note_fetched(
+        &self,
+        replica: &ReplicaId,
+        entries: u64,
+    ) -> io::Result<()> {
+        let id = id_from(&replica.key());
+        if matches!(replica, ReplicaId::Member(_))
+            || listed_replicas::get(self.dir(), id)?.is_none()
+        {
+            return Ok(());
+        }
+        listed_replicas::update(self.dir(), id, |listed| listed.entries = entries)
+    }
+}

@@ -1,0 +1,145 @@
+//! Keeping the [`Contacts`] by which a host, and whoever follows it, knows that it has missed no revocation.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+
+use super::Node;
+use super::parts::Replication;
+use crate::lock;
+use crate::time::difference;
+use althing::authorization::Contacts;
+use althing::side_files::CONTACTS;
+use althing::{Head, NodeId, Seconds, Timestamp};
+
+/// The longest time between two syncs or polls.
+pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
+/// The shortest one, however fresh a grant wants its answers.
+const MIN_HEARTBEAT: Duration = Duration::from_millis(200);
+
+#[derive(Default)]
+pub(super) struct Freshness {
+    /// The strictest limit of the grants that were live at a head.
+    strictest: Mutex<Option<(Head, Option<Seconds>)>>,
+    /// The contacts that have not been stored yet.
+    unstored: Mutex<BTreeMap<NodeId, Timestamp>>,
+}
+
+impl Replication<'_> {
+    /// For how long the host could have missed a revocation. `None` while it is only between two polls.
+    #[must_use]
+    pub fn isolation(&self) -> Option<Duration> {
+        let node = self.node;
+        let view = node.ledger.last_view()?;
+        let since = Contacts::load(node.dir()).informed_at(node.role(), &view.state, node.now())?;
+        let age = Duration::from_micros(difference(node.now(), since).try_into().ok()?);
+        (!node.is_host() || age > node.heartbeat() * 3 / 2).then_some(age)
+    }
+}
+
+impl Node {
+    /// A quarter of the strictest freshness limit, so that a healthy group never misses one.
+    pub(crate) fn heartbeat(&self) -> Duration {
+        let limits = self
+            .strictest_grant()
+            .into_iter()
+            .chain(self.ledger.max_staleness());
+        let strictest = limits.min().unwrap_or(Seconds::DAY);
+        (Duration::from_secs(strictest.get()) / 4).clamp(MIN_HEARTBEAT, HEARTBEAT)
+    }
+
+    fn strictest_grant(&self) -> Option<Seconds> {
+        let view = self.ledger.last_view()?;
+        let mut known = lock(&self.freshness.strictest);
+        if let Some((head, limit)) = *known
+            && head == view.head
+        {
+            return limit;
+        }
+
+        let grants = view
+            .state
+            .grants
+            .ending_after(self.ledger.now().min(view.state.now));
+        let live = grants
+            .into_iter()
+            .filter(|(_, grant)| grant.ended.is_none());
+        let limit = live.filter_map(|(_, grant)| grant.terms.fresh_within).min();
+        *known = Some((view.head, limit));
+        limit
+    }
+
+    /// Notes that a member's server, which is in `term`, has shown which stops it has.
+    pub(crate) fn note_contact(&self, member: NodeId, term: u64) {
+        // A server that follows a later host no longer brings this one the group's decisions.
+        if self.is_host()
+            && self
+                .ledger
+                .last_view()
+                .is_some_and(|view| term <= view.state.term)
+        {
+            lock(&self.freshness.unstored).insert(member, self.now());
+        }
+    }
+
+    pub(crate) fn has_unstored_contacts(&self) -> bool {
+        !lock(&self.freshness.unstored).is_empty()
+    }
+
+    /// Shows a host's contacts to every process of its directory. A server counts from when its address is first seen.
+    pub(crate) fn store_contacts(&self) {
+        let mut unstored = lock(&self.freshness.unstored);
+        let heard = std::mem::take(&mut *unstored);
+        let Some(view) = self.ledger.last_view() else {
+            return;
+        };
+        if !self.is_host() || self.options.is_offline {
+            return;
+        }
+
+        let state = &view.state;
+        let mut stored = Contacts::load(self.dir());
+        if stored.term != state.term {
+            stored.servers.clear();
+        }
+        let mut servers = BTreeMap::new();
+        for (member, _) in self.stored_book().servers(state) {
+            if member != state.host.node {
+                let last = heard.get(&member).or(stored.servers.get(&member));
+                servers.insert(member, last.copied().unwrap_or_else(|| self.now()));
+            }
+        }
+
+        let strictest = if servers.is_empty() {
+            None
+        } else {
+            self.strictest_grant()
+        };
+
+        // A burst of exchanges is not worth a write for each.
+        let is_close = |(new, old): (&Timestamp, &Timestamp)| {
+            Duration::from_micros(difference(*new, *old).unsigned_abs()) < self.heartbeat() / 4
+        };
+        if strictest == stored.strictest
+            && servers.keys().eq(stored.servers.keys())
+            && servers.values().zip(stored.servers.values()).all(is_close)
+        {
+            return;
+        }
+        let contacts = Contacts {
+            term: state.term,
+            servers,
+            strictest,
+            inherited: None,
+        };
+        // If this fails, the earlier contacts stay, and the host counts as older than it is.
+        let _ = CONTACTS.store(self.dir(), &contacts);
+    }
+
+    /// Calls a host that is overdue, in case it can't open connections to the members' servers.
+    pub(crate) fn reassure_host(&self) {
+        if self.is_announced() && !self.is_host() && Replication::of(self).isolation().is_some() {
+            self.exchange_with_followed();
+        }
+    }
+}

@@ -1,0 +1,55 @@
+//! Replicas that follow with a token and run models. They have no key, so their server confirms for them, and may do
+//! that only for the stops that they are known to have heard of.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use uuid::Uuid;
+
+use super::count::Stop;
+use althing::{ProposalId, Timestamp};
+
+/// Stands among a confirmation's `others` while a replica has not reported. No installation has this id, so every
+/// release reads the member as not confirmed, and none learns how many machines the member has.
+pub(crate) const SILENT_REPLICA: Uuid = Uuid::from_u128(0xffff_ffff_ffff_4fff_bfff_ffff_ffff_ffff);
+
+/// A replica's word that it denies for these stops, and that the server has every lease that they could apply to.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReplicaReport {
+    /// Several machines may share a token, so each has an id of its own.
+    pub(crate) id: Uuid,
+    /// Each with the entry that decided it, unless it is pending there.
+    pub(crate) stops: BTreeMap<ProposalId, Option<u64>>,
+}
+
+/// What a server knows of such a replica.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ListedReplica {
+    /// The machine's name in its last lease.
+    pub(crate) machine: Option<String>,
+    /// The name of its token.
+    pub(crate) token: Option<String>,
+    pub(crate) stops: BTreeMap<ProposalId, Option<u64>>,
+    /// For a release that sends no reports: how many entries it has fetched.
+    pub(crate) entries: u64,
+    /// When the operator declared it gone.
+    pub(crate) retired_at: Option<Timestamp>,
+}
+
+impl ListedReplica {
+    /// Returns whether it may have gone on running the subject, unknown to its server.
+    pub(crate) fn has_missed(&self, stop: &Stop) -> bool {
+        let reported = self.stops.get(&stop.proposal);
+        let has_reported = match stop.entry {
+            // The model may have started again between a pending stop and its entry.
+            Some(entry) => reported == Some(&stop.entry) || self.entries >= entry,
+            None => reported.is_some(),
+        };
+        !has_reported && self.retired_at.is_none_or(|at| at >= stop.at)
+    }
+
+    /// Returns whether the member has to wait for its report on a stop.
+    pub(crate) fn is_awaited(&self, stop: &Stop) -> bool {
+        self.retired_at.is_none() && self.has_missed(stop)
+    }
+}

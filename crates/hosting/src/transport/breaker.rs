@@ -1,0 +1,96 @@
+//! A circuit breaker for commands. One command makes several requests to its host, and must not wait out a timeout for
+//! each.
+
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
+use std::time::{Duration, Instant};
+
+use crate::lock;
+
+/// How long a server has to show that it is there.
+const FIRST_REPLY: Duration = Duration::from_secs(2);
+/// The timeout after that has failed. The request is still sent, so that a merely slow host gets a stop.
+const AFTER_TIMEOUT: Duration = Duration::from_millis(150);
+/// How long a reply or a timeout says something about a server. A user may sit at a prompt for much longer.
+const MEMORY: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, Copy)]
+struct Contact {
+    has_replied: bool,
+    at: Instant,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Breaker {
+    servers: Mutex<BTreeMap<String, Contact>>,
+    followers: AtomicUsize,
+}
+
+impl Breaker {
+    /// The timeout for a request. A server that has just replied gets the `usual` one if the request `may_be_slow`.
+    pub(crate) fn timeout(
+        &self,
+        url: &str,
+        usual: Duration,
+        may_be_slow: bool,
+        now: Instant,
+    ) -> Duration {
+        // Nobody waits for a follower, and it has to work on a slow link too.
+        if usual > FIRST_REPLY && self.followers.load(SeqCst) > 0 {
+            return usual;
+        }
+        match self.has_replied(url, now) {
+            Some(true) if may_be_slow => usual,
+            Some(false) => usual.min(AFTER_TIMEOUT),
+            _ => usual.min(FIRST_REPLY),
+        }
+    }
+
+    /// Notes a reply or a timeout. A shortened timeout proves nothing, so it does not keep the breaker open.
+    pub(crate) fn note(&self, url: &str, has_replied: bool, at: Instant) {
+        if has_replied || self.has_replied(url, at) != Some(false) {
+            lock(&self.servers).insert(url.to_owned(), Contact { has_replied, at });
+        }
+    }
+
+    /// Leaves the long timeouts as they are while `follow` runs.
+    pub(crate) fn while_following(&self, follow: impl FnOnce()) {
+        self.followers.fetch_add(1, SeqCst);
+        follow();
+        self.followers.fetch_sub(1, SeqCst);
+    }
+
+    fn has_replied(&self, url: &str, now: Instant) -> Option<bool> {
+        let last = *lock(&self.servers).get(url)?;
+        (now < last.at + MEMORY).then_some(last.has_replied)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn five_requests_to_a_hung_server_take_under_three_seconds_and_a_live_one_gets_its_time() {
+        let breaker = Breaker::default();
+        let usual = Duration::from_secs(20);
+        let start = Instant::now();
+        let mut now = start;
+        for _ in 0..5 {
+            now += breaker.timeout("host", usual, true, now);
+            breaker.note("host", false, now);
+        }
+        assert!(now - start < Duration::from_secs(3));
+
+        assert_eq!(breaker.timeout("peer", usual, true, now), FIRST_REPLY);
+        assert_eq!(
+            breaker.timeout("host", usual, true, start + FIRST_REPLY + MEMORY),
+            FIRST_REPLY
+        );
+        breaker.while_following(|| assert_eq!(breaker.timeout("host", usual, false, now), usual));
+        breaker.note("host", true, now);
+        assert_eq!(breaker.timeout("host", usual, true, now), usual);
+        assert_eq!(breaker.timeout("host", usual, false, now), FIRST_REPLY);
+    }
+}
