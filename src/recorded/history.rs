@@ -49,22 +49,28 @@ pub fn replay_on_all_cores<R: Read>(
 /// A signature that is assumed to be valid until a worker thread has verified it.
 type Claim = (PublicKey, Vec<u8>, Signature);
 
-struct Deferred {
+struct Deferred<'a> {
+    verifier: &'a dyn SignatureVerifier,
+    /// Evidence is tried against each key that its member has had, so a failure there is an answer that the rules need.
+    is_evidence: Cell<bool>,
     claims: SyncSender<Vec<Claim>>,
     bundle: RefCell<Vec<Claim>>,
     /// True up to the entry up to which all were checked before.
     is_checked: Cell<bool>,
 }
 
-impl Deferred {
+impl Deferred<'_> {
     fn hand_over(&self) {
         // The receiver outlives this.
         let _ = self.claims.send(self.bundle.take());
     }
 }
 
-impl SignatureVerifier for Deferred {
+impl SignatureVerifier for Deferred<'_> {
     fn verify(&self, key: &PublicKey, message: &[u8], signature: &Signature) -> bool {
+        if self.is_evidence.get() && !self.is_checked.get() {
+            return self.verifier.verify(key, message, signature);
+        }
         if !self.is_checked.get() {
             let claim = (key.clone(), message.to_vec(), signature.clone());
             self.bundle.borrow_mut().push(claim);
@@ -99,6 +105,8 @@ pub(super) fn replay_if_good(
             scope.spawn(|| check_all(&claims, verifier, &is_good));
         }
         let deferred = Deferred {
+            verifier,
+            is_evidence: Cell::new(false),
             claims: sender,
             bundle: RefCell::default(),
             is_checked: Cell::new(checked.is_some()),
@@ -113,7 +121,7 @@ pub(super) fn replay_if_good(
 fn replay_up_to_bad(
     start: Start,
     source: impl Read,
-    deferred: &Deferred,
+    deferred: &Deferred<'_>,
     checked: Option<Head>,
     threads: usize,
 ) -> Option<ReplayResult> {
@@ -129,6 +137,7 @@ fn replay_up_to_bad(
     };
     decoding::for_each_line(source, threads, |line| {
         replay.trust_records(deferred.is_checked.get());
+        deferred.is_evidence.set(line.is_evidence());
         replay.decoded(line)?;
         if Some(replay.head()) == checked {
             deferred.is_checked.set(false);

@@ -63,6 +63,10 @@ impl DecodedLine {
             bytes: raw.len() as u64 + 1,
         })
     }
+
+    pub(crate) const fn is_evidence(&self) -> bool {
+        matches!(self.entry.event, Event::ByzantineDetected(_))
+    }
 }
 
 impl<'v> Replay<'v> {
