@@ -20,12 +20,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let builder =
         Node::builder(dir).pinned_heads(PinnedHeads::new(Path::new(dir).with_extension("state")));
-    // Only the first start needs the host.
-    let node = if Path::new(dir).join("ledger").exists() {
-        builder.open()?
-    } else {
-        builder.join(url, Some(&token))?
-    };
+    let node = builder.open_or_join(url, Some(&token))?;
     let _follower = node.follow()?;
 
     let mut entries = node.events(node.ledger().view()?.head);

@@ -261,7 +261,7 @@ fn closing_a_node_ends_its_subscriptions_after_the_last_entry() {
     let head = host.node().ledger().view().unwrap().head;
     let (sender, counted) = channel();
     let events = host.node().events(Head::GENESIS);
-    std::thread::spawn(move || sender.send(events.map(Result::unwrap).last()));
+    std::thread::spawn(move || sender.send(events.map(Result::unwrap).last()).unwrap());
 
     host.node().close();
     let last = counted.recv_timeout(Duration::from_secs(60)).unwrap();

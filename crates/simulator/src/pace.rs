@@ -5,13 +5,15 @@
 
 use std::ops::Range;
 
-use althing::Timestamp;
 use althing::values::slug::Slug;
+use althing::{ProposalStatus, Timestamp};
 use althing_hosting::internal::Replication;
 use serde::{Deserialize, Serialize};
 
 use crate::founding::START;
-use crate::scenario::{Outage, Scenario, ScenarioError, expect};
+use crate::member::Participant;
+use crate::plan::Planned;
+use crate::scenario::{Outage, Scenario, ScenarioError, VotePlan, expect};
 use crate::setup::{Mode, Setup};
 use crate::world::{DAY, Happening, SECOND, World};
 
@@ -194,6 +196,27 @@ impl World<'_> {
                 self.schedule(wait, member, Happening::Acts);
             }
         }
+    }
+
+    /// Answers are timed only while a stop is due and some member's ledger lacks it.
+    pub(crate) fn does_freshness_matter(&self) -> bool {
+        let is_under_way = |(plan, planned): (&VotePlan, &Planned)| {
+            let has_it = |member: &Participant| {
+                planned
+                    .vote(&member.replica.state)
+                    .is_some_and(|vote| vote.status == ProposalStatus::Passed)
+            };
+            plan.propose.stopped().is_some()
+                && u64::from(plan.day) <= self.day()
+                && !self.members.iter().all(has_it)
+        };
+        self.setup.fresh_within.is_some()
+            && self
+                .scenario
+                .votes
+                .iter()
+                .zip(&self.planned)
+                .any(is_under_way)
     }
 
     /// Real nodes sync four times per freshness limit. Only the last round before something happens can affect that, so

@@ -222,7 +222,9 @@ impl<'s> World<'s> {
             let ((at, _), (member, happening)) = next.remove_entry();
             self.now = at;
             self.set_clocks();
-            self.keep_fresh();
+            if self.does_freshness_matter() {
+                self.keep_fresh();
+            }
             self.happen(member, happening);
             self.plan_ballots(member);
             if self.queued > MOST_EVENTS {

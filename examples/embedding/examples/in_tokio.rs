@@ -24,12 +24,14 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let follower = spawn_blocking(|| builder.open()?.follow()).await??;
     let node = follower.node();
 
-    // Dropping the follower waits for its threads, but only `close` ends this stream.
+    // This stream ends after an error or `close`, but not when the follower is dropped.
     let (sender, mut entries) = tokio::sync::mpsc::channel(64);
     let mut events = node.events(Head::GENESIS);
     spawn_blocking(move || events.all(|entry| sender.blocking_send(entry).is_ok()));
 
-    while let Some(Ok(entry)) = entries.recv().await {
+    while let Some(entry) = entries.recv().await {
+        // A service would pause here, and subscribe again after the last entry that it handled.
+        let entry = entry?;
         println!("{}", entry.event.operation());
         if matches!(entry.event, Event::AuthorizationGranted { .. }) {
             println!("triage may run: {}", may_run(node, "triage").await);
@@ -37,7 +39,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         }
     }
 
-    // The runtime waits for its blocking threads, so every way out of the program has to pass here.
+    // The runtime waits for its blocking threads, so it could not end while the stream is open.
     node.close();
     spawn_blocking(|| drop(follower)).await?;
     Ok(())

@@ -4,6 +4,7 @@ mod dry_run;
 mod options;
 mod progress;
 
+use althing_hosting::internal::Replication;
 use std::fs::File;
 use std::io::BufReader;
 use std::path::PathBuf;
@@ -168,7 +169,7 @@ pub fn run(
     // A replica without a server would otherwise never hear of a revocation.
     let is_live = log.follow.is_some() || !files.iter().all(|path| path.is_file());
     let _follower = is_live
-        .then(|| node.follow().map_err(CliError::from))
+        .then(|| Replication::follow_after_sync(node).map_err(CliError::from))
         .and_then(|started| {
             started
                 .inspect_err(|error| {

@@ -56,7 +56,7 @@ pub struct FollowerBuilder {
 
 impl Follower {
     /// Prepares to follow into the directory `dir`, which need not exist. Such a follower pins no head, so it notices no
-    /// rollback, and replays everything when it starts. [`NodeBuilder::join`] can do both.
+    /// rollback, and replays everything when it starts. [`NodeBuilder::open_or_join`] can do both.
     pub fn builder(dir: impl AsRef<Path>) -> FollowerBuilder {
         FollowerBuilder {
             dir: dir.as_ref().to_owned(),

@@ -11,12 +11,12 @@ use crate::lock;
 use crate::machine_key::MachineKey;
 use crate::replica::{Replica, Settings};
 use crate::store::installation::pins::Pins;
-use crate::store::place::followed_host;
+use crate::store::place::{followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::connection::Connector;
 use althing::authorization::{Installation, PinnedHeads};
 use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress};
-use althing::storage::{FileStore, Upstream};
+use althing::storage::{FileStore, OpenError, Upstream, check_exists};
 use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
 
 /// The options of a [`Node`].
@@ -189,6 +189,25 @@ impl NodeBuilder {
                 },
             )?
             .0)
+    }
+
+    /// [Joins](Self::join) at the first start, and [opens](Self::open) from then on, so that a restart needs no host. A
+    /// new token replaces the stored one. After a failover, the directory goes on following the new host.
+    ///
+    /// # Errors
+    /// As those two.
+    pub fn open_or_join(self, url: &str, token: Option<&str>) -> Result<Arc<Node>, NodeError> {
+        let dir = &self.settings.dir;
+        if matches!(
+            check_exists(dir),
+            Err(OpenError::NotFound { .. } | OpenError::NotInitialized { .. })
+        ) {
+            return self.join(url, token);
+        }
+        if followed_host(dir)?.is_some_and(|followed| is_same_url(&followed, url)) {
+            self.settings.store_token(url, token)?;
+        }
+        self.open()
     }
 
     fn replica(&self) -> Result<Replica, NodeError> {

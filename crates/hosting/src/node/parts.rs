@@ -3,7 +3,10 @@
 //!
 //! None of them is a second way into the ledger: what they sign goes through [`Node::submit`].
 
+use std::sync::Arc;
+
 use super::{Node, NodeError, SyncOptions, SyncReport};
+use crate::Follower;
 use crate::history::RestoredEntries;
 use crate::store::installation::roster::ReplicaId;
 use althing::State;
@@ -32,6 +35,11 @@ impl<'a> Replication<'a> {
     /// As [`Node::sync`], with options.
     pub fn sync_with(&self, options: SyncOptions) -> Result<SyncReport, NodeError> {
         self.node.sync_with(options)
+    }
+
+    /// As [`Node::follow`], for a command that has just synced and must not wait for a hung host twice.
+    pub fn follow_after_sync(node: &Arc<Node>) -> Result<Follower, NodeError> {
+        node.start_following(node.ledger().now(), |_| {})
     }
 
     /// Makes one exchange with every peer, and with former hosts too if `asks_everyone`.

@@ -125,18 +125,19 @@ fn a_host_that_has_revoked_a_model_does_not_allow_it_from_an_older_copy() {
 }
 
 #[test]
-fn a_restarted_server_knows_of_a_revocation_in_its_first_answer() {
+fn only_the_first_start_of_a_replica_needs_its_host() {
     let host = recent_group();
-    decide(&host, "authorize-model triage");
-    let server = Server::start(&host, "");
-    let replica = replica_of(&host, &server);
-    let token = super::token(&replica, "--scope check");
-    decide(&host, "revoke-model triage");
+    let token = super::token(&host, "--scope read");
+    let server = Server::start(&host, "--access tokens");
+    let url = format!("http://{}", server.address);
+    let replica = Place::empty();
+    let start = || {
+        Node::builder(replica.path(LEDGER))
+            .open_or_join(&url, Some(&token))
+            .unwrap()
+    };
 
-    let (_, answer) = Server::start(&replica, "").request(
-        "GET /v1/check?kind=model&subject=urn:model:triage",
-        &token,
-        "",
-    );
-    assert_eq!(answer["reason"], "revoked");
+    start().sync().unwrap();
+    drop(server);
+    assert!(start().sync().is_err());
 }
