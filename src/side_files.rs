@@ -1,7 +1,7 @@
 //! The files beside a ledger: their names, their versions and how they are loaded.
 //!
 //! This is shared between Althing's own crates and is not part of the stable API. Released names and bytes never
-//! change; `docs/compatibility.md` lists them.
+//! change; `docs/internals/formats.md` lists them.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 """The bytes of an Althing ledger: values, statements, signatures, lines and trees.
 
-Written from chapters 2, 4 and 5 of docs/specification alone. `verify_ledger.py` adds the rules.
+Written from chapters 2, 4 and 5 of docs/internals/specification alone. `verify_ledger.py` adds the rules.
 """
 
 import base64

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Check a checkpoint or a receipt of an Althing ledger, by docs/specification/5-checkpoints.md alone.
+"""Check a checkpoint or a receipt of an Althing ledger, by docs/internals/specification/5-checkpoints.md alone.
 
     python3 verify_checkpoint.py CHECKPOINT DIR            does the ledger hold what its members signed?
     python3 verify_checkpoint.py RECEIPT --ledger HASH     what does the receipt prove to somebody without the ledger?

@@ -2,7 +2,7 @@
 """Check an Althing ledger with a program that shares no code with Althing.
 
 It checks every byte, hash and signature, and replays the rules: each entry must be what they lead to.
-Written from docs/specification alone.
+Written from docs/internals/specification alone.
 
     python3 verify_ledger.py DIR
 """

@@ -67,5 +67,5 @@ pub fn options_at(now: Timestamp) -> LedgerOptions {
 
 /// The examples of the guide are run with the documentation's own.
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/testing.md")]
+#[doc = include_str!("../../docs/guides/testing.md")]
 pub struct Guide;

@@ -437,7 +437,7 @@ fn every_dependency_has_its_reason() {
     let used: BTreeSet<String> = (crates.chain([root.to_owned()]))
         .flat_map(|dir| dependencies(&fs::read_to_string(dir.join("Cargo.toml")).unwrap()))
         .collect();
-    let table = fs::read_to_string(root.join("docs/dependencies.md")).unwrap();
+    let table = fs::read_to_string(root.join("docs/internals/dependencies.md")).unwrap();
     let rows = (table.lines()).filter_map(|line| line.strip_prefix("| ")?.split_once(" |"));
     let explained: BTreeSet<String> = rows
         .flat_map(|(names, _)| names.split('`').skip(1).step_by(2))

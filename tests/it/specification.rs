@@ -23,7 +23,7 @@ fn ids(text: &str) -> impl Iterator<Item = &str> {
 #[test]
 fn the_code_names_each_rule_and_no_other() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let chapters = fs::read_dir(root.join("docs/specification")).unwrap();
+    let chapters = fs::read_dir(root.join("docs/internals/specification")).unwrap();
     let chapters = chapters.map(|it| fs::read_to_string(it.unwrap().path()).unwrap());
     let chapters: String = chapters.collect();
     let starts = chapters.lines().filter_map(|line| line.strip_prefix("**"));

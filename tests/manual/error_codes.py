@@ -1,4 +1,4 @@
-"""Generates docs/error-codes.md. Run this file after adding an error code or changing its message."""
+"""Generates docs/reference/error-codes.md. Run this file after adding an error code or changing its message."""
 
 import itertools
 import re
@@ -6,7 +6,7 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs/error-codes.md"
+PAGE = ROOT / "docs/reference/error-codes.md"
 sys.path.append(str(ROOT / "tests/compat"))
 
 from surface import code_literals  # noqa: E402
@@ -49,7 +49,7 @@ def generate():
         page += f"\n## {area}\n\n| Code | Meaning |\n| --- | --- |\n"
         for code in codes:
             path, text = rows[code]
-            page += f"| [`{code}`](../{path}) | {description(cells.get(code, ''), text)} |\n"
+            page += f"| [`{code}`](../../{path}) | {description(cells.get(code, ''), text)} |\n"
     return page
 
 

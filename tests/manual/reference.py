@@ -27,14 +27,14 @@ covers output, exit codes and the ways to name a member, a proposal or a time.
 ROUTES = """# HTTP routes
 
 These are the routes of `althing serve`. A running server describes their request and response bodies at
-`/openapi.json`. For examples, see [Use the HTTP API](guides/http-api.md); for tokens, scopes and limits, see
+`/openapi.json`. For examples, see [Use the HTTP API](../guides/script.md); for tokens, scopes and limits, see
 [The server](server.md).
 """
 
 METRICS = """# Metrics
 
 `althing serve` publishes these at `/metrics`, in the Prometheus format. A scraper needs a token with the scope `read`,
-unless the server's access is open. Start from the [example alerts](../examples/prometheus/alerts.yml).
+unless the server's access is open. Start from the [example alerts](../../examples/prometheus/alerts.yml).
 
 The values of the label `state` are explained under [health states](authorization.md#health-states), and those of
 `outcome` under [confirmations](confirmations.md#outcomes). The server of a cluster node has
@@ -152,9 +152,9 @@ def main():
     check = parser.parse_args().check
     description, exposition = served("/openapi.json", "/metrics")
     pages = {
-        ROOT / "docs/commands.md": GENERATED + commands_page(),
-        ROOT / "docs/routes.md": GENERATED + routes_page(json.loads(description)),
-        ROOT / "docs/metrics.md": GENERATED + metrics_page(exposition),
+        ROOT / "docs/reference/commands.md": GENERATED + commands_page(),
+        ROOT / "docs/reference/routes.md": GENERATED + routes_page(json.loads(description)),
+        ROOT / "docs/reference/metrics.md": GENERATED + metrics_page(exposition),
     }
     stale = [path for path, text in pages.items() if not path.exists() or path.read_text() != text]
     if check and stale:

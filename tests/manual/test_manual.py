@@ -45,5 +45,5 @@ class Manual(unittest.TestCase):
 
     def test_the_error_reference_is_current_and_complete(self):
         page = generate()
-        self.assertEqual(re.findall(r"`(.*)`.*\|  \|", page), [], "describe these in docs/error-codes.md")
+        self.assertEqual(re.findall(r"`(.*)`.*\|  \|", page), [], "describe these in docs/reference/error-codes.md")
         self.assertTrue(page == PAGE.read_text(), "run python3 tests/manual/error_codes.py")

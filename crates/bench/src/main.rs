@@ -1,4 +1,4 @@
-//! How long Althing takes beside programs that do a part of its work. `docs/performance.md` says what it means.
+//! How long Althing takes beside programs that do a part of its work. `docs/reference/performance.md` explains it.
 //!
 //! All take turns, and each is compared with what ran at the same time. So there are ratios, and no times.
 

@@ -5,8 +5,8 @@
 //! [`upstream`](althing::storage::upstream)), so reads work as they do for a directory. The database is untrusted: its
 //! entries are replayed against the rules, and it must never change or lose one that it has served.
 //!
-//! This tolerates a server that crashes, but not a malicious one. `docs/postgresql.md` says when to use it and how to
-//! set it up.
+//! This tolerates a server that crashes, but not a malicious one. `docs/guides/postgresql.md` says when to use it
+//! and how to set it up.
 
 #![allow(
     clippy::disallowed_methods,

@@ -93,12 +93,12 @@ pub fn run(scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
 
 /// Runs the examples of the simulation guide as doctests.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/simulation.md")]
+#[doc = include_str!("../../../docs/guides/simulation.md")]
 pub struct SimulationGuide;
 
 /// Runs the examples of the guides for Rust developers as doctests.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/guides/embed.md")]
+#[doc = include_str!("../../../docs/guides/rust.md")]
 #[doc = include_str!("../../../docs/guides/state-machine.md")]
 pub struct RustGuides;
 

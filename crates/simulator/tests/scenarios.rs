@@ -101,7 +101,7 @@ fn each_scenario_of_the_gallery_ends_as_it_says() {
 
 #[test]
 fn the_scenario_of_the_guide_can_be_played() {
-    let guide = include_str!("../../../docs/simulation.md");
+    let guide = include_str!("../../../docs/guides/simulation.md");
     let (_, text) = guide.split_once("```toml\n").unwrap();
     let (text, _) = text.split_once("```").unwrap();
     let report = run(&text.parse().unwrap(), 0).unwrap();

@@ -13,7 +13,7 @@ from pathlib import Path
 from common import WITHOUT_ML_DSA, check, looks_right, save
 from playwright.sync_api import expect
 
-GUIDE = Path(__file__).parents[4] / "docs/server.md"
+GUIDE = Path(__file__).parents[4] / "docs/reference/server.md"
 
 # Terms that a board member should meet only after opening a details section.
 JARGON = """() => {

@@ -1,7 +1,7 @@
 //! Searches schedules of the protocol for a broken invariant, with one member who signs anything.
 //!
 //! [`world`] runs the protocol's own code for every installation, and [`oracle`] judges the answers from the signed
-//! statements and the ledger alone. `docs/stops.md` lists the invariants.
+//! statements and the ledger alone. `docs/internals/stops.md` lists the invariants.
 //!
 //! `ALTHING_SCHEDULES` sets the number of random schedules, `ALTHING_FIRST_SEED` where they start, and
 //! `ALTHING_DEPTH` the length up to which all schedules are tried. `ALTHING_SEARCH_SECONDS` limits the random ones.

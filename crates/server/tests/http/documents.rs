@@ -11,7 +11,10 @@ use super::harness::{Group, Server};
 
 #[test]
 fn the_examples_with_curl_do_what_they_say() {
-    const GUIDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/server.md");
+    const GUIDE: &str = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../docs/reference/server.md"
+    );
     let mut group = Group::new();
     group.pass(actions::authorize("triage"));
     let open = group.open(actions::authorize("other"));

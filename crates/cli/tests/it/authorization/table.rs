@@ -1,4 +1,4 @@
-//! Every interface against every situation in `docs/authorization.md`.
+//! Every interface against every situation in `docs/reference/authorization.md`.
 
 #![allow(deprecated, reason = "these tests follow a host without joining it")]
 

@@ -43,7 +43,7 @@ const home = document.currentScript.src.split("/assets/")[0];
     });
   }
 
-  // ---- Verification: docs/specification, 4 and 5.
+  // ---- Verification: docs/internals/specification, 4 and 5.
 
   const verifier = byId("verifier");
   if (!verifier) return;

@@ -1,5 +1,5 @@
 "use strict";
-// Who signed what, by the keys that members have at each point of the history: docs/specification, 2 and 3.
+// Who signed what, by the keys that members have at each point of the history: docs/internals/specification, 2 and 3.
 const signerBook = () => {
   const members = new Map();
   const imported = new Map();

@@ -1,4 +1,4 @@
-// Signs proposals and votes: docs/specification, SIGN-1, SIGN-2 and SIGN-5.
+// Signs proposals and votes: docs/internals/specification, SIGN-1, SIGN-2 and SIGN-5.
 /* global home, noble, votingKeys, passkeys, utf8, toHex, canonical, notice, postJson, whileBusy, inputIn, codeOf, timestamp, refuseUnseenObjections */
 
 (() => {
