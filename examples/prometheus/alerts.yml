@@ -1,4 +1,4 @@
-# Alerts for `althing serve`, scraped as the job "althing". The gauges are described in docs/reference/authorization.md.
+# Alerts for `althing serve`, scraped as the job "althing". The gauges are described in docs/reference/metrics.md.
 groups:
   - name: althing
     rules:

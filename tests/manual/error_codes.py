@@ -13,9 +13,10 @@ from surface import code_literals  # noqa: E402
 
 INTRODUCTION = """# Error codes
 
-Every error has a stable code: in brackets on the command line, as `code` in JSON, and from `code()` in Rust. Match on
-the code, because messages may change. [Exit codes](command-line.md#output) are listed separately.
-Beside these, `usage` means a wrong command line, and `KIND.ambiguous` that several things match: type more of the id.
+An error's code is in brackets on the command line, in the field `code` in JSON, and returned by `code()` in Rust. Match
+on the code, because messages may change. See also the [exit codes](../guides/script.md#output-and-exit-codes) and
+[Troubleshoot and recover](../guides/troubleshoot.md). Two codes are not listed: `usage` means a wrong command line, and
+`KIND.ambiguous` that several things match, so type more of the id.
 
 `python3 tests/manual/error_codes.py` generates this page from the source, and each code links to where it is raised.
 Text in quotes is the message, with … for its values. Everything else is edited here, and the generator keeps it.

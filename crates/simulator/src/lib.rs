@@ -99,7 +99,6 @@ pub struct SimulationGuide;
 /// Runs the examples of the guides for Rust developers as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../../../docs/guides/rust.md")]
-#[doc = include_str!("../../../docs/guides/state-machine.md")]
 pub struct RustGuides;
 
 /// Runs the examples on the front page of `althing` as doctests.

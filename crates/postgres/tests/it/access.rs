@@ -13,7 +13,7 @@ use crate::store::{copy, table};
 
 /// The roles as the documentation makes them, with the right to connect.
 pub fn documented_roles() -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/postgresql.md");
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/guides/postgresql.md");
     let text = fs::read_to_string(path).unwrap();
     let (_, behind) = text.split_once("```sql\n").unwrap();
     let (roles, _) = behind.split_once("```").unwrap();
