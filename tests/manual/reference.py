@@ -29,8 +29,8 @@ covers the ways to name a member, a proposal or a time. For output and exit code
 ROUTES = """# HTTP routes
 
 These are the routes of `althing serve`. A running server describes their request and response bodies at
-`/openapi.json`. For examples, see [Use the HTTP API](../guides/script.md#use-the-http-api); for tokens, scopes and limits, see
-[The server](server.md).
+`/openapi.json`. For examples, see [Use the HTTP API](../guides/script.md#use-the-http-api); for tokens, scopes and
+limits, see [The server](server.md).
 """
 
 METRICS = """# Metrics
