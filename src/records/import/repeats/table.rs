@@ -7,10 +7,11 @@ use std::borrow::Cow;
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::comparison::Owner;
 use super::identity::Identity;
+use crate::storage::files;
 use crate::values::time::Timestamp;
 
 /// With ten million records, a lookup reads five entries.
@@ -90,7 +91,7 @@ impl Table {
         }
         let file = match &mut self.file {
             Some(file) => file,
-            unopened => unopened.insert(tempfile::tempfile_in(&self.dir)?),
+            unopened => unopened.insert(unnamed_file(&self.dir)?),
         };
         file.write_all_at(&self.buffer, self.file_bytes)?;
         self.file_bytes += self.buffer.len() as u64;
@@ -175,6 +176,19 @@ const fn decode(word: u64) -> Owner {
         3 => Owner::Forgotten,
         _ => Owner::Unknown,
     }
+}
+
+/// The file loses its name while it is still empty, so a crash leaves no data behind.
+#[allow(
+    clippy::disallowed_methods,
+    reason = "concurrent imports need distinct names"
+)]
+fn unnamed_file(dir: &Path) -> io::Result<File> {
+    let path = dir.join(format!("{}.tmp", uuid::Uuid::new_v4()));
+    // Unlike `create_new`, this does not open for appending, so a failed write can be repeated in its place.
+    let file = files::open_lock(&path, 0o600)?;
+    files::remove(&path)?;
+    Ok(file)
 }
 
 #[cfg(test)]
