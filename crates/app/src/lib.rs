@@ -14,6 +14,8 @@ pub mod report;
 pub mod side_file;
 #[doc(hidden)]
 pub mod status;
+#[doc(hidden)]
+pub mod switch_off;
 
 /// How much of an installation's private data a reader may see.
 #[doc(hidden)]

@@ -10,6 +10,7 @@ mod subject;
 
 use std::io;
 
+use crate::switch_off::Unenforced;
 use crate::{Access, blocks};
 use althing::NodeId;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
@@ -19,7 +20,9 @@ use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_hosting::{Node, NodeError, NodeReport};
 use althing_views::SettledState;
 use althing_views::evidence::EvidenceSummary;
+use althing_views::model::facts::SYSTEM;
 use althing_views::model::notices::{Notice, Topic};
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
 use althing_views::wording::members::open_conflicts;
@@ -58,6 +61,7 @@ pub struct Status<'a> {
     refused_batches: Option<RefusedBatches>,
     pub node: NodeReport,
     pub blocks: Vec<Block>,
+    not_switched_off: Vec<StoppedUse>,
     pub confirmations: Vec<ConfirmedStop>,
     pending_stops: Vec<PendingStop>,
     health: Health,
@@ -117,6 +121,7 @@ impl<'a> Status<'a> {
             timeline,
             notices,
             conflicts: open_conflicts(state, names),
+            not_switched_off: not_switched_off(node, authorizer, inquiry),
             unauthorized,
             unjudged,
             refused_batches: inquiry
@@ -161,4 +166,32 @@ impl<'a> Status<'a> {
             || self.node.awaits_replicas
             || self.health.role() == Role::ClusterNode
     }
+}
+
+/// The stopped uses whose owners have yet to switch them off. A group that names no owners may have no pages on which
+/// to record that, so its status does not ask for it.
+fn not_switched_off(node: &Node, authorizer: &Authorizer, inquiry: Inquiry<'_>) -> Vec<StoppedUse> {
+    let Inquiry {
+        state,
+        names,
+        uses: Some(records),
+        ..
+    } = inquiry
+    else {
+        return Vec::new();
+    };
+    if state.proposals.with_parameter(SYSTEM).next().is_none() {
+        return Vec::new();
+    }
+
+    let mut stopped = Unenforced {
+        node,
+        authorizer,
+        state,
+        names,
+        records: records.ok(),
+    }
+    .current();
+    stopped.retain(|one| one.needs_attention() && !one.stopped.facts.owner.is_empty());
+    stopped
 }

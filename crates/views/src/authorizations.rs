@@ -2,10 +2,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use super::SettledState;
 use super::text::csv_line;
+use crate::model::inventory::system_kind;
+use crate::model::system_uses::{Use, Uses};
 use crate::wording::answers;
 use crate::wording::vocabulary::Vocabulary;
 use althing::authorization::{GrantStanding, LocalDenial, Question, Standings};
@@ -90,6 +94,7 @@ impl GrantView {
 pub struct GrantList {
     pub at: Timestamp,
     pub authorizations: Vec<ListedGrant>,
+    pub uses: Vec<Use>,
 }
 
 #[doc(hidden)]
@@ -105,9 +110,17 @@ impl GrantList {
     #[must_use]
     pub fn of(state: &SettledState<'_>) -> Self {
         let standings = state.standings();
+        let subjects = state
+            .grants
+            .iter()
+            .map(|(_, grant)| (&grant.terms.subject, system_kind(grant.kind)));
+        let uses = BTreeSet::from_iter(subjects)
+            .into_iter()
+            .flat_map(|(subject, kind)| Uses::of(state, kind, subject).all().to_vec());
         let grants = state.grants.iter();
         Self {
             at: state.at,
+            uses: uses.collect(),
             authorizations: grants
                 .map(|(id, grant)| ListedGrant::of(state, &standings, id, grant))
                 .collect(),

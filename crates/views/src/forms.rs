@@ -1,6 +1,8 @@
 //! Proposal forms, one for each kind.
 
 mod fields;
+#[doc(hidden)]
+pub mod request;
 pub(crate) mod rows;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -209,6 +211,7 @@ impl ProposalForm {
             owner: self.value("owner").to_owned(),
             purpose: self.value("purpose").to_owned(),
             risk: self.value("risk").to_lowercase(),
+            conditions: self.value("conditions").to_owned(),
             review_date: self
                 .typed("review_date", input::time)?
                 .map(date)
@@ -396,7 +399,7 @@ impl ProposalForm {
         let grant = state.grants.get(id)?;
         let action = same_again(id, grant);
         let (_, terms) = action.grants()?;
-        let facts = approved_facts(state, grant.kind, &terms.subject, None);
+        let facts = approved_facts(state, id);
         let text = |value: Option<String>| value.unwrap_or_default();
         let values = [
             ("subject", terms.subject.to_string()),
@@ -420,6 +423,7 @@ impl ProposalForm {
             ("purpose", facts.purpose),
             ("risk", facts.risk),
             ("review_date", facts.review_date),
+            ("conditions", facts.conditions),
         ];
         Some(Self::with(action.kind(), values))
     }

@@ -14,4 +14,6 @@ pub mod register;
 pub mod review;
 pub(crate) mod standing;
 pub(crate) mod subjects;
+pub mod switch_off;
+pub mod system_uses;
 pub mod timeline;

@@ -50,6 +50,8 @@ named_enum! {
         Restored = "restored",
         /// The server refused a batch of spans, so its calls may be missing. The detail is the error code.
         BatchRefused = "batch-refused",
+        /// A person says that a stopped use was switched off by hand. It is never a confirmation.
+        SwitchedOff = "switched-off",
     }
 }
 
@@ -134,6 +136,12 @@ impl RecordEvent {
     #[must_use]
     pub const fn grant(&self) -> Option<GrantId> {
         self.grant
+    }
+
+    /// Returns the freeze or revocation that the event follows from.
+    #[must_use]
+    pub const fn decision(&self) -> Option<ProposalId> {
+        self.decision
     }
 
     /// Returns what happened.

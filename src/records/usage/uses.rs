@@ -68,6 +68,7 @@ pub struct UseCounts {
     enforcement: BTreeMap<Subject, Enforcement>,
     set_aside: BTreeMap<UsedName, BTreeMap<Timestamp, SetAside>>,
     retractions: Vec<Retraction>,
+    switch_offs: Vec<RecordEvent>,
     /// By day.
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
 }
@@ -136,6 +137,7 @@ impl UseCounts {
             !days.is_empty()
         });
         self.refused_batches = self.refused_batches.split_off(&first_day);
+        self.switch_offs.retain(|event| event.at() >= first_day);
         for uses in self.names.values_mut() {
             uses.days = uses.days.split_off(&first_day);
         }
@@ -189,6 +191,12 @@ impl UseCounts {
             count: days.map(|(_, day)| day.count).sum(),
             ..last.clone()
         })
+    }
+
+    /// Returns what people have recorded as switched off, among the records that were read.
+    #[must_use]
+    pub fn switch_offs(&self) -> &[RecordEvent] {
+        &self.switch_offs
     }
 
     /// Returns the retractions among the records that were read.
@@ -343,6 +351,11 @@ impl UseCounts {
     }
 
     fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
+        // A person's word is kept apart from the evidence of enforcement.
+        if event.kind() == EventKind::SwitchedOff {
+            self.switch_offs.push(event.clone());
+            return;
+        }
         if event.kind() == EventKind::BatchRefused {
             let day = day_before(event.at(), 0);
             let refused = RefusedBatches {

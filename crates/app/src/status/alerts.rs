@@ -6,8 +6,10 @@ use althing::records::RefusedBatches;
 use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
 use althing_hosting::{SentStatement, StopProgress, StopState};
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::text::time;
 use althing_views::wording::names::Names;
+use althing_views::wording::owners;
 use althing_views::wording::words;
 
 #[derive(Clone, Copy)]
@@ -26,6 +28,7 @@ pub enum Alert<'a> {
     /// An installation in this role can't deliver the statement yet.
     Kept(&'a SentStatement, Role),
     RefusedBatches(&'a RefusedBatches),
+    NotSwitchedOff(&'a StoppedUse),
 }
 
 impl Status<'_> {
@@ -67,6 +70,7 @@ impl Status<'_> {
             });
         }
         alerts.extend(self.refused_batches.iter().map(Alert::RefusedBatches));
+        alerts.extend(self.not_switched_off.iter().map(Alert::NotSwitchedOff));
         alerts
     }
 }
@@ -86,6 +90,7 @@ impl Alert<'_> {
             Self::LostLease | Self::SilentMachine => "NO CONTACT:",
             Self::Missing(_) => "MISSING:",
             Self::RefusedBatches(_) => "REFUSED:",
+            Self::NotSwitchedOff(_) => "NOT ENFORCED:",
         }
     }
 
@@ -136,6 +141,7 @@ impl Alert<'_> {
                 statement(sent, state, names, reader)
             ),
             Self::DroppedStatement(dropped) => format!("{dropped}."),
+            Self::NotSwitchedOff(stop) => owners::unenforced(names, stop),
             Self::RefusedBatches(refused) => format!(
                 "the server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
                  The last error was {}, on {} UTC.",

@@ -12,6 +12,7 @@ use althing_hosting::NodeReport;
 use althing_hosting::internal::{ConfirmedStop, OpenLease};
 use althing_views::View;
 use althing_views::model::notices::Notice;
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::status::{StatusSection, StatusView};
 use althing_views::stops::StopReport;
 use althing_views::uses::UnjudgedCalls;
@@ -37,6 +38,7 @@ pub struct StatusDocument<'a> {
     pub leases: Vec<OpenLease>,
     notices: Vec<Notice>,
     unjudged: &'a [UnjudgedCalls],
+    not_switched_off: &'a [StoppedUse],
     #[serde(skip_serializing_if = "Option::is_none")]
     refused_batches: Option<&'a RefusedBatches>,
 }
@@ -96,6 +98,7 @@ impl Status<'_> {
                 .map(|notice| notice.with_warnings(state, names))
                 .collect(),
             unjudged: &self.unjudged,
+            not_switched_off: &self.not_switched_off,
             refused_batches: self.refused_batches.as_ref(),
         }
     }

@@ -1,6 +1,7 @@
 //! `althing demo`: the whole story on a fresh ledger, told by the commands that everybody has.
 
 mod board;
+mod live;
 mod members;
 mod process;
 mod script;

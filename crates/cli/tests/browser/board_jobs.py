@@ -23,7 +23,8 @@ from playwright.sync_api import expect
 
 def visitor_votes_in_the_demo(site):
     demo = site.start(site.althing, "demo", "--serve", "--keep", site.dir, "--json", stdout=subprocess.PIPE)
-    page = site.person(json.loads(demo.stdout.readline())["url"])
+    report = json.loads(demo.stdout.readline())
+    page = site.person(report["url"])
     says(page, "last 30 days")
     site.inspect(page, "today")
     page.click("nav >> text=Models & agents")
@@ -39,6 +40,20 @@ def visitor_votes_in_the_demo(site):
     page.check("[value=approve]")
     sign(page)
     says(page, "passed")
+
+    process = Path(f"/proc/{report['process']}")
+    page.click("nav >> text=Today")
+    page.click("text=Stop the chest X-ray reader")
+    says(page, "Running under this server: 1")
+    check(process.exists(), "the model runs before the vote")
+    site.inspect(page, "running")
+    page.check("[value=approve]")
+    sign(page)
+    says(page, "stopped at 4 of 4 members")
+    check(not process.exists(), "the vote has ended the process")
+    proof = download(page, "text=Download the proof", site.dir / "proof.json")
+    check("stopped at 4 of 4 members" in site.output("receipt", "show", proof), "the proof verifies")
+    site.inspect(page, "stopped")
     demo.terminate()
     demo.wait()
 

@@ -284,7 +284,8 @@ def report_on_the_quarter(board):
         board.site.inspect(board.open("olga", path), "day-90" + path.partition("?")[0].replace("/", "-"))
     sam = board.phones["sam"]
     sam.context.new_cdp_session(sam).send("Emulation.setTimezoneOverride", {"timezoneId": "Asia/Tokyo"})
-    says(board.open("sam"), "GMT+9")
+    says(board.open("sam"), "UTC")
+    check("GMT" not in sam.inner_text("body"), "a page has one time zone")
     board.open("sam", f"/report?since={board.date(0)}")
     says(sam, "1 lapsed", "#summary")
     says(sam, "1: Sepsis warning", "#summary")

@@ -46,7 +46,7 @@ fn a_faulty_spreadsheet_proposes_nothing() {
             "\"name\" is missing: found tool, owner",
         ),
         (
-            "name,owner\nö,b\nO\u{308},x\n",
+            "name,purpose\nö,b\nO\u{308},x\n",
             "row 3: row 2 has the same name",
         ),
         (
@@ -639,4 +639,52 @@ fn a_report_has_a_summary_and_the_members() {
     ] {
         assert!(report.contains(text), "{text}");
     }
+}
+
+#[test]
+fn an_import_lists_one_product_for_several_departments() {
+    let place = Place::founded();
+    let import = |rows: &str| {
+        place.file("list.csv", format!("Name,Owner,Status\n{rows}"));
+        let report = imported(&place, "list.csv --approve");
+        for open in place.json("proposal list --status open")["proposals"]
+            .as_array()
+            .unwrap()
+        {
+            place.ok(&format!(
+                "vote {} approve --as bea",
+                open["proposal_id"].as_str().unwrap()
+            ));
+        }
+        report
+    };
+    let three = "Copilot,Radiology,in use\nCopilot,Finance,in use\nCopilot,Legal,in use\n";
+    assert_eq!(import("Copilot,Radiology,in use\n"), "new Copilot");
+    assert_eq!(import(three), "new Copilot, new Copilot");
+    assert_eq!(import(three), "");
+    // A department that never had it must not revoke the first one's use.
+    assert_eq!(import("Copilot,Kitchen,retired\n"), "skipped row 2");
+    assert_eq!(import("Copilot,Finance,retired\n"), "retired Copilot");
+
+    let list = place.json("authorization list");
+    let grants = list["authorizations"].as_array().unwrap();
+    let mut found = Vec::from_iter(list["uses"].as_array().unwrap().iter().map(|row| {
+        let grant = grants
+            .iter()
+            .find(|grant| grant["id"] == row["id"])
+            .unwrap();
+        (
+            row["name"].as_str().unwrap(),
+            grant["status"].as_str().unwrap(),
+        )
+    }));
+    found.sort_unstable();
+    assert_eq!(
+        found,
+        [
+            ("Copilot", "granted"),
+            ("Copilot (Finance)", "revoked"),
+            ("Copilot (Legal)", "granted")
+        ]
+    );
 }

@@ -74,6 +74,13 @@ impl EnforcementPoints<'_> {
         self.node.outcomes(stops, authorizer)
     }
 
+    /// These stops, with the confirmations that are here already. It never waits for another server.
+    #[must_use]
+    pub fn known_stops(&self, authorizer: &Authorizer, ids: &[ProposalId]) -> Vec<ConfirmedStop> {
+        let stops = Stop::all(authorizer).filter(|stop| ids.contains(&stop.proposal));
+        self.node.outcomes(stops.collect(), authorizer)
+    }
+
     /// The valid statements that bear on a stop, for a receipt.
     #[must_use]
     pub fn confirmations_of(&self, stop: ProposalId, state: &State) -> Vec<Signed<Confirmation>> {

@@ -36,7 +36,7 @@ pub(crate) struct Endpoint {
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 49] = [
+const PARAMETERS: [(&str, &str, &str); 50] = [
     (
         "about",
         "about",
@@ -123,6 +123,11 @@ const PARAMETERS: [(&str, &str, &str); 49] = [
         "lapsed",
         "true",
         "Say `lapsed` in place of `rejected` for a vote that ran out",
+    ),
+    (
+        "by",
+        "use",
+        "With `use`: one row for each use, with its limits, end date, review and conditions",
     ),
     (
         "lenient",

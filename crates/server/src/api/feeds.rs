@@ -5,13 +5,14 @@ use axum::response::{IntoResponse, Response};
 
 use crate::api::group::take_moment;
 use crate::error::HttpError;
-use crate::http::parameters::Parameters;
+use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
 use althing_app::invitations::Invitations;
 use althing_views::model::inventory;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::StatusView;
+use althing_views::wording::names::Names;
 use althing_views::{SettledState, authorizations, feeds, uses};
 
 /// The type of a feed.
@@ -74,10 +75,26 @@ pub(crate) async fn inventory(
     mut parameters: Parameters,
 ) -> Result<Response, HttpError> {
     let tells_lapsed = parameters.take("lapsed")?.unwrap_or(false);
+    let is_by_use = match parameters.take::<String>("by")?.as_deref() {
+        None => false,
+        Some("use") => true,
+        Some(_) => return Err(bad("by", "expected use")),
+    };
     parameters.end()?;
     let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
     let table = asker.read(move || {
         let uses = reader.uses().transpose()?;
+        if is_by_use {
+            let state = authorizer.state();
+            let rows = inventory::by_use(
+                &authorizer,
+                &Names::of(state),
+                uses.as_deref(),
+                authorizer.now(),
+                None,
+            );
+            return Ok(inventory::csv_by_use(state, &rows, tells_lapsed));
+        }
         let systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
         Ok(inventory::csv(authorizer.state(), &systems, tells_lapsed))
     });

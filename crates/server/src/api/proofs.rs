@@ -11,15 +11,16 @@ use serde_json::{Value, json};
 use crate::api::history::entry;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody, bad};
-use crate::service::Asker;
+use crate::service::{Asker, Service};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::proofs::{leaves, root_at};
+use althing::receipts::stop::StopReceipt;
 use althing::receipts::{ReceiptFile, ReceiptTrust, SelectError};
 use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerReader;
 use althing::values::merkle::{ConsistencyProver, InclusionProver, ProofError};
-use althing::{Checkpoint, Command, Event, GrantId, LedgerError, Receipt, Seconds};
+use althing::{Checkpoint, Command, Event, GrantId, LedgerError, ProposalId, Receipt, Seconds};
 use althing_hosting::internal::{CompletionError, Receipts};
 
 fn refused(error: ProofError) -> HttpError {
@@ -211,4 +212,33 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
     });
     let kind = [(header::CONTENT_TYPE, "application/json")];
     Ok((kind, receipt.await?).into_response())
+}
+
+/// The receipt of a freeze or revocation. It waits a few seconds for the other members' signatures.
+pub(crate) fn stop_receipt(service: &Service, stop: ProposalId) -> Result<String, HttpError> {
+    let receipts = Receipts::of(&service.node);
+    let recorded = receipts.await_stop(stop)?;
+    // A stop stays true, so any state record after it will do.
+    let checkpoint = service
+        .node
+        .cosigned_state(&mut [], Seconds::days(u32::MAX))?;
+    let confirmations = recorded.await_confirmations()?;
+
+    let ledger = LedgerReader::open(&service.dir)
+        .map_err(|error| HttpError::from(&LedgerError::from(error)))?;
+    let receipt = StopReceipt::create(
+        ledger.reader(),
+        stop,
+        confirmations,
+        &checkpoint,
+        &UncheckedSignatures,
+    )
+    .map_err(not_selected)?;
+    let file = ReceiptFile::try_from(receipt)
+        .map_err(|error| HttpError::internal("receipt.unwritable", error))?;
+    let completed = receipts.complete(file, &ledger).map_err(not_completed)?;
+    completed
+        .file
+        .to_text()
+        .map_err(|error| HttpError::internal("receipt.unwritable", error))
 }

@@ -48,7 +48,7 @@ impl Checked {
         };
         let mut checked = Self::default();
         for proposal in proposals {
-            let refusal = if draft.is_overtaken(state, &proposal.action) {
+            let refusal = if draft.is_overtaken(state, &proposal) {
                 Some(
                     "another proposal about this system has been made since; prepare it again"
                         .to_owned(),
@@ -92,6 +92,10 @@ fn shown(draft: &Draft) -> markup::Draft<'_> {
         title: &draft.title,
         prepared_by: &draft.prepared_by,
         prepared_at: draft.prepared_at,
+        address: draft
+            .applicant
+            .as_ref()
+            .map(|applicant| applicant.address.as_str()),
     }
 }
 

@@ -3,7 +3,7 @@
 use super::content::{ROWS, part};
 use super::{Content, PageContent, PageSource, system};
 use crate::http::parameters::Parameters;
-use althing_views::model::inventory::systems;
+use althing_views::model::inventory::by_use;
 use althing_views::pages::NavItem;
 use althing_views::pages::board::inventory as markup;
 use althing_views::pages::table::{self};
@@ -26,8 +26,15 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         sort: take("sort")?,
     };
     let uses = source.asker.uses().and_then(Result::ok);
-    let mut systems = systems(source.authorizer, uses.as_deref(), source.state.at, None);
+    let mut systems = by_use(
+        source.authorizer,
+        &source.names,
+        uses.as_deref(),
+        source.state.at,
+        None,
+    );
     let (all, form) = (systems.len(), selection.form(&systems));
+    let has_shared_systems = systems.iter().any(|row| row.is_one_of_several);
     systems.retain(|system| selection.matches(system));
     let (column, is_descending) = selection.order();
     table::sort(&source.state, &mut systems, column, is_descending);
@@ -39,9 +46,17 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let counts = markup::Counts {
         all,
         matching: systems.len(),
+        has_shared_systems,
         includes_use: uses.is_some(),
     };
-    let body = markup::page(&source.names, &selection, &form, &list, &counts);
+    let body = markup::page(
+        &source.state,
+        &source.names,
+        &selection,
+        &form,
+        &list,
+        &counts,
+    );
     Ok(PageContent::of(
         NavItem::Authorizations,
         "/v1/authorizations",

@@ -17,7 +17,9 @@ mod members;
 mod planning;
 mod proposing;
 mod report;
+mod requests;
 mod stop;
+mod switch_off;
 mod system;
 mod today;
 mod uploads;
@@ -156,6 +158,9 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
     let draft = |asker: Asker, Path(id): Path<String>, parameters: Parameters| {
         show(asker, parameters.with("id", id), drafts::page)
     };
+    let withdrawal = |asker: Asker, Path(id): Path<String>, parameters: Parameters| {
+        show(asker, parameters.with("id", id), voting::withdrawal)
+    };
     let one_key = DefaultBodyLimit::max(16 << 10);
     let submit = |handler| gated(service, TokenScope::Submit, handler);
     let pages = Router::new()
@@ -170,6 +175,34 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         .route(
             "/review",
             page(voting::review).merge(sign(post(voting::sign_several))),
+        )
+        .route(
+            "/proposals/{id}/withdraw",
+            read(get(withdrawal)).merge(sign(post(voting::sign_withdrawal))),
+        )
+        .route(
+            "/proposals/{id}/switched-off",
+            read(post(switch_off::record)).merge(back("/")),
+        )
+        .route(
+            "/proposals/{id}/receipt",
+            read(post(switch_off::receipt)).merge(back("/proposals")),
+        )
+        .route(
+            "/requests",
+            page(requests::list).merge(posted(requests::invite)),
+        )
+        .route(
+            "/requests/{id}/revoke",
+            read(post(requests::revoke)).merge(back("/requests")),
+        )
+        .route(
+            "/requests/{id}/forget",
+            read(post(requests::forget)).merge(back("/requests")),
+        )
+        .route(
+            "/request/{secret}",
+            get(requests::page).post(requests::submit),
         )
         .route("/objections", read(post(voting::objections)))
         .route(

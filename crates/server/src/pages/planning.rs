@@ -50,6 +50,9 @@ enum PostedIntent {
         subject: Subject,
         rationale: Prose,
     },
+    Withdraw {
+        proposal: Digest,
+    },
     IdenticalStops,
 }
 
@@ -67,6 +70,7 @@ impl PostedIntent {
                 rationale,
             } => Intent::vote(id_of(&proposal), decision, rationale),
             Self::Freeze { subject, rationale } => stop::intent(state, &subject, rationale)?,
+            Self::Withdraw { proposal } => Intent::withdraw(id_of(&proposal)),
             Self::IdenticalStops => Wish::IdenticalStops.into(),
         })
     }

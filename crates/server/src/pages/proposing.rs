@@ -60,7 +60,7 @@ fn change_facts(source: &PageSource<'_>, grant: GrantId) -> Content {
     let state = &source.state;
     let form = ProposalForm::change_facts(state, grant).filter(|_| state.grants.stands(grant));
     let form = form.ok_or_else(grant_has_ended)?;
-    let name = shortened(&source.names.system(form.value("subject")), 50);
+    let name = shortened(&source.names.grant(grant), 50);
     Ok(desk(
         source,
         &form.and("title", format!("Change the facts of {name}")),
@@ -84,9 +84,9 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
         .get(id)
         .filter(|grant| grant.ended.is_none())
         .ok_or_else(grant_has_ended)?;
-    let subject = &grant.terms.subject;
+
     let body = review::page(state, id, grant);
-    let title = format!("Review of {}", source.names.system(subject.as_str()));
+    let title = format!("Review of {}", source.names.grant(id));
     Ok(PageContent::titled(title, NavItem::Proposals, body))
 }
 

@@ -20,7 +20,7 @@ use althing_hosting::StopState;
 use althing_hosting::internal::open_stop;
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
-use althing_views::model::inventory::systems;
+use althing_views::model::inventory::by_use;
 use althing_views::pages::Markup;
 use althing_views::pages::board::plan::if_approved;
 use althing_views::pages::board::stop::{self as markup, link};
@@ -145,7 +145,13 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 }
 
 fn chooser(source: &PageSource<'_>) -> Markup {
-    let mut systems = systems(source.authorizer, None, source.state.at, None);
+    let mut systems = by_use(
+        source.authorizer,
+        &source.names,
+        None,
+        source.state.at,
+        None,
+    );
     systems.retain(|system| system.status.can_be_stopped());
     markup::chooser(&source.names, &systems)
 }

@@ -1,23 +1,24 @@
 //! One model or agent: where it may run, its facts, its use and its history.
 
-use super::{Content, PageContent, PageSource, stop};
+use super::{Content, PageContent, PageSource, stop, switch_off};
 use crate::api::group::take_context;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use althing::{GrantId, GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::input;
-use althing_views::model::inventory::{System, short_name, system_kind, systems};
+use althing_views::model::inventory::{by_use, system_kind, systems};
 use althing_views::pages::Markup;
 use althing_views::pages::board::system as markup;
-use althing_views::pages::{NavItem, links};
+use althing_views::pages::{NavItem, links, parts};
 use althing_views::uses::date;
 
 fn take_subject(
     state: &State,
+    grant: Option<GrantId>,
     parameters: &mut Parameters,
 ) -> Result<(GrantKind, Subject), HttpError> {
-    if let Some(id) = parameters.take::<GrantId>("grant")? {
+    if let Some(id) = grant {
         let unknown = || HttpError::not_found("grant.unknown", "there is no such approval");
         let grant = state.grants.get(id).ok_or_else(unknown)?;
         return Ok((grant.kind, grant.terms.subject.clone()));
@@ -43,7 +44,8 @@ fn take_other_day(
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let state = &source.state;
-    let (kind, subject) = take_subject(state, parameters)?;
+    let chosen = parameters.take("grant")?;
+    let (kind, subject) = take_subject(state, chosen, parameters)?;
     let (context, given) = take_context(parameters)?;
     let other_day = take_other_day(parameters, state.at)?;
     let uses = source.asker.uses().and_then(Result::ok);
@@ -56,26 +58,43 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let system = found
         .iter()
         .find(|system| system_kind(system.kind) == system_kind(kind));
+    let mut rows = by_use(
+        source.authorizer,
+        &source.names,
+        uses.as_deref(),
+        state.at,
+        Some(subject.as_str()),
+    );
+    rows.retain(|row| system_kind(row.kind) == system_kind(kind));
+
     let mut stops =
         EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
     stops.retain(|stop| stop.subject.covers(&subject));
+    let mut unenforced = switch_off::current(source);
+    unenforced.retain(|stop| stop.stopped.subject == subject);
+    stops.retain(|stop| !switch_off::says_nothing(source, stop));
 
     let page = markup::SystemPage {
         authorizer: source.authorizer,
         kind,
         subject: &subject,
         system,
+        rows: &rows,
+        chosen,
         uses: uses.as_deref(),
         context: &context,
         given: &given,
         other_day,
         is_blocked: stop::is_blocked(source, &subject),
         is_operator: source.asker.operator().is_ok(),
-        still_running: still_running(source, &stops),
+        still_running: parts::join([
+            still_running(source, &stops),
+            switch_off::notices(source, &unenforced),
+        ]),
         stops: stop::notices(source, &subject),
         enforcement: enforcement(source, &subject, &stops)?,
     };
-    let name = system.map_or(short_name(subject.as_str()), System::name);
+    let name = page.title();
 
     let body = markup::page(state, &source.names, &page);
     let asked = [("subject", subject.as_str()), ("kind", kind.name())].into_iter();
@@ -96,7 +115,7 @@ pub(super) fn still_running(source: &PageSource<'_>, stops: &[ConfirmedStop]) ->
 }
 
 /// What the members have confirmed of the subject's recent stops, and where it runs under this server.
-fn enforcement(
+pub(super) fn enforcement(
     source: &PageSource<'_>,
     subject: &Subject,
     stops: &[ConfirmedStop],

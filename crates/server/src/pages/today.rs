@@ -1,8 +1,9 @@
 //! *Today*: the status, with the board's own unfinished business.
 
-use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, system};
+use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, switch_off, system};
 use crate::http::parameters::Parameters;
 use althing_app::status::{Alert, Inquiry, Status};
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::pages::agenda::{self, Today};
 use althing_views::pages::{Markup, NavItem, board, links, parts};
 use althing_views::wording::vocabulary::Vocabulary;
@@ -27,6 +28,9 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     };
     let status = Status::of(&asker.service.node, source.authorizer, inquiry)?;
 
+    let mut unenforced = switch_off::current(source);
+    unenforced.retain(StoppedUse::needs_attention);
+
     let today = Today {
         state,
         names,
@@ -36,8 +40,11 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         conflicts: &status.conflicts,
         unauthorized: &status.unauthorized,
         unjudged: &status.unjudged,
-        needs_attention: status.needs_attention(),
-        local: alerts(source, &status),
+        needs_attention: status.needs_attention() || !unenforced.is_empty(),
+        local: parts::join([
+            alerts(source, &status),
+            switch_off::notices(source, &unenforced),
+        ]),
         drafts: drafts::waiting(source),
         unrecorded: &|proposal| source.unrecorded(proposal),
     };
@@ -58,7 +65,10 @@ fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {
     others.retain(|alert| {
         !matches!(
             alert,
-            Alert::Unhealthy(_) | Alert::PendingStop(_) | Alert::Blocked(_)
+            Alert::Unhealthy(_)
+                | Alert::PendingStop(_)
+                | Alert::Blocked(_)
+                | Alert::NotSwitchedOff(_)
         )
     });
     let others = others.into_iter().map(|alert| {

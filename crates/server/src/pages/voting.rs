@@ -7,7 +7,7 @@ use axum::response::Response;
 use axum::{Form, Json};
 use serde_json::json;
 
-use super::{Content, PageContent, PageSource, login, stop};
+use super::{Content, PageContent, PageSource, login, stop, switch_off};
 use crate::api::group::{Answer, find_proposal};
 use crate::api::submit::{VoteRequest, named_proposal, sign};
 use crate::auth::signing_log;
@@ -15,7 +15,7 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
 use althing::chain::line::Line;
-use althing::plan::outgrown;
+use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
 use althing::{Ballot, Entry, Event, ProposalId};
 use althing_app::invitations::Invitations;
@@ -50,14 +50,15 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     } else if source.is_secretary() {
         Markup::default()
     } else {
-        let form = BallotForm::of(state, view, source.signer);
+        let form = BallotForm::until_deadline(state, view, source.signer);
         form.map(|form| ballot::form(&form.with_voter(source.member)))
             .unwrap_or_default()
     };
     let (needed, _) = progress::thresholds(state, proposal, view.summary.total_weight);
     let extras = Extras {
         notices: parts::join([
-            markup::consequences(state, proposal, &card),
+            switch_off::outcome(source, proposal)?,
+            markup::consequences(state, &source.names, proposal, &card),
             notices(source, proposal, true),
         ]),
         effect: markup::effect(&card),
@@ -239,4 +240,31 @@ pub(super) async fn sign_several(
     outcome
         .map_err(|error| error.hint("the review page lists the votes that are still missing"))?;
     Ok(login::see("/proposals"))
+}
+
+pub(super) fn withdrawal(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    source.require_member()?;
+    let proposal = find_proposal(&source.state, &parameters.require::<String>("id")?)?;
+    let refusal = source
+        .plan(Intent::withdraw(proposal.id))
+        .and_then(Result::err)
+        .map(|error| error.to_string());
+
+    let card = Card::of(&source.state, &source.names, proposal);
+    let body = markup::withdrawal(&source.signing(), &card, refusal.as_deref());
+    Ok(PageContent::titled(
+        format!("Withdraw “{}”", card.heading),
+        NavItem::Proposals,
+        body,
+    ))
+}
+
+/// Has the server sign a withdrawal.
+pub(super) async fn sign_withdrawal(
+    asker: Asker,
+    Path(id): Path<String>,
+) -> Result<Response, HttpError> {
+    let id = named_proposal(&asker, &id).await?;
+    sign(&asker, Intent::withdraw(id)).await?;
+    Ok(login::see(&LinkStyle::Paths.proposal(id)))
 }

@@ -3,6 +3,7 @@
 //! That program handles the relay's address and password, and retries while the relay is down.
 
 mod letter;
+mod owners;
 mod subscribers;
 
 use std::collections::BTreeSet;
@@ -25,6 +26,7 @@ use crate::service::Service;
 use crate::tasks::health;
 use althing::side_files::MAIL;
 use althing_app::invitations::Invitations;
+use althing_app::switch_off::Unenforced;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::StatusView;
@@ -101,7 +103,7 @@ impl MailSettings {
         if !health::is_current(&authorizer) {
             return Ok(());
         }
-        let moment = althing::ledger::Moment::of(authorizer);
+        let moment = althing::ledger::Moment::of(authorizer.clone());
         let state = moment.settled();
         let invitations = Invitations::new(&service.dir, &state, state.at);
         let names = invitations.names();
@@ -111,9 +113,10 @@ impl MailSettings {
 
         let mut status = StatusView::with_notices(&state, None, Some(u64::MAX), &notices);
         status.evidence = open_conflicts(&state, &names);
-        status.unauthorized = match service.uses() {
-            Ok(uses) => UnauthorizedUse::worded(&state, Vocabulary::Board(&names), &uses),
-            Err(error) => vec![UnauthorizedUse::unknown(state.at, &error)],
+        let records = service.uses();
+        status.unauthorized = match &records {
+            Ok(uses) => UnauthorizedUse::worded(&state, Vocabulary::Board(&names), uses),
+            Err(error) => vec![UnauthorizedUse::unknown(state.at, error)],
         };
 
         let news = News {
@@ -122,6 +125,14 @@ impl MailSettings {
             url: &service.url,
             notices,
             findings: status.findings(),
+            unenforced: Unenforced {
+                node: &service.node,
+                authorizer: &authorizer,
+                state: &state,
+                names: &names,
+                records: records.as_deref().ok(),
+            }
+            .current(),
             drafts: or_none(Drafts::new(&service.dir, &state, state.at).list()),
         };
         let served = self.send_to_subscribers(service, &news, &invitations);
@@ -137,7 +148,9 @@ impl MailSettings {
             .read(&service.dir)?
             .and_then(|text| serde_json::from_str(&text).ok());
         let letter = news.letter(recipient, sent.as_ref());
-        self.deliver(service, &shared, &letter, state.name.as_str())?;
+        let delivered = self.deliver(service, &shared, &letter, state.name.as_str());
+        or_none(self.send_to_owners(service, &news));
+        delivered?;
         if sent.as_ref() != Some(&letter.keys) {
             MAIL.store(&service.dir, &letter.keys)?;
         }

@@ -21,4 +21,5 @@ mod outside;
 mod pages;
 mod passkeys;
 mod records;
+mod requests;
 mod secretary;

@@ -9,29 +9,29 @@ use super::board::{OWN_PAGE, log_in, new_key, post};
 use super::harness::{Answer, Group, Server};
 
 /// Someone with a login.
-struct Person<'a> {
+pub struct Person<'a> {
     server: &'a Server,
     cookie: String,
 }
 
 impl Person<'_> {
-    fn get(&self, path: &str) -> Answer {
+    pub fn get(&self, path: &str) -> Answer {
         self.server
             .ask("GET", path, &[("cookie", &self.cookie)], "")
     }
 
-    fn post(&self, path: &str, body: &str) -> Answer {
+    pub fn post(&self, path: &str, body: &str) -> Answer {
         self.server
             .ask("POST", path, &[("cookie", &self.cookie), OWN_PAGE], body)
     }
 }
 
-fn member<'a>(server: &'a Server, group: &Group, index: usize) -> Person<'a> {
+pub fn member<'a>(server: &'a Server, group: &Group, index: usize) -> Person<'a> {
     let cookie = log_in(server, &group.keys[index].key);
     Person { server, cookie }
 }
 
-fn after<'a>(text: &'a str, start: &str, length: usize) -> &'a str {
+pub fn after<'a>(text: &'a str, start: &str, length: usize) -> &'a str {
     &text.split_once(start).unwrap().1[..length]
 }
 

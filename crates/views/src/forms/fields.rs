@@ -1,5 +1,6 @@
 //! The fields of each kind of proposal.
 
+use crate::model::facts::CONDITIONS;
 use althing::ProposalKind;
 
 /// A field of a form.
@@ -33,14 +34,22 @@ pub enum FieldInput {
 }
 
 impl FormField {
-    const fn needed(name: &'static str, label: &'static str, hint: &'static str) -> Self {
+    pub(super) const fn needed(
+        name: &'static str,
+        label: &'static str,
+        hint: &'static str,
+    ) -> Self {
         Self {
             is_needed: true,
             ..Self::optional(name, label, hint)
         }
     }
 
-    const fn optional(name: &'static str, label: &'static str, hint: &'static str) -> Self {
+    pub(super) const fn optional(
+        name: &'static str,
+        label: &'static str,
+        hint: &'static str,
+    ) -> Self {
         Self {
             name,
             label,
@@ -58,7 +67,7 @@ impl FormField {
         }
     }
 
-    const fn by(self, input: FieldInput) -> Self {
+    pub(super) const fn by(self, input: FieldInput) -> Self {
         Self { input, ..self }
     }
 }
@@ -136,11 +145,11 @@ const FREEZE: FormField = FormField::needed("target", "Freeze", "").by(FieldInpu
 const POLICY: FormField =
     FormField::needed("policy", "Policy", "The complete new policy").by(FieldInput::Lines);
 
-const FACTS: [FormField; 5] = [
+const FACTS: [FormField; 6] = [
     FormField::optional(
         "display_name",
-        "Shown as",
-        "What people call it, if that differs",
+        "Name of this use",
+        "Such as Clinical scribe. Another name for an approved model makes a separate use",
     ),
     FormField::optional("owner", "Owner", "The person or team responsible for it"),
     FormField::optional("purpose", "Purpose", "What it is used for"),
@@ -150,6 +159,12 @@ const FACTS: [FormField; 5] = [
         "Review date",
         "When to look at it again. This does not end the approval",
     ),
+    FormField::optional(
+        "conditions",
+        CONDITIONS,
+        "Such as: A doctor signs every note",
+    )
+    .by(FieldInput::Lines),
 ];
 
 /// The fields of a kind's form.

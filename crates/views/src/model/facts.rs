@@ -9,9 +9,12 @@ use crate::wording::words::shortened;
 use althing::Digest;
 use althing::values::label::{Label, Name};
 
-pub(crate) const SYSTEM: &str = "system";
+pub const SYSTEM: &str = "system";
 const MEMBER: &str = "member";
 const CITATIONS: &str = "citations";
+
+/// The label of conditions, wherever they are shown.
+pub(crate) const CONDITIONS: &str = "Conditions (not enforced by software)";
 
 /// What the inventory says about a system. An empty text means "not stated".
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +31,9 @@ pub struct SystemFacts {
     /// `YYYY-MM-DD`.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub review_date: String,
+    /// Sentences that bind the owner. No software enforces them.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub conditions: String,
 }
 
 impl SystemFacts {
@@ -45,6 +51,7 @@ impl SystemFacts {
             (&mut self.purpose, newer.purpose),
             (&mut self.risk, newer.risk),
             (&mut self.review_date, newer.review_date),
+            (&mut self.conditions, newer.conditions),
         ] {
             if !new.is_empty() {
                 *old = new;
@@ -80,13 +87,14 @@ impl SystemFacts {
             .filter(|(_, value)| !value.is_empty())
     }
 
-    fn labelled(&self) -> [(&'static str, &String); 5] {
+    fn labelled(&self) -> [(&'static str, &String); 6] {
         [
             ("Name", &self.name),
             ("Owner", &self.owner),
             ("Purpose", &self.purpose),
             ("Risk class", &self.risk),
             ("Review date", &self.review_date),
+            (CONDITIONS, &self.conditions),
         ]
     }
 }

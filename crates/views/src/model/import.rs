@@ -2,21 +2,24 @@
 //!
 //! The ledger itself says which rows are done, so an import can be repeated or resumed from any machine.
 
+mod departments;
+
 use std::collections::{BTreeMap, BTreeSet};
 
+use self::departments::Departments;
 use super::columns::{Field, Register, Stage};
 use super::facts::{FactChange, SystemFacts, parameters};
 use super::inventory::{short_name, system_kind};
 use super::outcome::Outcome as VoteOutcome;
-use super::register::{approved_facts, same_again};
+use super::register::same_again;
 use super::subjects::{slug, subject_for, subject_of};
 use crate::input;
 use crate::model::review;
 use crate::text::{escaped, plural};
 use crate::uses::date;
-use crate::wording::names::appearance;
+use crate::wording::names::{Names, appearance};
 use crate::wording::words::{self, shortened};
-use althing::authorization::Standings;
+
 use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::RevocationTerms;
@@ -166,6 +169,8 @@ struct Row {
     subject: Subject,
     facts: SystemFacts,
     title: Title,
+    /// Whether its subject has other uses, so that its name says which one it is.
+    is_one_of_several: bool,
 }
 
 enum Outcome {
@@ -213,10 +218,19 @@ impl ImportPlan {
         rows.sort_by_cached_key(|((stage, _), _, cells)| {
             *stage == Stage::Retired && register.doubt(cells).is_none()
         });
-        for ((stage, said), place, cells) in rows {
+        let read = Vec::from_iter(rows.iter().map(|(_, _, cells)| {
+            Row::read(register, cells, day_first).map(|row| history.identify(register, row))
+        }));
+        let departments = Departments::of(
+            rows.iter()
+                .zip(&read)
+                .filter_map(|(((stage, _), ..), row)| Some((*stage, row.as_ref().ok()?))),
+        );
+
+        for (((stage, said), place, cells), row) in rows.into_iter().zip(read) {
             let status = shortened(said, 40);
-            let row = Row::read(register, cells, day_first)
-                .map(|row| history.drop_outdated_review(history.identify(register, row)));
+            let row =
+                row.map(|row| history.drop_outdated_review(departments.assign(&history, row)));
             let names =
                 [Field::Name, Field::Subject].map(|field| slug(register.cell(cells, field)));
             let mut names = names.into_iter().filter(|name| !name.is_empty());
@@ -271,7 +285,7 @@ impl ImportPlan {
                 (Some((first, Some(facts))), _) => {
                     if *facts != row.facts {
                         plan.problems.push(format!(
-                            "{place}: {first} has the same name with other facts; rename one"
+                            "{place}: {first} has the same name with other facts; rename one, or give each its own owner"
                         ));
                     }
                     continue;
@@ -435,6 +449,7 @@ impl Row {
             owner: cell(Field::Owner),
             purpose: cell(Field::Purpose),
             risk: cell(Field::Risk).to_lowercase(),
+            conditions: String::new(),
             review_date: match cell(Field::ReviewDate).as_str() {
                 "" => String::new(),
                 text => date(
@@ -472,11 +487,16 @@ impl Row {
             subject: subject.map_err(|problem| format!("subject: {problem}"))?,
             title: title.map_err(|error| format!("name: {error}"))?,
             facts,
+            is_one_of_several: false,
         })
     }
 
     fn key(&self) -> String {
-        self.subject.as_str().to_lowercase()
+        let subject = self.subject.as_str().to_lowercase();
+        if self.is_one_of_several {
+            return format!("{subject} {}", slug(&self.facts.name));
+        }
+        subject
     }
 }
 
@@ -490,6 +510,7 @@ struct History<'a> {
     latest: BTreeMap<&'a Subject, &'a ProposalState>,
     /// The first name of each [`appearance`], in the ledger or in the rows so far.
     names: BTreeMap<String, String>,
+    known: Names<'a>,
 }
 
 impl<'a> History<'a> {
@@ -500,6 +521,7 @@ impl<'a> History<'a> {
             spellings: BTreeMap::new(),
             latest: BTreeMap::new(),
             names: BTreeMap::new(),
+            known: Names::of(state),
         };
         for proposal in state
             .proposals
@@ -575,8 +597,9 @@ impl<'a> History<'a> {
 
     /// A spreadsheet that has not followed a review still has the date that the review replaced.
     fn drop_outdated_review(&self, mut row: Row) -> Row {
-        let grants = self.state.grants.of(row.kind, &row.subject).iter();
+        let grants = self.use_of(&row).map(|own| own.grants).unwrap_or_default();
         let dates = grants
+            .iter()
             .filter_map(|id| self.state.proposals.get(*id))
             .map(|vote| SystemFacts::of(&vote.content.parameters).review_date);
         let dates = Vec::from_iter(dates.filter(|date| !date.is_empty()));
@@ -599,22 +622,27 @@ impl<'a> History<'a> {
 
     /// The newest live grant of a row's own kind. A spreadsheet never changes a delegation.
     fn grant_to_change(&self, row: &Row) -> Option<(GrantId, &Grant)> {
-        let standings = Standings::of(self.state);
-        let live = standings.live_grants(row.kind, &row.subject, self.now.max(self.state.now));
-        let mut grants = live.filter_map(|live| Some((live.id, self.state.grants.get(live.id)?)));
-        grants.rfind(|(_, grant)| grant.kind == row.kind)
+        let mut own = self.use_of(row)?;
+        own.grants.retain(|id| {
+            self.state
+                .grants
+                .get(*id)
+                .is_some_and(|grant| grant.kind == row.kind)
+        });
+        let id = review::newest_live(self.state, &own, self.now)?;
+        Some((id, self.state.grants.get(id)?))
     }
 
     fn retire(&self, row: &Row) -> Option<Outcome> {
-        self.grant_to_change(row)?;
-        let latest = self.latest.get(&row.subject)?;
+        let (grant, _) = self.grant_to_change(row)?;
+        let latest = self.latest_about(row)?;
         if latest.content.action.revokes().is_some()
             && (latest.ended.is_none() || is_voted_down(latest))
         {
             return None;
         }
         let terms = RevocationTerms {
-            grant_id: None,
+            grant_id: row.is_one_of_several.then_some(grant),
             subject: row.subject.clone(),
         };
         let action = match row.kind {
@@ -626,7 +654,7 @@ impl<'a> History<'a> {
     }
 
     fn update(&self, row: &Row, scope: &Scope) -> Outcome {
-        let Some(latest) = self.latest.get(&row.subject) else {
+        let Some(latest) = self.latest_about(row) else {
             let terms = GrantTerms {
                 scope: scope.clone(),
                 ..GrantTerms::unlimited(row.subject.clone())
@@ -639,7 +667,7 @@ impl<'a> History<'a> {
         };
         let proposed = SystemFacts::of(&latest.content.parameters);
         if latest.ended.is_none() {
-            let mut expected = approved_facts(self.state, row.kind, &row.subject, None);
+            let mut expected = self.use_of(row).map(|own| own.facts).unwrap_or_default();
             expected.update(proposed);
             return match expected.replaced_by(&row.facts).first() {
                 Some(change) => Outcome::Skip(format!(
@@ -649,7 +677,7 @@ impl<'a> History<'a> {
             };
         }
         if let Some((id, grant)) = self.grant_to_change(row) {
-            let mut approved = approved_facts(self.state, row.kind, &row.subject, None);
+            let mut approved = self.use_of(row).map(|own| own.facts).unwrap_or_default();
             if approved.name.is_empty() {
                 short_name(row.subject.as_str()).clone_into(&mut approved.name);
             }
@@ -674,7 +702,7 @@ impl<'a> History<'a> {
             };
         }
         let action = &latest.content.action;
-        let was_approved = !self.state.grants.of(row.kind, &row.subject).is_empty();
+        let was_approved = self.use_of(row).is_some();
         if VoteOutcome::of(latest) == VoteOutcome::Lapsed
             && self.outlasts_vote(action)
             && !was_approved

@@ -1,15 +1,20 @@
-//! One row for each model or agent that was ever proposed or seen in the records.
+//! One row for each use, or for each model or agent, that was ever proposed or seen in the records.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::SystemFacts;
+use super::facts::system_name;
 use super::outcome::Outcome;
+use super::review::last_failure;
+use super::subjects::slug;
 use crate::text::csv_line;
 use crate::uses::date;
+use crate::wording::names::Names;
+use crate::wording::words;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
-use althing::{Decision, GrantId, GrantKind, NodeId, State, Timestamp};
+use althing::{Decision, Grant, GrantId, GrantKind, NodeId, State, Timestamp};
 
 /// Where a system stands. Of several grants, the one with the first status counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -62,7 +67,23 @@ impl Status {
     }
 }
 
-/// A model or an agent.
+/// What is wrong with the review of a use that is still approved.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReviewProblem {
+    Failed,
+    Overdue,
+}
+
+impl ReviewProblem {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Failed => "review failed",
+            Self::Overdue => "review overdue",
+        }
+    }
+}
+
+/// A model or an agent, or one of its uses.
 #[derive(Debug, Clone)]
 pub struct System<'a> {
     /// Its subject, or the name in the records if it has none.
@@ -78,8 +99,11 @@ pub struct System<'a> {
     pub grants: Vec<(GrantId, Status)>,
     /// The latest proposal that passed.
     pub decision: Option<&'a ProposalState>,
-    /// The day of its last recorded use.
+    /// The day of its subject's last recorded call.
     pub last_use: Option<Timestamp>,
+    /// Whether other rows have the same subject.
+    pub is_one_of_several: bool,
+    pub review_problem: Option<ReviewProblem>,
 }
 
 /// The name without the prefix that bare names get.
@@ -107,6 +131,8 @@ impl<'a> System<'a> {
             grants: Vec::new(),
             decision: None,
             last_use: None,
+            is_one_of_several: false,
+            review_problem: None,
         }
     }
 
@@ -154,6 +180,18 @@ impl<'a> System<'a> {
             .collect()
     }
 
+    /// The grants that have not ended.
+    pub fn live<'b>(&self, state: &'b State) -> impl Iterator<Item = &'b Grant> {
+        self.grants
+            .iter()
+            .filter_map(|(id, _)| state.grants.get(*id))
+    }
+
+    pub(crate) fn is_overdue(&self, at: Timestamp) -> bool {
+        let review = &self.approved.review_date;
+        !self.grants.is_empty() && !review.is_empty() && *review < date(at)
+    }
+
     fn add_proposal(&mut self, proposal: &ProposalState, at: Timestamp) {
         let status = match Outcome::of(proposal) {
             _ if proposal.ended.as_ref().is_none_or(|end| end.at > at) => Status::Pending,
@@ -172,24 +210,105 @@ impl<'a> System<'a> {
     }
 }
 
-/// All systems as of `at`, or `only` those with one id.
+/// Which of its subject's rows a proposal belongs to.
+#[derive(Clone, PartialEq, Eq)]
+enum Row {
+    First,
+    Later(GrantId),
+    /// A use that was never approved, by its name.
+    Proposed(String),
+}
+
+/// All uses as of `at`, or `only` those of one subject.
+pub fn by_use<'a>(
+    authorizer: &'a Authorizer,
+    names: &Names<'_>,
+    uses: Option<&'a UseCounts>,
+    at: Timestamp,
+    only: Option<&str>,
+) -> Vec<System<'a>> {
+    let state = authorizer.state();
+    let mut rows = rows(authorizer, uses, at, only, |vote| {
+        row_of(state, names, vote).unwrap_or(Row::First)
+    });
+
+    let open = state
+        .proposals
+        .open()
+        .filter_map(|vote| vote.content.action.grants());
+    let under_review = BTreeSet::from_iter(open.flat_map(|(_, terms)| &terms.replaces));
+    for row in &mut rows {
+        let Some((grant, _)) = row.grants.last() else {
+            continue;
+        };
+        let may_have_failed = row.grants.iter().any(|(id, _)| under_review.contains(id))
+            || state.proposals.rejected_about(row.id).next().is_some();
+        if may_have_failed
+            && names
+                .use_of_grant(*grant)
+                .is_some_and(|found| last_failure(state, &found, at).is_some())
+        {
+            row.review_problem = Some(ReviewProblem::Failed);
+        } else if row.is_overdue(at) {
+            row.review_problem = Some(ReviewProblem::Overdue);
+        }
+    }
+    rows
+}
+
+fn row_of(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<Row> {
+    let (kind, terms) = vote.content.action.grants()?;
+    // Most subjects have a single grant, and a long inventory should not derive their uses.
+    if state.grants.of(kind, &terms.subject) == [vote.id] && kind == GrantKind::Model {
+        return Some(Row::First);
+    }
+
+    let uses = names.uses(kind, &terms.subject);
+    let name = system_name(&vote.content.parameters).unwrap_or_default();
+    Some(match uses.joined_by(state, terms, name, Some(vote)) {
+        Some(found) if found.id == uses.all().first()?.id => Row::First,
+        Some(found) => Row::Later(found.id),
+        None => Row::Proposed(slug(name)),
+    })
+}
+
+/// All systems as of `at`, or `only` those with one id. Each has the latest facts of any of its uses.
 pub fn systems<'a>(
     authorizer: &'a Authorizer,
     uses: Option<&'a UseCounts>,
     at: Timestamp,
     only: Option<&str>,
 ) -> Vec<System<'a>> {
+    rows(authorizer, uses, at, only, |_| Row::First)
+}
+
+fn rows<'a>(
+    authorizer: &'a Authorizer,
+    uses: Option<&'a UseCounts>,
+    at: Timestamp,
+    only: Option<&str>,
+    row_of: impl Fn(&ProposalState) -> Row,
+) -> Vec<System<'a>> {
     let state = authorizer.state();
-    let mut systems = BTreeMap::new();
-    let mut edit = |id: &'a str, kind, edit: &dyn Fn(&mut System<'a>)| {
-        if only.is_none_or(|only| only == id) {
-            edit(
-                systems
-                    .entry((id, system_kind(kind)))
-                    .or_insert_with(|| System::new(id, kind)),
-            );
-        }
-    };
+    let mut systems = BTreeMap::<_, Vec<(Row, System<'a>)>>::new();
+    // Without a vote, the change applies to every row of the subject.
+    let mut edit =
+        |id: &'a str, kind, vote: Option<&ProposalState>, edit: &dyn Fn(&mut System<'a>)| {
+            if only.is_some_and(|only| only != id) {
+                return;
+            }
+            let rows = systems
+                .entry((id, system_kind(kind)))
+                .or_insert_with(|| Vec::with_capacity(1));
+            let wanted = vote.map(&row_of);
+            let is_wanted = |row: &Row| wanted.as_ref().is_none_or(|wanted| wanted == row);
+            if !rows.iter().any(|(row, _)| is_wanted(row)) {
+                rows.push((wanted.clone().unwrap_or(Row::First), System::new(id, kind)));
+            }
+            for (_, system) in rows.iter_mut().filter(|(row, _)| is_wanted(row)) {
+                edit(system);
+            }
+        };
 
     let standings = authorizer.standings();
     let mut granted = BTreeSet::new();
@@ -204,7 +323,7 @@ pub fn systems<'a>(
         };
 
         granted.insert(id);
-        edit(subject, grant.kind, &|system| {
+        edit(subject, grant.kind, Some(proposal), &|system| {
             system
                 .approved
                 .update(SystemFacts::of(&proposal.content.parameters));
@@ -229,51 +348,95 @@ pub fn systems<'a>(
         if let Some((kind, terms)) = proposal.content.action.grants()
             && !granted.contains(&proposal.id)
         {
-            edit(terms.subject.as_str(), kind, &|system| {
+            edit(terms.subject.as_str(), kind, Some(proposal), &|system| {
                 system.add_proposal(proposal, at)
             });
         }
     }
     for (name, used) in uses.into_iter().flat_map(|uses| &uses.names) {
         if let Some((day, _)) = used.days.range(..=at).next_back() {
-            edit(&name.name, name.kind, &|system| {
+            edit(&name.name, name.kind, None, &|system| {
                 system.last_use = Some(*day)
             });
         }
     }
-    systems.into_values().collect()
+
+    let marked = systems.into_values().flat_map(|rows| {
+        let is_one_of_several = rows.len() > 1;
+        rows.into_iter().map(move |(_, row)| System {
+            is_one_of_several,
+            ..row
+        })
+    });
+    marked.collect()
 }
+
+const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
+                       proposed_owner proposed_purpose proposed_risk proposed_review_date";
+const USE_COLUMNS: [&str; 4] = ["limits", "ends", "attention", "conditions_not_enforced"];
+/// Excel assumes a legacy encoding unless the file starts with this.
+const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The inventory as CSV. Proposed facts have their own columns. Unless it `tells_lapsed`, a lapsed vote is rejected.
 pub fn csv(state: &State, systems: &[System<'_>], tells_lapsed: bool) -> String {
-    const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
-        proposed_owner proposed_purpose proposed_risk proposed_review_date";
-    // Excel assumes a legacy encoding unless the file starts with a byte order mark.
-    let mut text = format!("\u{feff}{}", csv_line(COLUMNS.split(' ')));
+    let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' '));
     for system in systems {
-        let System {
-            approved, proposed, ..
-        } = system;
-        let status = match tells_lapsed {
-            true => system.status,
-            false => system.status.for_programs(),
-        };
-        text += &csv_line([
-            system.name(),
-            &approved.owner,
-            &approved.purpose,
-            &approved.risk,
-            &approved.review_date,
-            system_kind(system.kind).name(),
-            system.id,
-            status.name(),
-            &system.approvers(state).join(", "),
-            &system.last_use.map(date).unwrap_or_default(),
-            &proposed.owner,
-            &proposed.purpose,
-            &proposed.risk,
-            &proposed.review_date,
-        ]);
+        text += &csv_line(
+            cells(state, system, tells_lapsed)
+                .iter()
+                .map(String::as_str),
+        );
     }
     text
+}
+
+/// As [`csv`], with each use's terms. Several grants are listed in the same order under `limits` and `ends`.
+pub fn csv_by_use(state: &State, uses: &[System<'_>], tells_lapsed: bool) -> String {
+    let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' ').chain(USE_COLUMNS));
+    for row in uses {
+        let each =
+            |cell: fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
+        let terms = [
+            each(|grant| words::limits(&grant.terms.scope)),
+            each(|grant| grant.expires_at.map_or("never".to_owned(), date)),
+            row.review_problem
+                .map_or("", ReviewProblem::name)
+                .to_owned(),
+            row.approved.conditions.clone(),
+        ];
+        text += &csv_line(
+            cells(state, row, tells_lapsed)
+                .iter()
+                .chain(&terms)
+                .map(String::as_str),
+        );
+    }
+    text
+}
+
+fn cells(state: &State, system: &System<'_>, tells_lapsed: bool) -> [String; 14] {
+    let System {
+        approved, proposed, ..
+    } = system;
+    let status = match tells_lapsed {
+        true => system.status,
+        false => system.status.for_programs(),
+    };
+    [
+        system.name(),
+        &approved.owner,
+        &approved.purpose,
+        &approved.risk,
+        &approved.review_date,
+        system_kind(system.kind).name(),
+        system.id,
+        status.name(),
+        &system.approvers(state).join(", "),
+        &system.last_use.map(date).unwrap_or_default(),
+        &proposed.owner,
+        &proposed.purpose,
+        &proposed.risk,
+        &proposed.review_date,
+    ]
+    .map(str::to_owned)
 }

@@ -1,31 +1,34 @@
 //! The facts on record about approved systems, and changing them.
 
-use std::collections::BTreeMap;
-
 use super::facts::{FactChange, SystemFacts};
+use super::system_uses::Uses;
 pub use althing::guards::same_again;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, GrantKind, ProposalId, State, Subject};
+use althing::{Action, GrantId, GrantKind, GrantTerms, ProposalId, State};
 
-/// The facts that the group has approved, in the decisions before `before` if that is one of them.
-pub fn approved_facts(
+/// The approved facts of the use that a grant belongs to.
+pub fn approved_facts(state: &State, id: GrantId) -> SystemFacts {
+    let Some(grant) = state.grants.get(id) else {
+        return SystemFacts::default();
+    };
+    let uses = Uses::of(state, grant.kind, &grant.terms.subject);
+    uses.containing(id)
+        .map(|found| found.facts.clone())
+        .unwrap_or_default()
+}
+
+/// The facts that a proposed grant's use had before it. A new use has none.
+pub(crate) fn earlier_facts(
     state: &State,
     kind: GrantKind,
-    subject: &Subject,
-    before: Option<GrantId>,
+    terms: &GrantTerms,
+    name: &str,
+    vote: Option<&ProposalState>,
 ) -> SystemFacts {
-    let mut facts = SystemFacts::default();
-    let earlier = state
-        .grants
-        .of(kind, subject)
-        .iter()
-        .take_while(|id| Some(**id) != before);
-    let described = state.proposals.described_about(subject.as_str());
-    let described = BTreeMap::from_iter(described.map(|proposal| (proposal.id, proposal)));
-    for proposal in earlier.filter_map(|id| described.get(id)) {
-        facts.update(SystemFacts::of(&proposal.content.parameters));
-    }
-    facts
+    let uses = Uses::before(state, kind, &terms.subject, vote.map(|vote| vote.id));
+    uses.joined_by(state, terms, name, vote)
+        .map(|found| found.facts.clone())
+        .unwrap_or_default()
 }
 
 /// The approved facts that a proposal changes.
@@ -33,8 +36,11 @@ pub(crate) fn changed_facts(state: &State, proposal: &ProposalState) -> Vec<Fact
     let Some((kind, terms)) = proposal.content.action.grants() else {
         return Vec::new();
     };
-    let before = approved_facts(state, kind, &terms.subject, Some(proposal.id));
-    before.replaced_by(&SystemFacts::of(&proposal.content.parameters))
+    let facts = SystemFacts::of(&proposal.content.parameters);
+    if facts == SystemFacts::default() {
+        return Vec::new();
+    }
+    earlier_facts(state, kind, terms, &facts.name, Some(proposal)).replaced_by(&facts)
 }
 
 /// Whether a proposal allows exactly what was allowed before. Not if another decision has ended that grant.

@@ -3,10 +3,12 @@
 use std::str::FromStr;
 
 use super::standing::live_grants;
+use super::timeline::system_of;
 use crate::forms::{NARROWS, ProposalForm};
 use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
-use crate::model::register::approved_facts;
+use crate::model::register::earlier_facts;
+use crate::model::system_uses::Use;
 use crate::uses::date;
 use crate::wording::consequences::covers;
 use crate::wording::names::Names;
@@ -61,24 +63,26 @@ impl Conclusion {
     ) -> Option<ProposalForm> {
         let grant = state.grants.get(id).filter(|grant| grant.ended.is_none())?;
         let subject = &grant.terms.subject;
-        let name = shortened(&names.system(subject.as_str()), 50);
+        let name = shortened(&names.grant(id), 50);
         let title = format!("Review of {name}: {}", self.words().1.to_lowercase());
         let next_review = date(now.saturating_add(INTERVAL));
         let same_terms = ProposalForm::change_facts(state, id)?.and("review_date", next_review);
         let form = match self {
             Self::Continue => same_terms,
             Self::Limit => {
-                // Grants add up, so any other that overlaps this one would undo the limit.
+                // Grants add up, so any other of this use that overlaps this one would undo the limit.
+                let own = names.use_of_grant(id)?.grants;
                 let wider = state.grants.standing(grant.kind, subject).filter(|other| {
-                    state.grants.get(*other).is_some_and(|other| {
-                        other.state(now) != CheckReason::Expired
-                            && other.terms.scope.overlaps(&grant.terms.scope)
-                    })
+                    own.contains(other)
+                        && state.grants.get(*other).is_some_and(|other| {
+                            other.state(now) != CheckReason::Expired
+                                && other.terms.scope.overlaps(&grant.terms.scope)
+                        })
                 });
                 let replaces = Vec::from_iter(wider.map(|id| id.to_string())).join("\n");
                 same_terms.and("replaces", replaces).and(NARROWS, "on")
             }
-            Self::Withdraw => ProposalForm::recall(grant.kind, subject),
+            Self::Withdraw => revocation_of_use(state, names, id)?,
         };
         Some(form.and("title", title))
     }
@@ -108,9 +112,10 @@ pub fn is_review(state: &State, proposal: &ProposalState) -> bool {
     if terms.replaces.is_empty() {
         return false;
     }
-    let proposed = SystemFacts::of(&proposal.content.parameters).review_date;
-    let before = approved_facts(state, kind, &terms.subject, Some(proposal.id)).review_date;
-    !proposed.is_empty() && proposed != before
+    let proposed = SystemFacts::of(&proposal.content.parameters);
+    !proposed.review_date.is_empty()
+        && proposed.review_date
+            != earlier_facts(state, kind, terms, &proposed.name, Some(proposal)).review_date
 }
 
 /// Whether a proposal replaces a grant by one with narrower limits.
@@ -128,27 +133,87 @@ pub(crate) fn would_continue(state: &State, proposal: &ProposalState) -> bool {
     is_review(state, proposal) && !is_limit(state, proposal)
 }
 
-/// The review that a system has failed, unless it has passed another or been approved afresh since.
-pub(crate) fn last_failure<'a>(state: &'a State, subject: &Subject) -> Option<&'a ProposalState> {
-    state.proposals.rejected_about(subject.as_str()).next()?;
-    let oldest_first = Vec::from_iter(state.proposals.about(subject.as_str()));
+/// Whether the group has turned down a review. A few votes against it are no verdict if most members stayed away.
+pub(crate) fn has_failed(state: &State, proposal: &ProposalState) -> bool {
+    let is_turned_down = match &proposal.ended {
+        None => althing::guards::is_defeated(state, proposal),
+        Some(end) => {
+            Outcome::of(proposal) == Outcome::Rejected
+                && end.decision.as_ref().is_some_and(|count| {
+                    count.reject > count.total / 3 || count.approve + count.reject > count.total / 2
+                })
+        }
+    };
+    is_turned_down && would_continue(state, proposal)
+}
+
+/// The review that a use had failed by `at`, unless it had passed another or been approved afresh since.
+pub(crate) fn last_failure<'a>(
+    state: &'a State,
+    reviewed: &Use,
+    at: Timestamp,
+) -> Option<&'a ProposalState> {
+    let oldest_first = Vec::from_iter(state.proposals.about(reviewed.subject.as_str()));
     for proposal in oldest_first.into_iter().rev() {
         let Some((_, terms)) = proposal.content.action.grants() else {
             continue;
         };
-        match Outcome::of(proposal) {
-            Outcome::Rejected if would_continue(state, proposal) => return Some(proposal),
-            Outcome::Passed if terms.replaces.is_empty() || is_review(state, proposal) => {
+        // An open vote can be defeated already, but its ballots say nothing about the past.
+        if proposal.ended.as_ref().map_or(state.now, |end| end.at) > at {
+            continue;
+        }
+
+        if reviewed.grants.contains(&proposal.id) {
+            if terms.replaces.is_empty() || is_review(state, proposal) {
                 return None;
             }
-            _ => {}
+        } else if terms.replaces.iter().any(|id| reviewed.grants.contains(id))
+            && has_failed(state, proposal)
+        {
+            return Some(proposal);
         }
     }
     None
 }
 
+/// The newest of a use's grants that has not ended.
+pub(crate) fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
+    let standings = Standings::of(state);
+    let is_live = |id: &GrantId| {
+        standings
+            .grant(*id, now.max(state.now))
+            .is_some_and(|grant| !grant.has_ended())
+    };
+    of.grants.iter().copied().rfind(is_live)
+}
+
+/// The form that revokes a grant's use. If the system has other uses, it names the grant, so that they go on.
+pub fn revocation_of_use(state: &State, names: &Names<'_>, id: GrantId) -> Option<ProposalForm> {
+    let grant = state.grants.get(id)?;
+    let form = ProposalForm::recall(grant.kind, &grant.terms.subject);
+    if !names.uses(grant.kind, &grant.terms.subject).are_several() {
+        return Some(form);
+    }
+    let title = format!("Revoke {}", shortened(&names.grant(id), 50));
+    Some(form.and("grant", id).and("title", title))
+}
+
+/// The form that revokes the use or system that a vote is about, if that has a grant.
+pub(crate) fn revocation_after(
+    state: &State,
+    names: &Names<'_>,
+    vote: &ProposalState,
+    now: Timestamp,
+) -> Option<ProposalForm> {
+    match names.use_of_vote(vote) {
+        Some(found) => revocation_of_use(state, names, newest_live(state, &found, now)?),
+        None if vote.content.action.grants().is_some() => None,
+        None => revocation(state, system_of(&vote.content.action)?, now),
+    }
+}
+
 /// The form that revokes a system, if it has a grant.
-pub fn revocation(state: &State, subject: &Subject, now: Timestamp) -> Option<ProposalForm> {
+fn revocation(state: &State, subject: &Subject, now: Timestamp) -> Option<ProposalForm> {
     let live = live_grants(&Standings::of(state), subject, now.max(state.now));
     let kind = state.grants.get(live.first()?.id)?.kind;
     Some(ProposalForm::recall(kind, subject))

@@ -9,9 +9,10 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::inventory::system_kind;
 use super::notices::{NEWS, RECENT};
 use super::outcome::Outcome;
-use super::register::approved_facts;
+use super::system_uses::Uses;
 use crate::SettledState;
 use crate::input;
 use althing::authorization::Standings;
@@ -115,6 +116,7 @@ impl<'a> Timeline<'a> {
         let standings = state.standings();
         let future = state.settled(Timestamp::MAX);
         let mut events = Vec::new();
+        let mut reviews = ReviewDates::default();
         for proposal in proposals {
             let ended = future.proposals.get(proposal.id).unwrap_or(proposal);
             for (at, kind) in consequences(&future, ended) {
@@ -127,7 +129,7 @@ impl<'a> Timeline<'a> {
                     is_past,
                 });
             }
-            if let Some(at) = review_date(state, &standings, proposal.id) {
+            if let Some(at) = reviews.of(state, &standings, proposal.id) {
                 events.push(Event {
                     at,
                     kind: EventKind::ReviewDue,
@@ -265,26 +267,52 @@ fn consequences(future: &State, proposal: &ProposalState) -> Vec<(Timestamp, Eve
     found
 }
 
-/// A system's review date, if this is its newest live grant.
-fn review_date(
-    state: &SettledState<'_>,
-    standings: &Standings<'_>,
-    id: GrantId,
-) -> Option<Timestamp> {
-    let grant = state.grants.get(id)?;
-    let subject = &grant.terms.subject;
-    if grant.ended.is_some_and(|(_, end)| end <= state.at) {
-        return None;
+/// Each use's review date, under its newest live grant.
+#[derive(Default)]
+struct ReviewDates<'a> {
+    read: BTreeSet<(GrantKind, &'a Subject)>,
+    dates: BTreeMap<GrantId, Timestamp>,
+}
+
+impl<'a> ReviewDates<'a> {
+    fn of(
+        &mut self,
+        state: &'a SettledState<'_>,
+        standings: &Standings<'_>,
+        id: GrantId,
+    ) -> Option<Timestamp> {
+        let grant = state.grants.get(id)?;
+        if grant.ended.is_some_and(|(_, end)| end <= state.at) {
+            return None;
+        }
+
+        let kind = system_kind(grant.kind);
+        let subject = &grant.terms.subject;
+        if self.read.insert((kind, subject)) {
+            state.proposals.described_about(subject.as_str()).next()?;
+            let live = BTreeSet::from_iter(
+                standings
+                    .live_grants(kind, subject, state.at)
+                    .map(|live| live.id),
+            );
+            for found in Uses::of(state, kind, subject).all() {
+                // An agent is reviewed under its own grant rather than under a delegation.
+                let is_own = |id: &GrantId| {
+                    state
+                        .grants
+                        .get(*id)
+                        .is_some_and(|grant| grant.kind == kind)
+                };
+                let newest = found
+                    .grants
+                    .iter()
+                    .copied()
+                    .filter(|id| live.contains(id))
+                    .max_by_key(is_own);
+                self.dates
+                    .extend(newest.zip(input::time(&found.facts.review_date).ok()));
+            }
+        }
+        self.dates.get(&id).copied()
     }
-    let mut live = standings.live_grants(grant.kind, subject, state.at);
-    let newest = live.rfind(|other| {
-        state
-            .grants
-            .get(other.id)
-            .is_some_and(|other| other.kind == grant.kind)
-    })?;
-    if newest.id != id {
-        return None;
-    }
-    input::time(&approved_facts(state, grant.kind, subject, None).review_date).ok()
 }

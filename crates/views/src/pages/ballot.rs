@@ -27,13 +27,29 @@ impl<'a> BallotForm<'a> {
         proposal: &'a ProposalView,
         signer: Option<ServerSigner>,
     ) -> Option<Self> {
+        Self::until_deadline(state, proposal, signer).filter(|form| !form.is_late())
+    }
+
+    /// As [`of`](Self::of), and also after an early decision, when a ballot is still recorded (CON-10).
+    #[doc(hidden)]
+    #[must_use]
+    pub fn until_deadline(
+        state: &SettledState<'_>,
+        proposal: &'a ProposalView,
+        signer: Option<ServerSigner>,
+    ) -> Option<Self> {
+        let takes_ballots = match proposal.summary.status {
+            ProposalStatus::Open => true,
+            ProposalStatus::Passed | ProposalStatus::Failed => state.at < proposal.summary.deadline,
+            _ => false,
+        };
         let signer = signer.filter(|signer| {
             proposal
                 .votes
                 .iter()
                 .any(|vote| vote.voter.id == signer.node)
         });
-        (proposal.summary.status == ProposalStatus::Open).then(|| Self {
+        takes_ballots.then(|| Self {
             proposal,
             signing: Signing::new(state, signer),
             voter: signer.map(|signer| signer.node),
@@ -41,9 +57,14 @@ impl<'a> BallotForm<'a> {
                 state,
                 &Names::of(state),
                 &proposal.action,
+                &proposal.parameters,
                 state.at,
             ),
         })
+    }
+
+    fn is_late(&self) -> bool {
+        self.proposal.summary.status != ProposalStatus::Open
     }
 
     /// The form for the member who is logged in, if anyone is.
@@ -70,10 +91,22 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
             } @else {
                 @if let Some((own, decision)) = own.and_then(|own| Some((own, own.decision?))) {
                     p role="status" {
-                        (parts::said(&own.voter.name)) " has voted: " strong { (decision) } ". You can change that until the vote ends."
+                        (parts::said(&own.voter.name)) " has voted: " strong { (decision) } "." @if !form.is_late() { " You can change that until the vote ends." }
                     }
                 }
-                (form.signing.form(&path, &choice(form.proposal, &form.if_rejected, false), "vote"))
+                @if form.is_late() {
+                    p { "This is decided. You can still record your vote or an objection until " (parts::utc(form.proposal.summary.deadline)) ", but that does not change the result." }
+                }
+                @let if_rejected = if form.is_late() { "" } else { form.if_rejected.as_str() };
+                @let ballot = form.signing.form(&path, &choice(form.proposal, if_rejected, false), "vote");
+                @if form.is_late() && own.is_some_and(|own| own.decision.is_some()) {
+                    details.more { summary { "Record another vote" } (ballot) }
+                } @else {
+                    (ballot)
+                }
+                @if !form.is_late() && form.voter == Some(form.proposal.summary.proposer.id) {
+                    p { a href={ (path) "/withdraw" } { "Withdraw your proposal" } }
+                }
             }
         }
     }

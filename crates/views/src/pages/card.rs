@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use crate::SettledState;
-use crate::model::facts::{Citation, FactChange};
+use crate::model::facts::{CONDITIONS, Citation, FactChange, SystemFacts};
 use crate::model::outcome::Outcome;
 use crate::model::register::changed_facts;
 use crate::pages::markdown::markdown;
@@ -12,6 +12,7 @@ use crate::proposals::ProposalView;
 use crate::text::{distance, escaped, escaped_lines, plural};
 use crate::wording::consequences;
 use crate::wording::names::Names;
+use crate::wording::owners::is_question;
 use crate::wording::progress::{self, CANCELLED, OUTGROWN};
 use crate::wording::words::{self, shortened};
 use althing::plan::outgrown;
@@ -118,7 +119,13 @@ impl Card {
             consequences =
                 consequences::of_passing(state, names, state.denials.as_ref(), proposal, state.at);
             consequences.extend(consequences::of_the_past(state, names, action));
-            if_rejected = Some(consequences::of_rejecting(state, names, action, state.at));
+            if_rejected = Some(consequences::of_rejecting(
+                state,
+                names,
+                action,
+                &proposal.content.parameters,
+                state.at,
+            ));
             outlook = Some(progress::outlook(state, names, proposal));
         }
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
@@ -182,13 +189,19 @@ impl Card {
             .any(|vote| Some(vote.voter.id) == member && vote.is_awaited)
     }
 
-    /// Whether it may be approved along with others, unread: never members or the policy, nor over an objection.
+    /// Whether it may be approved along with others, unread: never members or the policy, nor over a question, an
+    /// objection or a warning, such as an earlier stop.
     pub fn allows_bulk_approval(&self) -> bool {
         self.view.action.matter() != Matter::Order
-            && self
-                .reasons
-                .iter()
-                .all(|reason| reason.decision != Decision::Reject)
+            && self.consequences.is_empty()
+            && self.reasons.iter().all(|reason| {
+                reason.decision != Decision::Reject && !is_question(reason.decision, &reason.text)
+            })
+    }
+
+    fn conditions(&self) -> Option<String> {
+        let conditions = SystemFacts::of(&self.view.parameters).conditions;
+        (!conditions.is_empty()).then(|| format!("{CONDITIONS}: {conditions}"))
     }
 
     fn count(&self) -> String {
@@ -271,6 +284,7 @@ impl Card {
         };
         html! {
             (self.head(&parts::said(&self.heading)))
+            @if let Some(conditions) = self.conditions() { p { (parts::prose(&conditions)) } }
             @if !self.view.description.is_empty() { div.case { (markdown(&self.view.description)) } }
             div.standing { (self.tally()) }
             @for (decision, label) in [(Decision::Approve, "For"), (Decision::Reject, "Against"), (Decision::Abstain, "Abstained")] {
@@ -372,6 +386,7 @@ impl Card {
             format!("{}{}", self.verdict(), self.effect),
         ];
         lines.extend(self.changes.iter().map(ToString::to_string));
+        lines.extend(self.conditions());
         lines.extend(self.consequences.iter().cloned());
         lines.extend(self.why().map(|why| format!("Why: {why}")));
         lines.push(match summary.ended_at {

@@ -61,18 +61,17 @@ pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> 
         div.columns {
             div {
                 @if !case.0.is_empty() { div.card { h3.label { "The proposal" } (case) } }
-                div.card { (votes(view, &extras.ballots, links)) }
+                @if view.votes.iter().any(|vote| has_row(vote, links)) { div.card { (votes(view, &extras.ballots, links)) } }
             }
-            div {
+            div.card.verdict {
+                h3.label { "Where it stands" }
+                (tally(view, extras.needed))
                 (extras.ballot)
-                div.card {
-                    h3.label { "Where it stands" }
-                    (tally(view, extras.needed))
-                    @match &view.ended {
-                        Some(end) => (ended(end, links)),
-                        None => (open(view, extras.outlook.as_deref())),
-                    }
+                @match &view.ended {
+                    Some(end) => (ended(end, links)),
+                    None => (open(view, extras.outlook.as_deref())),
                 }
+                (absent(view, links))
             }
         }
         details.more {
@@ -195,8 +194,25 @@ fn ended(end: &ProposalEnd, links: LinkStyle) -> Markup {
     }
 }
 
+/// A served page names absent voters after the ballot, so that nobody has to scroll past them on a phone.
+fn has_row(vote: &MemberVote, links: LinkStyle) -> bool {
+    vote.decision.is_some() || vote.remark.is_some() || links == LinkStyle::Anchors
+}
+
+fn absent(view: &ProposalView, links: LinkStyle) -> Markup {
+    let absent = Vec::from_iter(view.votes.iter().filter(|vote| !has_row(vote, links)));
+    html! {
+        @if !absent.is_empty() {
+            details.more #absent {
+                summary { "Not voted: " (absent.len()) }
+                ul.plain { @for vote in absent { li { (parts::node(&vote.voter, links)) ", weight " (vote.weight) } } }
+            }
+        }
+    }
+}
+
 fn votes(view: &ProposalView, ballots: &[Ballot], links: LinkStyle) -> Markup {
-    let mut votes = Vec::from_iter(&view.votes);
+    let mut votes = Vec::from_iter(view.votes.iter().filter(|vote| has_row(vote, links)));
     votes.sort_by_key(|vote| objections_first(vote.decision));
     html! {
         h3.label { "What members said" }

@@ -36,7 +36,7 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
         });
     // Keys and identifiers that a page has filled in are not for people to read.
     let is_prefilled = |field: &FormField| match field.name {
-        "key" | "parent" | "replaces" => is_filled(field),
+        "key" | "parent" | "replaces" | "grant" => is_filled(field),
         "subject" => form.value("subject").starts_with("urn:"),
         _ => false,
     };
@@ -123,7 +123,7 @@ fn input(
         ..
     } = *field;
     let value = form.value(name);
-    let capitals = ["title", "description", "purpose", "owner"]
+    let capitals = ["title", "description", "purpose", "owner", "conditions"]
         .contains(&name)
         .then_some("sentences");
     html! {
@@ -152,7 +152,7 @@ fn checkbox(row: &Row<'_>, field: &str, label: &str) -> Markup {
     html! { label { input type="checkbox" name=(row.name(field)) checked[!row.value(field).is_empty()]; " " (label) " " } }
 }
 
-fn citation(row: &Row<'_>) -> Markup {
+pub(super) fn citation(row: &Row<'_>) -> Markup {
     html! {
         fieldset.row.cite {
             legend { "File " (row.number) }

@@ -38,7 +38,7 @@ pub(super) fn time(at: Timestamp) -> Markup {
     html! { time datetime=(at) { (text::time(at)) } }
 }
 
-/// An instant with its zone, which a script changes to the reader's.
+/// An instant with its zone. A script adds the reader's own time as a tooltip.
 pub fn utc(at: Timestamp) -> Markup {
     html! { time.utc datetime=(at) { (text::time(at)) " UTC" } }
 }

@@ -7,8 +7,8 @@ use super::signing::{ServerSigner, Signing};
 use super::{decision, inputs, parts};
 use crate::SettledState;
 use crate::forms::{ProposalForm, invitation};
-use crate::model::facts::SystemFacts;
-use crate::model::register::approved_facts;
+use crate::model::facts::{SystemFacts, system_name};
+use crate::model::register::earlier_facts;
 use crate::wording::consequences;
 use crate::wording::names::Names;
 use crate::wording::words;
@@ -23,11 +23,34 @@ use althing::{Command, NodeId, Proposal, ProposalId, ProposalKind, Statement};
 /// All kinds of proposals, to choose one.
 #[must_use]
 pub fn kinds() -> Markup {
+    const USUAL: [ProposalKind; 2] = [ProposalKind::AuthorizeModel, ProposalKind::AuthorizeAgent];
+    let link =
+        |kind: ProposalKind| html! { a href={ "/propose?kind=" (kind) } { (invitation(kind)) } };
+
     html! {
-        ul.due {
-            @for kind in ProposalKind::ALL {
-                li { a href={ "/propose?kind=" (kind) } { (invitation(*kind)) } }
+        div.cards.wide #usual {
+            article {
+                h3 { "Approve a use" }
+                p { "Say what a model or agent may be used for, and who is responsible for it." }
+                p.propose {
+                    @for kind in USUAL { (link(kind)) }
+                    a href="/requests" { "Let a team send its request" }
+                }
             }
+            article {
+                h3 { "Review a use" }
+                p { "Continue it, limit it or revoke it." }
+                p.propose { a href="/authorizations?sort=review" { "Choose the use" } }
+            }
+            article {
+                h3 { "Stop a system" }
+                p { "Freeze it for three days, while the board decides what to do." }
+                p.propose { a.stop href="/stop" { "Choose the system" } }
+            }
+        }
+        details.more.wide {
+            summary { "Members, the policy and other proposals" }
+            ul.due { @for kind in ProposalKind::ALL.iter().filter(|kind| !USUAL.contains(kind)) { li { (link(*kind)) } } }
         }
     }
 }
@@ -134,7 +157,7 @@ pub fn describe(
     let facts = SystemFacts::of(&draft.parameters);
     let changes = draft.action.grants().map(|(kind, terms)| {
         names.propose(terms.subject.as_str(), &facts.name);
-        approved_facts(state, kind, &terms.subject, None).replaced_by(&facts)
+        earlier_facts(state, kind, terms, &facts.name, None).replaced_by(&facts)
     });
     let terms = std::mem::take(&mut preview.sentence);
     preview.changes = words::table_rows(&draft.action, preview.changes);
@@ -166,10 +189,10 @@ impl CheckedDraft {
         signing.propose(draft);
         let (preview, case) = describe(state, names, draft);
         let rules = state.constitution.rules(&state.policy, &draft.action);
-        let same = state
-            .proposals
-            .open()
-            .find(|it| it.content.action == draft.action);
+        let same = state.proposals.open().find(|it| {
+            it.content.action == draft.action
+                && system_name(&it.content.parameters) == system_name(&draft.parameters)
+        });
         Ok(Self {
             preview,
             needs: rules.iter().map(ToString::to_string).collect(),

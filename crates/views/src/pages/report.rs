@@ -8,15 +8,17 @@ use super::card::Card;
 use super::table::{COLUMNS, sort, table};
 use crate::SettledState;
 use crate::model::integrity::Integrity;
-use crate::model::inventory::{System, systems};
+use crate::model::inventory::{System, by_use};
 use crate::model::outcome::Outcome;
-use crate::model::review::would_continue;
+use crate::model::review::has_failed;
+use crate::model::switch_off::{StoppedUse, met_running_work};
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE};
 use crate::text::{escaped, plural, time};
 use crate::uses::{ChartDay, by_reason, date, denied_of, sum};
 use crate::wording::members;
 use crate::wording::names::Names;
+use crate::wording::owners;
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{GroupOutcome, duration};
 use althing::records::{UseCounts, day_before};
@@ -116,7 +118,7 @@ impl Report<'_> {
         let mut decided: Vec<Decided<'_>> =
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
         decided.sort_by_key(|(at, _)| *at);
-        let mut systems = systems(self.authorizer, self.uses.as_ref(), last, None);
+        let mut systems = by_use(self.authorizer, &self.names, self.uses.as_ref(), last, None);
         sort(state, &mut systems, "name", false);
         let settled = SettledState::of(self.authorizer);
         let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
@@ -132,7 +134,7 @@ impl Report<'_> {
                 h3 { "Members" }
                 (self.members(&decided))
                 h3 { "Inventory on " (date(last)) }
-                (table(&self.names, &systems, &headings, false))
+                (table(state, &self.names, &systems, &headings, false))
                 h3 { "Decisions" }
                 @if decided.is_empty() { p { "None in this period." } } @else {
                     div.cards { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal).complete()) } } }
@@ -166,24 +168,18 @@ impl Report<'_> {
         let outcomes = decided
             .iter()
             .map(|(_, proposal)| Outcome::of(proposal).name());
-        let is_overdue = |system: &&System<'_>| {
-            let review = &system.approved.review_date;
-            !system.grants.is_empty() && !review.is_empty() && *review < date(last)
-        };
-        let failed = decided.iter().filter_map(|(_, proposal)| {
-            let (_, terms) = proposal.content.action.grants()?;
-            let has_failed = Outcome::of(proposal) == Outcome::Rejected
-                && would_continue(self.authorizer.state(), proposal);
-            has_failed.then(|| self.names.system(terms.subject.as_str()))
-        });
-        let failed = Vec::from_iter(failed);
+        let failed = decided
+            .iter()
+            .filter(|(_, vote)| has_failed(self.authorizer.state(), vote));
+        let failed = Vec::from_iter(failed.map(|(_, vote)| self.names.vote(vote)));
+        let is_shared = systems.iter().any(|row| row.is_one_of_several);
         html! {
             dl.facts #summary {
-                dt { "Systems" } dd { (counted(statuses)) }
+                dt { (if is_shared { "Uses" } else { "Systems" }) } dd { (counted(statuses)) }
                 dt { "Decisions" } dd { (counted(outcomes)) }
                 dt { "Stops" } dd { (counted(stops)) }
                 dt { "Reviews failed" } dd { (failed.len()) @if !failed.is_empty() { ": " (parts::said(&failed.join(", "))) } }
-                dt { "Reviews overdue" } dd { (systems.iter().filter(is_overdue).count()) }
+                dt { "Reviews overdue" } dd { (systems.iter().filter(|row| row.is_overdue(last)).count()) }
             }
         }
     }
@@ -264,7 +260,7 @@ impl Report<'_> {
             rows.push(html! {
                 tr {
                     th scope="row" {
-                        @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.system(&target.to_string()))) }
+                        @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.vote(proposal))) }
                         br; small { (cause) }
                         // Receipts and logs name the system by this.
                         details.terms { summary { "Identifier" } small { (target) } }
@@ -272,12 +268,29 @@ impl Report<'_> {
                     td { (time(proposal.opened_at)) }
                     td { (time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
-                    td { @if let Some(outcome) = self.outcomes.get(&proposal.id) { (escaped(&members::confirmations(&self.names, outcome))) } }
+                    td { (self.enforcement(proposal)) }
                     td { @if self.uses.is_some() { (denied) } @else { "not included" } }
                 }
             });
         }
         html! { @for row in rows { (row) } }
+    }
+
+    /// What machines have confirmed of a stop, and which of its uses none of them is known to enforce.
+    fn enforcement(&self, stop: &ProposalState) -> Markup {
+        let outcome = self.outcomes.get(&stop.id);
+        let stopped =
+            StoppedUse::all(&SettledState::of(self.authorizer), &self.names, stop).into_iter();
+        let by_hand = Vec::from_iter(
+            stopped.filter_map(|one| one.unless_enforced(outcome, self.uses.as_ref())),
+        );
+        let confirmed = outcome.filter(|outcome| by_hand.is_empty() || met_running_work(outcome));
+
+        html! {
+            @if let Some(outcome) = confirmed { (escaped(&members::confirmations(&self.names, outcome))) }
+            @for one in &by_hand { p { (escaped(&owners::unenforced(&self.names, one))) } }
+            @if !by_hand.is_empty() && self.uses.is_none() { p { "The records, which may say more, are not included." } }
+        }
     }
 
     /// The number of calls that this installation denied between two times.

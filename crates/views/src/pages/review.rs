@@ -15,7 +15,7 @@ pub fn page(state: &State, id: GrantId, grant: &Grant) -> Markup {
             "Today it is approved " (escaped(&words::limits(&grant.terms.scope))) ". "
             a href=(LinkStyle::Paths.grant(id)) { "See its use and history" } "."
         }
-        (decision::facts(&approved_facts(state, grant.kind, &grant.terms.subject, None)))
+        (decision::facts(&approved_facts(state, id)))
         h3.label { "What should the group decide?" }
         (choices(id))
         p.quiet { "Rejecting a review stops nothing. Only a limit or a revocation that passes does." }

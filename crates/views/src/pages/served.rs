@@ -92,7 +92,7 @@ pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> Strin
                     }
                 }
                 footer { p { @if let Some(ledger) = &shell.ledger { (ledger.entries) (if ledger.entries == 1 { " entry" } else { " entries" }) ", as of " (parts::utc(ledger.at)) ". " }
-                        "Served by althing " (env!("CARGO_PKG_VERSION")) ". Times without a zone are UTC. "
+                        "Served by althing " (env!("CARGO_PKG_VERSION")) ". All times are UTC. "
                     a href="/feed.atom" { "Feed" } ", " a href="/calendar.ics" { "calendar" } "." }
                     details {
                         summary { "For programs" }

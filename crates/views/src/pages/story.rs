@@ -25,7 +25,7 @@ const MOST: usize = 25;
 pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) -> String {
     let action = &event.proposal.content.action;
     let name = match system_of(action) {
-        Some(subject) => names.system(subject.as_str()),
+        Some(_) => names.vote(event.proposal),
         None => "everything".to_owned(),
     };
     match event.kind {
@@ -243,7 +243,7 @@ impl<'a> Story<'a> {
                             @match self.start_or_stop(event) {
                                 Some(DayStanding::Authorized) if event.is_past => " — it could run from then",
                                 Some(DayStanding::Authorized) => " — it may run from then",
-                                Some(_) if event.is_past => " — it stopped",
+                                Some(_) if event.is_past => " — it was no longer allowed",
                                 Some(_) => " — it stops",
                                 None => {},
                             }

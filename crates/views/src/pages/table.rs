@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 
+use crate::model::facts::CONDITIONS;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System, short_name, system_kind};
 use crate::model::subjects::subject_for;
@@ -9,6 +10,7 @@ use crate::pages::parts::{badge, said};
 use crate::pages::{LinkStyle, links};
 use crate::uses::date;
 use crate::wording::names::Names;
+use crate::wording::words;
 use althing::{State, Subject};
 
 /// The columns: the value of `sort`, and the heading.
@@ -22,6 +24,9 @@ pub const COLUMNS: [(&str, &str); 8] = [
     ("review", "Review date"),
     ("used", "Last use"),
 ];
+
+/// The grants that a row lists, if it links to a page with all of them.
+const GRANTS: usize = 3;
 
 /// Common risk classes, the most severe first. Others sort after them.
 const RISKS: [&str; 8] = [
@@ -73,18 +78,24 @@ pub fn status(status: Status) -> Markup {
 }
 
 /// The table. With `links`, rows lead to their systems, and long texts are cut short.
-pub fn table(names: &Names<'_>, systems: &[System<'_>], headings: &Markup, links: bool) -> Markup {
+pub fn table(
+    state: &State,
+    names: &Names<'_>,
+    systems: &[System<'_>],
+    headings: &Markup,
+    links: bool,
+) -> Markup {
     html! {
         div.scroll tabindex="0" role="group" aria-label="Inventory" {
             table.inventory {
                 thead { tr { (headings) @if links { th scope="col" { span.unseen { "Action" } } } } }
-                tbody { @for system in systems { (row(names, system, links)) } }
+                tbody { @for system in systems { (row(state, names, system, links)) } }
             }
         }
     }
 }
 
-fn row(names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
+fn row(state: &State, names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
     let text = |text: &str| {
         let line = text.replace('\n', " ");
         match line.char_indices().nth(120).filter(|_| has_links) {
@@ -92,6 +103,7 @@ fn row(names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
             None => said(&line),
         }
     };
+    let most = if has_links { GRANTS } else { usize::MAX };
     let fact = |label: &str, field: fn(&SystemFacts) -> &String| {
         let (approved, proposed) = (field(&system.approved), field(&system.proposed));
         html! {
@@ -105,7 +117,7 @@ fn row(names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
         tr {
             th scope="row" {
                 @if has_links && system.id.parse::<Subject>().is_ok() {
-                    a href=(LinkStyle::Paths.uses(system.kind, system.id)) { (text(system.name())) }
+                    a href=(link(system)) { (text(system.name())) }
                 } @else { (text(system.name())) }
                 small {
                     (system_kind(system.kind))
@@ -115,10 +127,20 @@ fn row(names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
             (fact("Owner", |facts| &facts.owner))
             (fact("Purpose", |facts| &facts.purpose))
             (fact("Risk", |facts| &facts.risk))
-            td { (status(system.status)) }
+            td.terms-of-use {
+                (statuses(system))
+                @for grant in system.live(state).take(most) {
+                    small {
+                        " " (text(&words::limits(&grant.terms.scope)))
+                        @match grant.expires_at { Some(end) => { ", until " (date(end)) }, None => ", no end date" }
+                    }
+                }
+                @if system.grants.len() > most { small { " and " (system.grants.len() - most) " more" } }
+                @if !system.approved.conditions.is_empty() { small { " " (CONDITIONS) ": " (text(&system.approved.conditions)) } }
+            }
             td data-label="Approved by" { @if system.decision.is_some() { (text(&Vec::from_iter(system.approving().map(|node| names.person(node))).join(", "))) } }
             (fact("Review", |facts| &facts.review_date))
-            td data-label="Last use" { @if let Some(day) = system.last_use { time { (date(day)) } } }
+            td data-label="Last use" { @if let Some(day) = system.last_use { time { (date(day)) } @if system.is_one_of_several { small { " in any use" } } } }
             @if has_links {
                 td {
                     @if system.status.can_be_stopped() {
@@ -127,5 +149,20 @@ fn row(names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
                 }
             }
         }
+    }
+}
+
+/// A row's status, and what is wrong with its review.
+pub(crate) fn statuses(system: &System<'_>) -> Markup {
+    html! {
+        (status(system.status))
+        @if let Some(problem) = system.review_problem { " " (badge("bad", problem.name())) }
+    }
+}
+
+fn link(system: &System<'_>) -> String {
+    match system.decision {
+        Some(decision) if system.is_one_of_several => LinkStyle::Paths.grant(decision.id),
+        _ => LinkStyle::Paths.uses(system.kind, system.id),
     }
 }

@@ -192,6 +192,8 @@ fn the_inventory_file_calls_a_lapsed_vote_rejected_unless_asked() {
         grants: Vec::new(),
         decision: None,
         last_use: None,
+        is_one_of_several: false,
+        review_problem: None,
     };
     let (group, systems) = (TestGroup::default(), [system]);
     for (tells_lapsed, expected) in [(false, ",rejected,"), (true, ",lapsed,")] {

@@ -11,6 +11,7 @@ mod pages;
 mod proposals;
 mod shapes;
 mod status;
+mod system_uses;
 mod timeline;
 
 use althing::rules::statements::Proposal;

@@ -3,6 +3,7 @@
 use super::consequences::covers;
 use super::names::Names;
 use super::words::{self, listed, moment};
+use crate::model::inventory::short_name;
 use althing::authorization::{DenialCause, LocalDenial, Period};
 use althing::plan::{Consequences, GrantChange};
 use althing::rules::grants::CheckReason;
@@ -28,7 +29,28 @@ fn takes_over(new: &GrantChange, old: &GrantChange, at: Timestamp) -> bool {
 }
 
 fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
-    let system = names.system(change.terms.subject.as_str());
+    let subject = &change.terms.subject;
+    let own = change
+        .grant
+        .or(change.terms.replaces.first().copied())
+        .filter(|id| {
+            names
+                .use_of_grant(*id)
+                .is_some_and(|own| own.subject == *subject)
+        });
+    let system = match own {
+        Some(grant) => names.grant(grant),
+        None if names
+            .uses(change.kind, subject)
+            .all()
+            .iter()
+            .all(|known| known.facts.name.is_empty()) =>
+        {
+            names.system(subject.as_str())
+        }
+        // The terms alone don't say whether this is another use, so it must not get the name of the first.
+        None => short_name(subject.as_str()).to_owned(),
+    };
     match change.terms.scope.is_unrestricted() {
         true => system,
         false => format!("{system} {}", words::limits(&change.terms.scope)),

@@ -1,5 +1,7 @@
 //! What a vote does beyond what its terms say: what stops if it passes, and what stays if it does not.
 
+use serde_json::{Map, Value};
+
 use super::names::Names;
 use super::words::{self, ARTIFACT, moment};
 use super::{changes, warnings};
@@ -35,7 +37,13 @@ pub fn all(
     let found = Consequences::of_vote(state, proposal, local, now);
     let mut sentences = worded(state, names, action, &found, now);
     sentences.extend(of_the_past(state, names, action));
-    sentences.push(of_rejecting(state, names, action, now));
+    sentences.push(of_rejecting(
+        state,
+        names,
+        action,
+        &proposal.content.parameters,
+        now,
+    ));
     sentences
 }
 
@@ -82,9 +90,7 @@ pub(super) fn worded(
     let mut sentences = changes::warnings(state, names, action, found);
     if let Some((_, terms)) = action.grants() {
         sentences.extend(warnings::revoked_weights(state, names, terms));
-        if !approvals(state, action, now).is_empty() {
-            sentences.extend(warnings::failed_review(state, names, terms));
-        }
+        sentences.extend(warnings::failed_review(state, names, action, now));
     }
     sentences
 }
@@ -116,7 +122,7 @@ pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief
 
     let system = match action.subject().unwrap_or_default().as_str() {
         "*" => "everything".to_owned(),
-        subject => names.system(subject),
+        _ => names.grant(vote.proposal),
     };
     let decision = format!(
         "The group {verb} {system} on {} ({})",
@@ -130,9 +136,15 @@ pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief
 }
 
 /// What Reject will do, for the ballot of an open vote.
-pub fn of_rejecting(state: &State, names: &Names<'_>, action: &Action, now: Timestamp) -> String {
-    let unchanged = unchanged(state, names, action, now);
-    if action.grants().is_some() && !approvals(state, action, now).is_empty() {
+pub fn of_rejecting(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    parameters: &Map<String, Value>,
+    now: Timestamp,
+) -> String {
+    let unchanged = unchanged(state, names, action, parameters, now);
+    if action.grants().is_some() && !approvals(state, names, action, parameters, now).is_empty() {
         return format!(
             "Reject does not stop it: {unchanged} To stop it now, propose to revoke it."
         );
@@ -152,19 +164,26 @@ pub fn of_failure(
         return None;
     }
     let ended_at = proposal.ended.as_ref()?.at;
-    let has_outlived_it = approvals(state, action, now)
+    let parameters = &proposal.content.parameters;
+    let has_outlived_it = approvals(state, names, action, parameters, now)
         .iter()
         .any(|grant| grant.granted_at <= ended_at);
     has_outlived_it.then(|| {
         format!(
             "This vote stopped nothing: {}",
-            unchanged(state, names, action, now)
+            unchanged(state, names, action, parameters, now)
         )
     })
 }
 
-/// The live grants of the system that an action grants or revokes, the newest first.
-fn approvals<'a>(state: &'a State, action: &Action, now: Timestamp) -> Vec<&'a Grant> {
+/// The live grants of the use or system that an action grants or revokes, the newest first.
+fn approvals<'a>(
+    state: &'a State,
+    names: &Names<'_>,
+    action: &Action,
+    parameters: &Map<String, Value>,
+    now: Timestamp,
+) -> Vec<&'a Grant> {
     let (kind, subject) = match (action.grants(), action.revokes()) {
         (Some((kind, terms)), _) => (kind, &terms.subject),
         (_, Some((kind, terms))) => (kind, &terms.subject),
@@ -172,14 +191,28 @@ fn approvals<'a>(state: &'a State, action: &Action, now: Timestamp) -> Vec<&'a G
     };
     let standings = Standings::of(state);
     let live = standings.live_grants(kind, subject, now.max(state.now));
+    let is_whole = action
+        .revokes()
+        .is_some_and(|(_, terms)| terms.grant_id.is_none());
+    let own = names
+        .use_of(action, parameters, None)
+        .map(|own| own.grants)
+        .unwrap_or_default();
     live.rev()
+        .filter(|grant| is_whole || own.contains(&grant.id))
         .filter_map(|grant| state.grants.get(grant.id))
         .collect()
 }
 
 /// How things stay without the action.
-fn unchanged(state: &State, names: &Names<'_>, action: &Action, now: Timestamp) -> String {
-    if let Some((newest, older)) = approvals(state, action, now).split_first() {
+fn unchanged(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    parameters: &Map<String, Value>,
+    now: Timestamp,
+) -> String {
+    if let Some((newest, older)) = approvals(state, names, action, parameters, now).split_first() {
         let end = match newest.expires_at {
             Some(end) => format!("until {}", moment(end)),
             None => "with no end date".to_owned(),
@@ -191,16 +224,16 @@ fn unchanged(state: &State, names: &Names<'_>, action: &Action, now: Timestamp) 
                 crate::text::plural(count, "other approval")
             ),
         };
-        let system = names.system(newest.terms.subject.as_str());
+        let system = names.action(action, parameters, None);
         return format!(
             "{system} stays approved {}, {end}{others}.",
             words::limits(&newest.terms.scope)
         );
     }
-    if let Some((_, terms)) = action.grants() {
+    if action.grants().is_some() {
         return format!(
             "{} gets no approval from this vote.",
-            names.system(terms.subject.as_str())
+            names.action(action, parameters, None)
         );
     }
 

@@ -2,10 +2,12 @@
 
 #![allow(clippy::disallowed_types, reason = "the names are only looked up")]
 
+mod uses;
+
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
-use std::sync::OnceLock;
+use std::sync::{Arc, Mutex, OnceLock};
 
 use percent_encoding::percent_decode_str;
 use unicode_normalization::UnicodeNormalization as _;
@@ -13,7 +15,9 @@ use unicode_normalization::UnicodeNormalization as _;
 use crate::input;
 use crate::model::facts::{SYSTEM, member_name, system_name};
 use crate::model::inventory::short_name;
+use crate::model::standing::KINDS;
 use crate::model::subjects::subject_for;
+use crate::model::system_uses::Uses;
 use althing::plan::outgrown::offered_key;
 use althing::rules::action::FreezeTarget;
 use althing::values::label::Name;
@@ -119,6 +123,8 @@ pub struct Names<'a> {
     state: &'a State,
     /// Collected on first use, since many pages name no system.
     systems: OnceLock<Systems>,
+    /// Derived once for each subject, since a list can name a thousand uses of one model.
+    uses: Mutex<BTreeMap<(GrantKind, Subject), Arc<Uses>>>,
     people: BTreeMap<NodeId, String>,
     /// The fingerprints of keys that no longer stand for the person who was invited.
     cancelled_keys: BTreeSet<Digest>,
@@ -161,6 +167,8 @@ impl Systems {
 }
 
 /// A system's latest name. A mere proposal can't rename a system that the group has approved.
+///
+/// A system with several uses has no name but its identifier, so that none of them passes for the whole.
 fn given_name<'a>(state: &'a State, subject: &Subject) -> Option<&'a str> {
     let mut kinds = GrantKind::ALL.iter();
     let is_approved = kinds.any(|kind| !state.grants.of(*kind, subject).is_empty());
@@ -170,7 +178,15 @@ fn given_name<'a>(state: &'a State, subject: &Subject) -> Option<&'a str> {
             && (proposal.status == ProposalStatus::Passed || !is_approved)
     });
     let names = counting.filter_map(|proposal| system_name(&proposal.content.parameters));
-    names.last()
+    let names = Vec::from_iter(names);
+    if names.len() > 1
+        && KINDS
+            .iter()
+            .any(|kind| Uses::of(state, *kind, subject).are_several())
+    {
+        return None;
+    }
+    names.last().copied()
 }
 
 /// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
@@ -229,6 +245,7 @@ impl<'a> Names<'a> {
         Self {
             state,
             systems: OnceLock::new(),
+            uses: Mutex::default(),
             people: people.collect(),
             cancelled_keys: BTreeSet::new(),
         }

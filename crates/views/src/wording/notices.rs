@@ -146,7 +146,7 @@ impl<'a> Notifier<'a> {
                 .any(|(_, outcome)| outcome == Outcome::Passed)
     }
 
-    /// The votes on the same system that have ended since an event.
+    /// The votes on the same use, or on its whole system, that have ended since an event.
     fn votes_after(&self, event: &Event<'_>) -> impl Iterator<Item = (&'a ProposalState, Outcome)> {
         let system = system_of(&event.proposal.content.action);
         let start = self
@@ -159,7 +159,11 @@ impl<'a> Notifier<'a> {
                 let action = &later.proposal.content.action;
                 let is_same = action.matter() != Matter::Order && system_of(action) == system;
                 match later.kind {
-                    EventKind::VoteEnds(outcome) if later.is_past && is_same => {
+                    EventKind::VoteEnds(outcome)
+                        if later.is_past
+                            && is_same
+                            && self.share_a_use(event.proposal, later.proposal) =>
+                    {
                         Some((later.proposal, outcome))
                     }
                     _ => None,
@@ -167,15 +171,27 @@ impl<'a> Notifier<'a> {
             })
     }
 
-    fn offer_revocation(&self, notice: &mut Notice, subject: &Subject) {
+    /// Of two votes on one system: whether they are about the same use, or one is about all of them.
+    fn share_a_use(&self, one: &ProposalState, other: &ProposalState) -> bool {
+        let [first, second] = [one, other].map(|vote| match self.names.use_of_vote(vote) {
+            Some(found) => Some(found.id),
+            None => vote.content.action.grants().map(|_| vote.id),
+        });
+        first.is_none() || second.is_none() || first == second
+    }
+
+    fn offer_revocation(&self, notice: &mut Notice, cause: &ProposalState) {
+        let subject = system_of(&cause.content.action);
         let mut open = self.state.proposals.open();
         let revocation = open.find(|vote| {
             let revoked = vote.content.action.revokes();
-            revoked.is_some_and(|(_, terms)| terms.subject == *subject)
+            revoked.is_some_and(|(_, terms)| Some(&terms.subject) == subject)
+                && self.share_a_use(cause, vote)
         });
         if let Some(vote) = revocation {
             notice.offer("Vote on the revocation", LinkStyle::Paths.proposal(vote.id));
-        } else if let Some(form) = review::revocation(self.state, subject, self.now) {
+        } else if let Some(form) = review::revocation_after(self.state, self.names, cause, self.now)
+        {
             notice.offer("Propose to revoke", form.link());
         }
     }

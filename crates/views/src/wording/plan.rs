@@ -159,8 +159,13 @@ impl WordedPlan {
         let is_first_grant =
             found.unchanged.is_empty() && found.changes.iter().all(|change| change.grant.is_none());
         if step.decision() == Some(Decision::Reject) && !is_first_grant {
-            self.warnings
-                .push(consequences::of_rejecting(state, names, action, now));
+            let vote = step
+                .vote
+                .as_ref()
+                .and_then(|vote| state.proposals.get(vote.proposal));
+            self.warnings.extend(vote.map(|vote| {
+                consequences::of_rejecting(state, names, action, &vote.content.parameters, now)
+            }));
         }
 
         if let Some((_, terms)) = action.grants() {

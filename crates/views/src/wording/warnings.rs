@@ -117,12 +117,16 @@ fn escaped_revocation(state: &State, terms: &GrantTerms) -> Option<String> {
 pub(super) fn failed_review(
     state: &State,
     names: &Names<'_>,
-    terms: &GrantTerms,
+    action: &Action,
+    now: Timestamp,
 ) -> Option<String> {
-    let review = review::last_failure(state, &terms.subject)?;
+    state.proposals.rejected_about(&action.subject()?).next()?;
+    let reviewed = names.use_of(action, &serde_json::Map::new(), None)?;
+    review::newest_live(state, &reviewed, now)?;
+    let review = review::last_failure(state, &reviewed, Timestamp::MAX)?;
     Some(format!(
         "{} failed its review on {}, in decision {}. A new review date or new terms end the warning about that.",
-        names.system(terms.subject.as_str()),
+        names.vote(review),
         words::day(review.ended.as_ref()?.at),
         review.id.short()
     ))

@@ -4,6 +4,7 @@ use serde_json::{Map, Value};
 
 use super::members;
 use super::names::Names;
+use super::shared_model;
 use crate::model::facts::member_name;
 use crate::model::inventory::short_name;
 use crate::model::register::{changed_facts, keeps_terms};
@@ -155,8 +156,8 @@ fn described(
     vote: Option<&ProposalState>,
 ) -> String {
     if let Some((kind, terms)) = action.grants() {
-        let holder = |id| Some(names.system(state.grants.get(id)?.terms.subject.as_str()));
-        let mut text = granted(names, kind, terms);
+        let holder = |id| state.grants.get(id).map(|_| names.grant(id));
+        let mut text = granted(&names.action(action, parameters, vote), kind, terms);
         if let Action::Delegation { parent, .. } = action {
             text += &format!(" It acts for {}.", holder(*parent).unwrap_or_default());
         }
@@ -166,10 +167,19 @@ fn described(
         for replaced in terms.replaces.iter().filter_map(|id| holder(*id)) {
             text += &format!(" This replaces an earlier approval of {replaced}.");
         }
+        text.extend(shared_model::overlap(
+            state, names, action, parameters, vote,
+        ));
         return text;
     }
     if let Some((kind, terms)) = action.revokes() {
-        return revoked(state, names, kind, terms);
+        let others = match terms.grant_id {
+            Some(_) => {
+                shared_model::overlap(state, names, action, parameters, vote).unwrap_or_default()
+            }
+            None => shared_model::every_use(state, names, &terms.subject, vote),
+        };
+        return revoked(state, names, kind, terms) + &others;
     }
 
     let is_over = vote.is_some_and(|vote| vote.ended.is_some());
@@ -178,11 +188,15 @@ fn described(
             target,
             duration_seconds,
         } => {
-            let name = match target {
-                FreezeTarget::Everything => "all models and agents".to_owned(),
-                FreezeTarget::Subject(subject) => names.system(subject.as_str()),
-            };
-            format!("Freeze {name} for {}.", duration(*duration_seconds))
+            let length = duration(*duration_seconds);
+            match target {
+                FreezeTarget::Everything => format!("Freeze all models and agents for {length}."),
+                FreezeTarget::Subject(subject) => format!(
+                    "Freeze {} for {length}.{}",
+                    names.system(subject.as_str()),
+                    shared_model::every_use(state, names, subject, vote)
+                ),
+            }
         }
         Action::LiftFreeze { target } => format!("Lift the freeze on {}.", names.target(target)),
         Action::AddNode(new) => {
@@ -229,13 +243,13 @@ fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &Revocation
     match state.grants.get(id) {
         Some(grant) => format!(
             "Revoke only this approval: {}",
-            granted(names, grant.kind, &grant.terms)
+            granted(&names.grant(id), grant.kind, &grant.terms)
         ),
         None => format!("Revoke the approval {id} of {name}."),
     }
 }
 
-fn granted(names: &Names<'_>, kind: GrantKind, terms: &GrantTerms) -> String {
+fn granted(name: &str, kind: GrantKind, terms: &GrantTerms) -> String {
     let id = terms.subject.as_str();
     let (noun, verb) = match kind {
         GrantKind::Model => ("model", "run"),
@@ -243,11 +257,7 @@ fn granted(names: &Names<'_>, kind: GrantKind, terms: &GrantTerms) -> String {
     };
     // A model grant for an agent's identifier must not pass for the model of that name.
     let is_misfiled = short_name(id) != id && !id.starts_with(&format!("urn:{noun}:"));
-    let name = if is_misfiled {
-        id.to_owned()
-    } else {
-        names.system(id)
-    };
+    let name = if is_misfiled { id } else { name };
     let mut text = format!("The {noun} {name} may {verb} {}", limits(&terms.scope));
     if let Some(start) = terms.not_before {
         text += &format!(", from {}", moment(start));

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{DailyUses, Details, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
 use crate::records::store::disk;
-use crate::records::{Enforcement, Retraction, StoredRecord};
+use crate::records::{Enforcement, RecordEvent, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
 use crate::storage::LedgerFiles;
 use crate::values::digest::Digest;
@@ -32,6 +32,7 @@ struct Saved {
     /// Earlier releases count these calls as violations. Their files lack this field, and so are ignored.
     set_aside: Vec<(GrantKind, String, BTreeMap<Timestamp, SetAside>)>,
     retractions: Vec<Retraction>,
+    switch_offs: Vec<RecordEvent>,
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
 }
 
@@ -57,6 +58,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
             .map(|(kind, name, days)| (UsedName { kind, name }, days))
             .collect(),
         retractions: saved.retractions,
+        switch_offs: saved.switch_offs,
         refused_batches: saved.refused_batches,
         next: saved.last + 1,
         saved: saved.last + 1,
@@ -75,6 +77,7 @@ pub(super) fn save(
         enforcement,
         set_aside,
         retractions,
+        switch_offs,
         refused_batches,
         next,
         ..
@@ -96,6 +99,7 @@ pub(super) fn save(
             .map(|(used, days)| (used.kind, used.name, days))
             .collect(),
         retractions,
+        switch_offs,
         refused_batches,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()

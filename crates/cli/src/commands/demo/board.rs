@@ -9,6 +9,7 @@ use clap::Parser as _;
 use serde::Serialize;
 use serde_json::json;
 
+use super::live::Live;
 use crate::args::CliArgs;
 use crate::commands::planning::sign_unasked;
 use crate::error::CliError;
@@ -71,6 +72,8 @@ const EVALUATION: &str =
 #[derive(Serialize)]
 struct BoardReport {
     url: String,
+    /// The process that the visitor's vote stops.
+    process: u32,
 }
 
 impl CommandReport for BoardReport {
@@ -78,7 +81,10 @@ impl CommandReport for BoardReport {
 
     fn text(&self) -> String {
         format!(
-            "You sit on a made-up hospital's AI board, and your vote decides. Open:\n\n  {}\n\nPress Ctrl-C to stop.\n",
+            "You sit on a made-up hospital's AI board. A stand-in for its chest X-ray reader is running as process {}.\n\
+             Two members want to revoke it, and your vote decides. Vote, see it stop, and download the proof:\n\n  {}\n\n\
+             Press Ctrl-C to end the demo.\n",
+            self.process,
             bold(&self.url)
         )
     }
@@ -107,7 +113,10 @@ pub(super) fn serve(
     board.decide_history()?;
     board.record_use()?;
 
-    let session = board.session(0)?;
+    // From here on the clock runs, or the stop would seem to take as long as the visitor did.
+    let mut global = board.arguments(0, &["status"])?.global;
+    global.now = None;
+    let session = CliSession::new(&global)?;
     let (name, operator) = (
         "visitor".parse().map_err(failed)?,
         TokenBinding::default().with_operator(),
@@ -124,16 +133,45 @@ pub(super) fn serve(
         signer: Some(session.signer("visitor")?),
         ..ServerConfig::new(session.dir()?.to_owned())
     };
-    let open = |serving| Ok::<_, CliError>(session.builder().given_time(None).serve(serving)?);
-    althing_server::serve_node(config, Default::default(), open, |address| {
-        let url = format!(
-            "http://localhost:{}/login#token={}",
-            address.port(),
-            token.secret
-        );
-        output.report(&BoardReport { url });
-    })?;
-    Ok(ExitReason::Ok)
+    let open = |serving| Ok::<_, CliError>(session.builder().serve(serving)?);
+
+    // The other members can only join once the server answers, and it runs on this thread.
+    std::thread::scope(|scope| {
+        let (listening, address) = std::sync::mpsc::channel::<SocketAddr>();
+        let live = scope.spawn(move || {
+            let address = address.recv().map_err(std::io::Error::other)?;
+            let live = Live::start(
+                dir,
+                &format!("http://{address}"),
+                &MEMBERS[1..],
+                "chest-x-ray-reader",
+            );
+            match &live {
+                Ok(live) => output.report(&BoardReport {
+                    url: format!(
+                        "http://localhost:{}/login#token={}",
+                        address.port(),
+                        token.secret
+                    ),
+                    process: live.model,
+                }),
+                // Ends the server, so that the error is reported.
+                Err(_) => rustix::process::kill_process(
+                    rustix::process::getpid(),
+                    rustix::process::Signal::TERM,
+                )?,
+            }
+            live
+        });
+        althing_server::serve_node(config, Default::default(), open, move |address| {
+            // The receiver waits for nothing else, so it is there.
+            let _ = listening.send(address);
+        })?;
+        live.join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+            .map_err(failed)?;
+        Ok(ExitReason::Ok)
+    })
 }
 
 impl Board<'_> {
@@ -277,6 +315,18 @@ impl Board<'_> {
                 ("scope", "max_amount=500"),
             ],
             &PASSES[..1],
+        )?;
+        self.decide(
+            0,
+            (RevokeModel, "Chest X-ray reader"),
+            &[
+                ("title", "Stop the chest X-ray reader"),
+                (
+                    "description",
+                    "Since the new scanner came, it ranks collapsed lungs as routine.",
+                ),
+            ],
+            &PASSES[..2],
         )
     }
 

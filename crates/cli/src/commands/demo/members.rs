@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io::{self, BufRead as _, BufReader};
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use super::{DemoStage, off_script, set_private};
@@ -9,8 +10,8 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing_hosting::internal::EnforcementPoints;
 
-/// The host's server, which ends with the demo.
-pub(super) struct Host(Child);
+/// A member's server, which ends with the demo.
+pub(super) struct Host(pub(super) Child);
 
 impl Drop for Host {
     fn drop(&mut self) {
@@ -58,23 +59,10 @@ impl DemoStage<'_> {
         let url =
             url.ok_or_else(|| off_script(format!("the host's server did not start: {line}")))?;
         for name in names {
-            self.hand_over_machine_key(name).map_err(failed)?;
+            hand_over_machine_key(self.dir, name).map_err(failed)?;
             self.run(&at_member(name, &format!("join {url}")), ExitReason::Ok)?;
         }
         Ok(())
-    }
-
-    fn hand_over_machine_key(&self, name: &str) -> io::Result<()> {
-        let (from, to) = (
-            self.dir.join("keys/machines"),
-            self.dir.join(name).join("machines"),
-        );
-        fs::create_dir_all(&to)?;
-        set_private(&self.dir.join(name))?;
-        set_private(&to)?;
-        [format!("{name}.pem"), format!("{name}.pub.json")]
-            .iter()
-            .try_for_each(|file| fs::copy(from.join(file), to.join(file)).map(drop))
     }
 
     /// These members sync, and the host shows what the group has confirmed.
@@ -89,4 +77,14 @@ impl DemoStage<'_> {
             .iter()
             .try_for_each(|stop| self.say(&format!("   {}", stop.sentence)))
     }
+}
+
+pub(super) fn hand_over_machine_key(dir: &Path, name: &str) -> io::Result<()> {
+    let (from, to) = (dir.join("keys/machines"), dir.join(name).join("machines"));
+    fs::create_dir_all(&to)?;
+    set_private(&dir.join(name))?;
+    set_private(&to)?;
+    [format!("{name}.pem"), format!("{name}.pub.json")]
+        .iter()
+        .try_for_each(|file| fs::copy(from.join(file), to.join(file)).map(drop))
 }

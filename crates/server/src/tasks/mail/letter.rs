@@ -9,11 +9,13 @@ use althing::{NodeId, ProposalKind};
 use althing_views::SettledState;
 use althing_views::feeds;
 use althing_views::model::notices::{Notice, Topic, known, unsent};
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::pages::LinkStyle;
 use althing_views::pages::card::Card;
 use althing_views::status::StatusSection;
-use althing_views::text::escaped;
+use althing_views::text::{escaped, escaped_lines};
 use althing_views::wording::names::Names;
+use althing_views::wording::owners::{self, OwnerNews};
 use althing_views::wording::words::{day, moment};
 
 /// The items under one heading. *Today* leads to the rest.
@@ -30,6 +32,7 @@ pub(super) struct News<'a> {
     /// Conflicting signatures and unauthorized use.
     pub(super) findings: Vec<StatusSection>,
     pub(super) drafts: Vec<Draft>,
+    pub(super) unenforced: Vec<StoppedUse>,
 }
 
 #[derive(Clone, Copy)]
@@ -50,6 +53,25 @@ pub(super) struct Letter {
 }
 
 impl Letter {
+    /// What the owner of the use called `name` has not been sent yet.
+    pub(super) fn to_owner(name: &str, news: Vec<OwnerNews>, sent: &BTreeSet<String>) -> Self {
+        let mut letter = Self::default();
+        for item in news {
+            if !sent.contains(&item.key) {
+                if item.is_stop {
+                    letter.alarms = vec![format!("{name} must stop")];
+                }
+                // Indenting keeps anyone's line breaks from passing for lines of the letter.
+                letter.add(
+                    item.heading,
+                    escaped_lines(&item.text).join("\n    ") + "\n",
+                );
+            }
+            letter.keys.insert(item.key);
+        }
+        letter
+    }
+
     fn add(&mut self, heading: &'static str, text: String) {
         match self
             .sections
@@ -134,13 +156,36 @@ impl News<'_> {
             }
         }
         let is_new = |key: &String| sent.is_none_or(|sent| !sent.contains(key));
+        for stop in self.unenforced.iter().filter(|stop| stop.needs_attention()) {
+            let key = format!("switch-off:{} {}", stop.decision, stop.stopped.id);
+            if is_new(&key) {
+                let link = self.link(
+                    "When it is off, record that: ",
+                    &LinkStyle::Paths.proposal(stop.decision),
+                );
+                letter.alarms.push(format!(
+                    "{} may still be running",
+                    self.names.grant(stop.stopped.id)
+                ));
+                letter.add(
+                    "Somebody has to switch it off",
+                    escaped(&owners::unenforced(self.names, stop)) + "\n" + &link,
+                );
+            }
+            letter.keys.insert(key);
+        }
         for draft in self.drafts.iter().filter(|_| recipient.gets_drafts) {
-            let key = format!("draft:{}", draft.id);
+            // A team's corrections cause no more mail, and each has another page.
+            let (id, path) = match &draft.applicant {
+                Some(applicant) => (&applicant.request, "/requests".to_owned()),
+                None => (&draft.id, drafts::link(&draft.id)),
+            };
+            let key = format!("draft:{id}");
             if is_new(&key) {
                 let line = format!("“{}”, prepared by {}", draft.title, draft.prepared_by);
                 letter.add(
                     "Prepared for a member to sign",
-                    escaped(&line) + "\n" + &self.link("", &drafts::link(&draft.id)),
+                    escaped(&line) + "\n" + &self.link("", &path),
                 );
             }
             letter.keys.insert(key);
@@ -164,11 +209,12 @@ impl News<'_> {
 
     /// The words for the subject line, if a notice can't wait.
     fn alarm(&self, notice: &Notice) -> Option<String> {
+        let vote = self.state.proposals.get(notice.proposal_id)?;
         let name = match &notice.subject {
-            Some(subject) => self.names.system(subject.as_str()),
+            Some(_) => self.names.vote(vote),
             None => "everything".to_owned(),
         };
-        let action = &self.state.proposals.get(notice.proposal_id)?.content.action;
+        let action = &vote.content.action;
         match notice.topic {
             Topic::FreezeEnding => Some(format!("the freeze of {name} ends soon")),
             Topic::Vote | Topic::Reminder if action.kind() == ProposalKind::EmergencyFreeze => {

@@ -1,11 +1,18 @@
 
-// Served pages: times in the reader's zone, and the result of the last signature.
+// Served pages: readable times, a stop in progress, and the result of the last signature.
 (() => {
-  const zone = new Intl.DateTimeFormat("en-GB", { weekday: "short", year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", timeZoneName: "short" });
-  // A report keeps to UTC, in which its days are counted.
+  const style = { weekday: "short", year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", timeZoneName: "short" };
+  const utc = new Intl.DateTimeFormat("en-GB", { ...style, timeZone: "UTC" });
+  const local = new Intl.DateTimeFormat("en-GB", style);
+  // Sentences, dates and mail are in UTC, so a time in the reader's zone would seem to contradict them.
   for (const time of document.querySelector(".report") ? [] : document.querySelectorAll("time.utc")) {
-    time.title = time.textContent;
-    time.textContent = zone.format(new Date(time.dateTime));
+    time.title = local.format(new Date(time.dateTime));
+    time.textContent = utc.format(new Date(time.dateTime));
+  }
+
+  if (document.querySelector("[data-stopping]")) {
+    const reload = setTimeout(() => location.reload(), 1500);
+    for (const action of ["input", "submit"]) addEventListener(action, () => clearTimeout(reload));
   }
 
   for (const [item, tone, start] of [["recorded", "good", "In the ledger: "], ["kept", "plain", "Not in the ledger yet. "], ["failed", "bad", ""]]) {

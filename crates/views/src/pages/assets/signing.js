@@ -38,6 +38,7 @@
   });
 
   const frozenSubject = form.querySelector("[data-stop]")?.getAttribute("data-stop");
+  const withdrawn = form.querySelector("[data-withdraw]")?.getAttribute("data-withdraw");
 
   /**
    * The server says what to sign, so that a passkey has the same safeguards as every other key.
@@ -56,6 +57,7 @@
     const fields = new FormData(form);
     const rationale = String(fields.get("rationale") ?? "");
     if (frozenSubject) return plansFor(member, [{ freeze: { subject: frozenSubject, rationale } }]);
+    if (withdrawn) return plansFor(member, [{ withdraw: { proposal: withdrawn } }]);
     if (!proposals.length) return plansFor(member, chosenBallots());
 
     const approval = fields.has("approve") ? rationale : null;
@@ -89,6 +91,10 @@
     const commands = [];
     createdAt ||= timestamp(clock());
     for (const { content, approval, hash, after, decision, rationale } of drafts) {
+      if (withdrawn) {
+        commands.push({ withdraw: await signed("withdrawal", { ledger, proposal: withdrawn, proposer: member, withdrawn_at: createdAt }) });
+        continue;
+      }
       if (!content) {
         commands.push(await vote(hash, decision, rationale, after));
         continue;
@@ -152,7 +158,7 @@
     }
     const ids = [...new Set(answers.flatMap((answer) => answer.proposals).map((proposal) => proposal.proposal_id))];
     const operation = answers[0].recorded[0]?.operation;
-    const what = { vote_cast: "your vote.", proposal_created: "your proposal." }[String(operation)] ?? "what you signed.";
+    const what = { vote_cast: "your vote.", proposal_created: "your proposal.", proposal_withdrawn: "your withdrawal." }[String(operation)] ?? "what you signed.";
     const text = operation ? what : "what you signed was there already.";
     sessionStorage.setItem("recorded", [ids.length > 1 ? `your signature on ${ids.length} proposals.` : text, ...extras].join(" "));
     location.assign(home + (ids.length === 1 ? `/proposals/${ids[0]}` : "/proposals"));
@@ -167,7 +173,7 @@
   form.addEventListener("submit", (event) => {
     event.preventDefault();
     whileBusy(panel, async () => {
-      if (!source && !frozenSubject && !proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
+      if (!source && !frozenSubject && !withdrawn && !proposals.length && !chosenBallots().length) throw new Error("Choose a vote for at least one proposal.");
       // Neither the block nor the freeze waits for the other, or fails with it.
       const blocking = block && blockHere(block).catch((error) => {
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);

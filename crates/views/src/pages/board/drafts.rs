@@ -22,6 +22,8 @@ pub struct Draft<'a> {
     pub title: &'a str,
     pub prepared_by: &'a str,
     pub prepared_at: Timestamp,
+    /// The owner's mail address, if a team sent it.
+    pub address: Option<&'a str>,
 }
 
 /// A proposal that can be signed now.
@@ -72,6 +74,12 @@ pub fn page(
 
     html! {
         p #origin { (origin(draft)) " Nothing is proposed until a member signs it." }
+        @if let Some(address) = draft.address {
+            p.notice.open {
+                "This came through a team's link, and nobody on the board has checked it. Once it is signed, the members' questions and objections, "
+                "the decision and any stop go to " strong { (parts::said(address)) } ", if this server sends mail."
+            }
+        }
         div.wide {
             @if !refused.is_empty() {
                 details.more open[refused.len() <= IN_FULL] {

@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
-use crate::model::inventory::{System, system_kind};
+use crate::model::inventory::{ReviewProblem, System, system_kind};
 use crate::pages::links;
 use crate::pages::lists::ListPage;
 use crate::pages::table::{self, COLUMNS};
 use crate::text::{escaped, plural};
 use crate::wording::names::Names;
+use althing::State;
 
 /// The most values that a filter offers.
 const OPTIONS: usize = 50;
@@ -28,6 +29,12 @@ pub struct Selection {
 
 fn risk<'a>(system: &'a System<'_>) -> &'a str {
     system.fact(|facts| &facts.risk)
+}
+
+fn statuses(system: &System<'_>) -> impl Iterator<Item = &'static str> + use<> {
+    [system.status.name()]
+        .into_iter()
+        .chain(system.review_problem.map(ReviewProblem::name))
 }
 
 impl Selection {
@@ -65,7 +72,7 @@ impl Selection {
                 .all(|word| text.contains(word))
         };
         is(&self.kind, system_kind(system.kind).name())
-            && is(&self.status, system.status.name())
+            && statuses(system).any(|status| is(&self.status, status))
             && is(&self.risk, risk(system))
             && (self.words.is_empty() || has_words())
     }
@@ -87,7 +94,7 @@ impl Selection {
         html! {
             form.filters.wide method="get" action=(PATH) aria-label="Filters" autocapitalize="none" {
                 label { "Name, owner or purpose" input type="search" name="words" value=(self.words) maxlength="200"; }
-                (select("status", "Status", &self.status, all.iter().map(|system| system.status.name()).collect()))
+                (select("status", "Status", &self.status, all.iter().flat_map(statuses).collect()))
                 (select("risk", "Risk class", &self.risk, all.iter().map(risk).collect()))
                 (select("kind", "Kind", &self.kind, ["agent", "model"].into()))
                 input type="hidden" name="sort" value=(self.sort);
@@ -126,10 +133,13 @@ impl Selection {
 pub struct Counts {
     pub all: usize,
     pub matching: usize,
+    /// Whether any system has several rows.
+    pub has_shared_systems: bool,
     pub includes_use: bool,
 }
 
 pub fn page(
+    state: &State,
     names: &Names<'_>,
     selection: &Selection,
     form: &Markup,
@@ -140,14 +150,15 @@ pub fn page(
         p.propose {
             a href="/propose?kind=authorize-model" { "Propose a model" }
             a href="/propose?kind=authorize-agent" { "Propose an agent" }
+            a href="/requests" { "Requests from teams" }
             a href="/inventory/import" { "Import a spreadsheet" }
-            a href="/inventory.csv?lapsed=true" { "Download as CSV" }
+            a href="/inventory.csv?lapsed=true&by=use" { "Download as CSV" }
         }
         (form)
         div.card {
-            (table::table(names, list.shown, &selection.headings(), true))
+            (table::table(state, names, list.shown, &selection.headings(), true))
             p.quiet role="status" {
-                @if counts.matching < counts.all { (counts.matching) " of " } (plural(counts.all, "system")) ". "
+                @if counts.matching < counts.all { (counts.matching) " of " } (plural(counts.all, if counts.has_shared_systems { "use" } else { "system" })) ". "
                 @if counts.includes_use { "Use comes from this server's records of the last 90 days." }
                 @else { "This server's records are not available to you, so use is not shown." }
             }

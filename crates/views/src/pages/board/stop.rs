@@ -4,6 +4,7 @@ use maud::{Markup, html};
 
 use crate::SettledState;
 use crate::model::inventory::System;
+use crate::model::standing::KINDS;
 use crate::pages::card::Card;
 use crate::pages::signing::Signing;
 use crate::pages::{LinkStyle, links, parts};
@@ -105,6 +106,9 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
             }
             @if state.grants.is_frozen(subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }
             @if *is_blocked { (block_notice()) }
+            @if KINDS.iter().any(|kind| names.uses(*kind, subject).are_several()) {
+                p.notice.open { "A freeze can't single out one use. To end only one, " a href=(link("/authorizations", subject)) { "propose to revoke that use" } "." }
+            }
             p {
                 @if signing.is_for_secretary() {
                     "Call the members" @if open.is_some() { " who have not voted" } ", and ask them to choose Stop next to this system."
@@ -139,7 +143,7 @@ pub fn chooser(names: &Names<'_>, systems: &[System<'_>]) -> Markup {
                 } @else {
                     select name="subject" required {
                         option value="" { "Choose…" }
-                        @for system in systems { option value=(system.id) { (escaped(&names.system(system.id))) } }
+                        @for system in systems { option value=(system.id) { (escaped(&system.decision.map(|vote| names.vote(vote)).unwrap_or_default())) } }
                     }
                 }
             }

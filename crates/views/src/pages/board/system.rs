@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use super::stop;
+use super::{stop, system_uses};
 use crate::SettledState;
 use crate::model::inventory::{Status, System, short_name, system_kind};
 use crate::model::notices::Notice;
@@ -39,6 +39,10 @@ pub struct SystemPage<'a> {
     pub kind: GrantKind,
     pub subject: &'a Subject,
     pub system: Option<&'a System<'a>>,
+    /// One row for each of its uses.
+    pub rows: &'a [System<'a>],
+    /// The grant whose use the reader asked for.
+    pub chosen: Option<GrantId>,
     pub uses: Option<&'a UseCounts>,
     /// The context of the reader's question.
     pub context: &'a Context,
@@ -51,6 +55,15 @@ pub struct SystemPage<'a> {
     pub still_running: Markup,
     pub stops: Markup,
     pub enforcement: Markup,
+}
+
+impl SystemPage<'_> {
+    pub fn title(&self) -> &str {
+        match self.rows {
+            [only] => only.name(),
+            _ => short_name(self.subject.as_str()),
+        }
+    }
 }
 
 pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
@@ -75,9 +88,10 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     alarms.retain(|notice| {
         notice.topic.is_alarm() && notice.subject.as_ref().is_none_or(|other| other == subject)
     });
+    let is_shared = page.rows.len() > 1;
     let current = match why.open_vote {
-        None => system.and_then(|system| system.grants.last().copied()),
-        Some(_) => None,
+        None if !is_shared => system.and_then(|system| system.grants.last().copied()),
+        _ => None,
     };
     let mut actions = authorizations::proposable(&why);
     // Stop proposes a freeze, and the alarms have their own buttons.
@@ -90,6 +104,15 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
         };
         form.kind != ProposalKind::EmergencyFreeze && !alarms.iter().any(is_offered)
     });
+    if is_shared {
+        // Each use has its own renewal and revocation.
+        actions.retain(|(_, form)| form.kind.grants().is_none());
+        for (label, form) in &mut actions {
+            if form.kind != ProposalKind::LiftFreeze {
+                *label = "Propose to revoke every use";
+            }
+        }
+    }
     let is_unaddressed = given.is_empty()
         && system.is_some_and(|system| {
             system
@@ -97,12 +120,14 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
                 .iter()
                 .any(|(id, _)| needs_context(state, *id))
         });
-    let name = system.map_or(short_name(subject.as_str()), System::name);
+    let name = page.title();
+    let sole_use = if is_shared { None } else { page.rows.first() };
 
     html! {
         p.crumbs { a href="/authorizations" { "Models & agents" } " / " (system_kind(kind))
             @if names.system(subject.as_str()) != name { " " code.hash { (short_name(subject.as_str())) } } }
-        p #standing { (table::status(status)) " " (story.lead()) }
+        @if is_shared { (system_uses::list(state, names, page.rows, page.chosen)) }
+        p #standing { (sole_use.map_or_else(|| table::status(status), table::statuses)) " " (story.lead()) }
         (page.still_running)
         @for notice in &alarms { (agenda::alarm(state, names, notice)) }
         @if let Some(report) = uses.and_then(|uses| StopReport::of(state, uses, subject)).filter(|report| report.is_current(authorizer)) { p.notice #stopped { "On this server: " (report) "." } }
@@ -123,7 +148,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
         div.columns.system {
             div { (story.future()) (story.history()) }
             div {
-                @if let Some(system) = system { (approvals(state, system)) }
+                @if let Some(system) = sole_use { (approvals(state, system)) }
                 div.card {
                     h3.label { "May it " (verb(kind)) "…" }
                     (authorizations::question_about(&why, given, &date(other_day.unwrap_or(state.at))))
@@ -133,7 +158,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
                     details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
                 }
                 (page.enforcement)
-                @for (label, facts) in system.into_iter().flat_map(|system| [("Approved facts", &system.approved), ("Proposed, not approved", &system.proposed)]) {
+                @for (label, facts) in sole_use.into_iter().flat_map(|system| [("Approved facts", &system.approved), ("Proposed, not approved", &system.proposed)]) {
                     @if facts.stated().next().is_some() { div.card { h3.label { (label) } (decision::facts(facts)) } }
                 }
             }

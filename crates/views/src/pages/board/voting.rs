@@ -38,13 +38,18 @@ pub fn server_signature(person: &str, action: &str, member: &str, at: Timestamp)
 }
 
 /// What stops if it passes, or what its failure leaves running and how to stop that.
-pub fn consequences(state: &SettledState<'_>, proposal: &ProposalState, card: &Card) -> Markup {
+pub fn consequences(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+    card: &Card,
+) -> Markup {
     let has_failed = match proposal.ended {
         Some(_) => !card.consequences.is_empty(),
         None => althing::guards::is_defeated(state, proposal),
     };
     let subject = system_of(&proposal.content.action);
-    let revocation = subject.and_then(|subject| review::revocation(state, subject, state.at));
+    let revocation = review::revocation_after(state, names, proposal, state.at);
     let revocation = revocation.filter(|_| {
         has_failed && (proposal.ended.is_some() || proposal.content.action.grants().is_some())
     });
@@ -147,7 +152,7 @@ pub fn review(
         @if has_bulk && cards.len() > 1 {
             p.needs-script hidden {
                 button.second #approve-all type="button" { "Mark the rest as approved" } br;
-                small { "This leaves out members, the policy, and anything that a colleague has rejected." }
+                small { "This leaves out members, the policy, and anything with a question, an objection or a warning." }
             }
         }
     };
@@ -158,6 +163,23 @@ pub fn review(
         } @else {
             div.wide { (signing.form("/review", &fields, "vote")) }
             @if next < waiting { p { a href={ "/review?from=" (next) } { (waiting - next) " more" } } }
+        }
+    }
+}
+
+/// The form with which a proposer takes a proposal back, or the reason why they can't.
+pub fn withdrawal(signing: &Signing, card: &Card, refusal: Option<&str>) -> Markup {
+    let path = LinkStyle::Paths.proposal(card.view.summary.proposal_id);
+    let fields = html! { p data-withdraw=(card.view.proposal_hash) { "This ends the vote. The proposal stays in the ledger, marked as withdrawn." } };
+
+    html! {
+        div.card.slim {
+            (effect(card))
+            @match refusal {
+                Some(refusal) => p.notice.bad { "You can't withdraw it: " (escaped(refusal)) ". While it is open, you can vote against it and say why." },
+                None => (signing.form(&format!("{path}/withdraw"), &fields, "withdraw")),
+            }
+            p { a href=(path) { "Back to the vote" } }
         }
     }
 }

@@ -63,7 +63,7 @@ impl Notifier<'_> {
                     links::query("/stop", [("subject", subject.as_str())]),
                 );
             }
-            self.offer_revocation(&mut notice, subject);
+            self.offer_revocation(&mut notice, event.proposal);
         }
         if !event.is_past {
             notice.offer("Propose to lift", ProposalForm::lift(target).link());

@@ -8,8 +8,8 @@ use crate::forms::ProposalForm;
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
-use crate::model::register::{approved_facts, keeps_terms};
-use crate::model::review::{self, is_review, would_continue};
+use crate::model::register::keeps_terms;
+use crate::model::review::{self, has_failed, is_review};
 use crate::model::standing::live_grants;
 use crate::model::timeline::Event;
 use crate::pages::LinkStyle;
@@ -30,10 +30,7 @@ impl Notifier<'_> {
     /// Rejecting a review ends no grant, so the notice stays until the group has decided what to do instead.
     pub(super) fn failed_review(&self, event: &Event<'_>, outcome: Outcome) -> Option<Notice> {
         let (state, proposal) = (self.state, event.proposal);
-        if outcome != Outcome::Rejected || !would_continue(state, proposal) {
-            return None;
-        }
-        if !event.is_past && !althing::guards::is_defeated(state, proposal) {
+        if outcome != Outcome::Rejected || !has_failed(state, proposal) {
             return None;
         }
         let (_, terms) = proposal.content.action.grants()?;
@@ -43,14 +40,14 @@ impl Notifier<'_> {
         // The group has refused to revoke it, or a later failure has its own notice.
         let is_settled = |(later, outcome): (&ProposalState, Outcome)| {
             outcome == Outcome::Rejected
-                && (later.content.action.revokes().is_some() || would_continue(state, later))
+                && (later.content.action.revokes().is_some() || has_failed(state, later))
         };
         if self.votes_after(event).any(is_settled) {
             return None;
         }
         let headline = format!(
             "{} failed its review, but stays approved",
-            self.name(&terms.subject)
+            self.names.grant(grant)
         );
         let label = if event.is_past { "closed" } else { "closes" };
         let mut notice = Notice::new(Topic::ReviewFailed, label, event, headline);
@@ -63,7 +60,7 @@ impl Notifier<'_> {
             _ => "It is stopped here now, but keeps its approval until the group revokes or limits it.",
         }
         .to_owned();
-        self.offer_revocation(&mut notice, &terms.subject);
+        self.offer_revocation(&mut notice, proposal);
         notice.offer("Review it again", review::link(grant));
         Some(notice)
     }
@@ -107,8 +104,16 @@ impl Notifier<'_> {
             return None;
         }
 
+        // Another use's grant is no renewal of this one, even with the same limits.
+        let is_same_use = |other: &GrantId| {
+            self.state
+                .proposals
+                .get(*other)
+                .is_none_or(|other| self.share_a_use(event.proposal, other))
+        };
         let remaining: Vec<&Grant> = self
             .approved(subject, event.at)
+            .filter(is_same_use)
             .filter_map(|id| self.timeline.grant(id))
             .collect();
         let takes_its_place = |other: &&Grant| {
@@ -133,7 +138,7 @@ impl Notifier<'_> {
                 Topic::Expired,
                 "expired",
                 event,
-                format!("{} has lost {extent}", self.name(subject)),
+                format!("{} has lost {extent}", self.names.grant(id)),
             );
             notice.detail =
                 "What that approval allowed is denied until the group renews it.".to_owned();
@@ -142,7 +147,7 @@ impl Notifier<'_> {
                 Topic::Expiring,
                 "ends",
                 event,
-                format!("{} loses {extent}", self.name(subject)),
+                format!("{} loses {extent}", self.names.grant(id)),
             );
             notice.detail = self.renewal_advice(event);
             if event.at <= self.end_of_vote(event.proposal, LAST_CALL) {
@@ -174,21 +179,22 @@ impl Notifier<'_> {
     }
 
     pub(super) fn start(&self, event: &Event<'_>) -> Option<Notice> {
-        let grant = self.state.grants.get(event.proposal.id)?;
+        self.state.grants.get(event.proposal.id)?;
         if event.is_past || !self.is_within(event, NEWS) {
             return None;
         }
-        let headline = format!("An approval of {} begins", self.name(&grant.terms.subject));
+        let headline = format!(
+            "An approval of {} begins",
+            self.names.grant(event.proposal.id)
+        );
         Some(Notice::new(Topic::Starting, "starts", event, headline))
     }
 
     pub(super) fn review(&self, event: &Event<'_>) -> Option<Notice> {
         let id = event.proposal.id;
-        let grant = self.state.grants.get(id)?;
         if event.at > self.end_of_vote(event.proposal, MEETING) {
             return None;
         }
-        let subject = &grant.terms.subject;
         let label = if self.timeline.is_overdue(event) {
             "overdue"
         } else {
@@ -198,10 +204,10 @@ impl Notifier<'_> {
             Topic::ReviewDue,
             label,
             event,
-            format!("{} is due for review", self.name(subject)),
+            format!("{} is due for review", self.names.grant(id)),
         );
         notice.detail = "It stays approved meanwhile.".to_owned();
-        let owner = approved_facts(self.state, grant.kind, subject, None).owner;
+        let owner = self.names.use_of_grant(id)?.facts.owner;
         if !owner.is_empty() {
             notice.detail += &format!(" Owner: {owner}.");
         }

@@ -1,0 +1,80 @@
+//! What really runs behind `althing demo --serve`: a process under `althing run`, and the other members' servers,
+//! which confirm its stop and cosign the proof.
+
+use std::io::{self, BufRead as _, BufReader};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use super::members::{Host, hand_over_machine_key};
+
+/// The processes, which end when this is dropped.
+pub(super) struct Live {
+    /// The process that stands in for the model.
+    pub(super) model: u32,
+    _processes: Vec<Host>,
+}
+
+impl Live {
+    pub(super) fn start(
+        dir: &Path,
+        url: &str,
+        members: &[&str],
+        subject: &str,
+    ) -> io::Result<Self> {
+        let mut processes = Vec::new();
+        for name in members {
+            hand_over_machine_key(dir, name)?;
+            let home = dir.join(name);
+            let joined = althing(&home, &home)?.args(["join", url]).output()?;
+            if !joined.status.success() {
+                return Err(io::Error::other(String::from_utf8_lossy(&joined.stderr)));
+            }
+            let serve = "serve --listen 127.0.0.1:0 --log off --grace 1 --json".split(' ');
+            let (server, _) = started(althing(&home, &home)?.args(serve).stderr(Stdio::null()))?;
+            processes.push(server);
+        }
+
+        // It reads from a pipe, so it ends with the demo whatever happens.
+        let run = [
+            "run",
+            subject,
+            "--context",
+            "environment=prod",
+            "--",
+            "sh",
+            "-c",
+            "echo $$; exec cat",
+        ];
+        let (wrapper, line) = started(
+            althing(dir, &dir.join("keys"))?
+                .args(run)
+                .stdin(Stdio::piped()),
+        )?;
+        processes.push(wrapper);
+        Ok(Self {
+            model: line.trim().parse().map_err(io::Error::other)?,
+            _processes: processes,
+        })
+    }
+}
+
+fn althing(home: &Path, keys: &Path) -> io::Result<Command> {
+    let mut command = Command::new(std::env::current_exe()?);
+    command.arg("--no-input").arg("--keys").arg(keys);
+    command.arg("--ledger").arg(home.join("ledger"));
+    command.arg("--state").arg(home.join("state"));
+    Ok(command)
+}
+
+/// Starts a process, and waits for the first line that it prints.
+fn started(command: &mut Command) -> io::Result<(Host, String)> {
+    let mut process = Host(command.stdout(Stdio::piped()).spawn()?);
+    let mut line = String::new();
+    if let Some(stdout) = &mut process.0.stdout {
+        BufReader::new(stdout).read_line(&mut line)?;
+    }
+    if line.is_empty() {
+        return Err(io::Error::other(format!("{command:?} did not start")));
+    }
+    Ok((process, line))
+}

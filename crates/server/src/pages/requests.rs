@@ -1,0 +1,196 @@
+//! Requests from teams. The board hands out links, and a link is the only credential of its own page.
+
+use std::sync::Arc;
+
+use axum::body::{Body, to_bytes};
+use axum::extract::{Path, State};
+use axum::http::StatusCode;
+use axum::response::Response;
+use tokio::sync::Mutex;
+use tokio::task::block_in_place;
+use tokio::time::timeout;
+
+use super::content::{ROWS, part};
+use super::{Content, PageContent, PageSource, bare, drafts, login};
+use crate::MailAddress;
+use crate::board::drafts::Drafts;
+use crate::board::drafts::requests::Request;
+use crate::error::HttpError;
+use crate::http::parameters::{Parameters, bad};
+use crate::service::{Asker, Service};
+use althing::values::label::Name;
+use althing_views::SettledState;
+use althing_views::forms::request::RequestForm;
+use althing_views::pages::board::requests::{self as markup, ListedRequest, Progress};
+use althing_views::pages::{LinkStyle, NavItem, links};
+use althing_views::wording::names::Names;
+use althing_views::wording::owners::Ownership;
+
+/// Enough for every field at its limit in any script, once a browser has percent-encoded it.
+const MAX_BODY: usize = 64 << 10;
+
+/// Strangers are served one at a time, so that no number of them can take the threads that a stop needs.
+static STRANGERS: Mutex<()> = Mutex::const_new(());
+
+fn link(secret: &str) -> String {
+    format!("/request/{secret}")
+}
+
+fn progress<'a>(
+    state: &'a SettledState<'a>,
+    names: &'a Names<'a>,
+    request: &Request,
+) -> Progress<'a> {
+    match request.vote(state) {
+        Some(vote) => Progress::Signed(Box::new(Ownership::of(state, names, vote))),
+        None if request.draft.is_some() => Progress::Submitted,
+        None if request.was_submitted() => Progress::Discarded,
+        None => Progress::Blank,
+    }
+}
+
+pub(super) fn list(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    source.asker.require_preparer()?;
+    listed(source, parameters.take("from")?.unwrap_or(0), None)
+}
+
+pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    source.asker.require_preparer()?;
+    let team: String = parameters.require("team")?;
+    let team: Name = team
+        .trim()
+        .parse()
+        .map_err(|problem| bad("team", problem))?;
+    let secret = Drafts::new(&source.asker.service.dir, &source.state, source.state.at)
+        .invite(team.to_string())?;
+    listed(source, 0, Some(&link(&secret)))
+}
+
+fn listed(source: &PageSource<'_>, from: usize, new_link: Option<&str>) -> Content {
+    let state = &source.state;
+    let all = Drafts::new(&source.asker.service.dir, state, state.at).requests()?;
+    let shown =
+        Vec::from_iter(
+            all.iter()
+                .rev()
+                .skip(from)
+                .take(ROWS)
+                .map(|request| ListedRequest {
+                    id: &request.id,
+                    team: &request.team,
+                    address: request.form.address(),
+                    progress: progress(state, &source.names, request),
+                    path: match request.vote(state) {
+                        Some(vote) => Some(LinkStyle::Paths.proposal(vote.id)),
+                        None => request.draft.as_ref().map(|draft| drafts::link(&draft.id)),
+                    },
+                    has_link: request.link.is_some(),
+                }),
+        );
+
+    let page = part(&shown, (from, all.len()), |from| {
+        links::query("/requests", [("from", from)])
+    });
+    Ok(PageContent::titled(
+        "Requests from teams",
+        NavItem::Proposals,
+        markup::list(&page, new_link),
+    ))
+}
+
+pub(super) async fn revoke(asker: Asker, Path(id): Path<String>) -> Result<Response, HttpError> {
+    change(&asker, |drafts| drafts.revoke_link(&id)).await
+}
+
+pub(super) async fn forget(asker: Asker, Path(id): Path<String>) -> Result<Response, HttpError> {
+    change(&asker, |drafts| drafts.forget(&id)).await
+}
+
+async fn change(
+    asker: &Asker,
+    change: impl FnOnce(&Drafts<'_>) -> Result<(), HttpError>,
+) -> Result<Response, HttpError> {
+    asker.require_preparer()?;
+    let authorizer = asker.service.authorizer().await?;
+    block_in_place(|| {
+        change(&Drafts::new(
+            &asker.service.dir,
+            authorizer.state(),
+            authorizer.now(),
+        ))
+    })?;
+    Ok(login::see("/requests"))
+}
+
+/// Does something for the holder of a link.
+async fn with_request<T>(
+    service: &Service,
+    secret: &str,
+    work: impl FnOnce(&SettledState<'_>, Request) -> Result<T, HttpError>,
+) -> Result<T, HttpError> {
+    let _turn = STRANGERS.lock().await;
+    let authorizer = service.authorizer().await?;
+    block_in_place(|| {
+        let state = SettledState::of(&authorizer);
+        work(
+            &state,
+            Drafts::new(&service.dir, &state, state.at).request(secret)?,
+        )
+    })
+}
+
+fn shown(state: &SettledState<'_>, request: &Request, problem: Option<&str>) -> Response {
+    let names = Names::of(state);
+    let form = request.can_be_corrected(state).then_some(&request.form);
+    let body = markup::page(&progress(state, &names, request), form, problem);
+    bare(&format!("Your request to {}", state.name), &body)
+}
+
+pub(super) async fn page(
+    State(service): State<Arc<Service>>,
+    Path(secret): Path<String>,
+) -> Result<Response, HttpError> {
+    with_request(&service, &secret, |state, request| {
+        Ok(shown(state, &request, None))
+    })
+    .await
+}
+
+pub(super) async fn submit(
+    State(service): State<Arc<Service>>,
+    Path(secret): Path<String>,
+    body: Body,
+) -> Result<Response, HttpError> {
+    let bytes = timeout(service.patience, to_bytes(body, MAX_BODY))
+        .await
+        .map_err(|_| {
+            HttpError::new(
+                StatusCode::REQUEST_TIMEOUT,
+                "body.slow",
+                "the request took too long to arrive",
+            )
+        })?
+        .map_err(|_| {
+            HttpError::new(
+                StatusCode::PAYLOAD_TOO_LARGE,
+                "body.too-long",
+                "a request can be up to 64 KiB",
+            )
+            .hint("shorten it, and link to long documents")
+        })?;
+    let form = RequestForm::from_pairs(form_urlencoded::parse(&bytes).into_owned());
+
+    with_request(&service, &secret, |state, mut request| {
+        let problem = match (form.draft(state.at), form.address().parse::<MailAddress>()) {
+            (Ok(proposal), Ok(_)) => {
+                Drafts::new(&service.dir, state, state.at).submit(&secret, form, proposal)?;
+                return Ok(login::see(&link(&secret)));
+            }
+            (Err(problem), _) => problem.to_string(),
+            (_, Err(problem)) => format!("Owner's mail address: {problem}"),
+        };
+        request.form = form;
+        Ok(shown(state, &request, Some(&problem)))
+    })
+    .await
+}

@@ -1,0 +1,209 @@
+//! A team's link, and its use from the request to the switch-off.
+
+use althing::testing::actions;
+use althing::{Decision, ProposalId, ProposalStatus};
+use althing_server::TokenScope;
+
+use super::harness::{Answer, Group, Server};
+use super::secretary::{Person, after, member};
+
+fn invite(chair: &Person<'_>) -> String {
+    let page = chair.post("/requests", "team=Wards").is(200).text();
+    format!("/request/{}", after(&page, "/request/", 32))
+}
+
+fn submit(server: &Server, link: &str, name: &str, more: &str) -> Answer {
+    let form = format!(
+        "display_name={name}&subject=gpt&purpose=Notes&owner={name}+team&address=team@clinic.example{more}"
+    );
+    server.ask("POST", link, &[], &form)
+}
+
+fn first_draft(chair: &Person<'_>) -> String {
+    format!("/drafts/{}", after(&chair.get("/").text(), "/drafts/", 32))
+}
+
+fn sign_first_draft(group: &Group, server: &Server, chair: &Person<'_>) -> ProposalId {
+    server
+        .post(
+            &first_draft(chair),
+            &group.token(&[TokenScope::Sign]),
+            "approve=on",
+        )
+        .is(303);
+    let view = group.ledger.view().unwrap();
+    view.state.proposals.iter().next_back().unwrap().id
+}
+
+#[test]
+fn a_link_is_bounded_keeps_text_as_text_and_ends_when_it_is_revoked() {
+    let group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    server
+        .post("/requests", &group.token(&[TokenScope::Read]), "team=Wards")
+        .is(401);
+    let link = invite(&chair);
+
+    let document = format!(
+        "&file.1.name=Card&file.1.sha256={}&file.1.link=card.pdf",
+        "0".repeat(64)
+    );
+    for (more, expected) in [
+        ("&address=a@x,b@y", "expected an address"),
+        ("&owner=", "please fill this in"),
+        (
+            &format!("&purpose={}", "x".repeat(2_001)),
+            "at most 2000 characters",
+        ),
+        (&document, "needs a link"),
+    ] {
+        assert!(
+            submit(&server, &link, "Scribe", more)
+                .text()
+                .contains(expected),
+            "{expected}"
+        );
+    }
+    submit(&server, &link, "Scribe", &"x".repeat(64 << 10)).is(413);
+
+    submit(
+        &server,
+        &link,
+        "Scribe",
+        "&purpose=<b>**Notes**&description=Unasked",
+    )
+    .is(303);
+    let draft = first_draft(&chair);
+    let page = chair.get(&draft).is(200).text();
+    assert!(page.contains("&lt;b&gt;**Notes**") && !page.contains("Unasked"));
+    for _ in 1..20 {
+        submit(&server, &link, "Scribe", "").is(303);
+    }
+    submit(&server, &link, "Scribe", "").is(429);
+    // What the member was reading has been corrected since.
+    server
+        .post(&draft, &group.token(&[TokenScope::Sign]), "")
+        .is(404);
+
+    let list = chair.get("/requests").text();
+    chair
+        .post(
+            &format!("/requests/{}/revoke", after(&list, "/requests/", 32)),
+            "",
+        )
+        .is(303);
+    server.ask("GET", &link, &[], "").is(404);
+    submit(&server, &link, "Scribe", "").is(404);
+    assert!(!chair.get("/").text().contains("/drafts/"));
+}
+
+#[test]
+fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let links = ["Scribe", "Menu"].map(|name| {
+        let link = invite(&chair);
+        submit(&server, &link, name, "").is(303);
+        link
+    });
+    let uses = [(); 2].map(|()| sign_first_draft(&group, &server, &chair));
+    submit(&server, &links[0], "Other", "").is(409);
+    for id in uses {
+        let ballot = group.ballot(1, id, Decision::Approve);
+        group.ledger.submit(ballot).unwrap();
+    }
+
+    let outcome = server.ask("GET", &links[0], &[], "").text();
+    assert!(outcome.contains("Scribe is approved everywhere") && !outcome.contains("Menu"));
+    assert_eq!(chair.get("/inventory.csv").text().lines().count(), 2);
+    assert_eq!(
+        chair
+            .get("/inventory.csv?by=use")
+            .text()
+            .matches(",everywhere,never,")
+            .count(),
+        2
+    );
+    assert_eq!(
+        chair.get("/v1/authorizations").json()["uses"][1]["owner"],
+        "Menu team"
+    );
+
+    let decision = format!("/proposals/{}", group.pass(actions::revoke("gpt")));
+    let expect_running = |expected: usize| {
+        for path in [
+            "/",
+            &decision,
+            "/authorizations?subject=gpt",
+            "/report?since=2020-01-01",
+        ] {
+            let page = chair.get(path).is(200).text();
+            assert_eq!(
+                page.matches(" team, to switch it off").count(),
+                expected,
+                "{path}"
+            );
+            assert!(!page.contains("nothing was running"), "{path}");
+        }
+        assert_eq!(
+            chair.get("/v1/status").json()["needs_attention"],
+            expected > 0
+        );
+    };
+    expect_running(2);
+    for (id, left) in uses.into_iter().zip([1, 0]) {
+        let path = format!("{decision}/switched-off");
+        let form = format!("use={id}&note=The+vendor+did");
+        server
+            .post(&path, &group.token(&[TokenScope::Read]), &form)
+            .is(401);
+        chair.post(&path, &form).is(303);
+        expect_running(left);
+    }
+    let status = chair.get("/v1/status").json();
+    assert_eq!(status["confirmations"][0]["members"][0]["stopped"], 0);
+    assert!(
+        chair
+            .get(&decision)
+            .text()
+            .contains("(member-0: The vendor did). That is a person's word")
+    );
+}
+
+#[test]
+fn a_proposer_withdraws_and_a_slower_member_still_votes() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let slow = member(&server, &group, 2);
+    submit(&server, &invite(&chair), "Scribe", "").is(303);
+    let id = sign_first_draft(&group, &server, &chair);
+
+    let path = format!("/proposals/{id}/withdraw");
+    assert!(slow.get(&path).text().contains("You can't withdraw it"));
+    server
+        .post(&path, &group.token(&[TokenScope::Sign]), "")
+        .is(303);
+    assert_eq!(
+        group
+            .ledger
+            .view()
+            .unwrap()
+            .state
+            .proposals
+            .get(id)
+            .unwrap()
+            .status,
+        ProposalStatus::Withdrawn
+    );
+
+    let has_ballot = |id| {
+        slow.get(&format!("/proposals/{id}"))
+            .text()
+            .contains("value=\"reject\"")
+    };
+    assert!(!has_ballot(id));
+    assert!(has_ballot(group.pass(actions::authorize("triage"))));
+}

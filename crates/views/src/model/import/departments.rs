@@ -1,0 +1,131 @@
+//! One product in several rows: each row is a use, and is matched with the ledger by its name.
+//!
+//! Rows with the same name are told apart by their owners, as in "Copilot (Radiology)".
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{History, Row};
+use crate::model::columns::Stage;
+use crate::model::facts::{SystemFacts, system_name};
+use crate::model::subjects::slug;
+use crate::model::system_uses::{Use, is_same_name};
+use crate::wording::words::shortened;
+use althing::rules::state::ProposalState;
+use althing::{ProposalStatus, Subject};
+
+/// What a spreadsheet lists for each subject, whatever its capitals.
+pub(super) struct Departments(BTreeMap<String, Listing>);
+
+struct Listing {
+    /// As the first row spells it.
+    subject: Subject,
+    /// The owners under each name.
+    owners: BTreeMap<String, BTreeSet<String>>,
+    /// The names and owners of the rows that are in use. A retired row beside a current one is only its past.
+    in_use: BTreeSet<(String, String)>,
+}
+
+impl Departments {
+    pub(super) fn of<'a>(rows: impl Iterator<Item = (Stage, &'a Row)>) -> Self {
+        let mut listings = BTreeMap::new();
+        for (stage, row) in rows {
+            let listing = listings.entry(row.key()).or_insert_with(|| Listing {
+                subject: row.subject.clone(),
+                owners: BTreeMap::new(),
+                in_use: BTreeSet::new(),
+            });
+            let name = slug(&row.facts.name);
+            let owner = slug(&row.facts.owner);
+            if stage == Stage::InUse {
+                listing.in_use.insert((name.clone(), owner.clone()));
+            }
+            if !owner.is_empty() {
+                listing.owners.entry(name).or_default().insert(owner);
+            }
+        }
+        Self(listings)
+    }
+
+    /// Gives a row the name of its use, if its subject has several in the spreadsheet or in the ledger.
+    pub(super) fn assign(&self, history: &History<'_>, mut row: Row) -> Row {
+        let Some(listing) = self.0.get(&row.key()) else {
+            return row;
+        };
+        let qualified = format!("{} ({})", row.facts.name, row.facts.owner);
+        let is_known_so = history.proposed_as(&row.subject, &qualified).is_some();
+        row.is_one_of_several = is_known_so
+            || listing.in_use.len() > 1
+            || history.known.uses(row.kind, &row.subject).are_several();
+        if !row.is_one_of_several {
+            return row;
+        }
+        if !history.latest.contains_key(&row.subject) {
+            row.subject = listing.subject.clone();
+        }
+
+        // The department that had the product first keeps the plain name.
+        let first = history.use_of(&row).map(|own| own.facts).or_else(|| {
+            let vote = history.proposed_as(&row.subject, &row.facts.name)?;
+            Some(SystemFacts::of(&vote.content.parameters))
+        });
+        let keeps_name = row.facts.owner.is_empty()
+            || first.is_some_and(|first| is_same_name(&first.owner, &row.facts.owner));
+        let is_repeated = listing
+            .owners
+            .get(&slug(&row.facts.name))
+            .is_some_and(|owners| owners.len() > 1);
+        let start = format!("{} (", row.facts.name);
+        let uses = history.known.uses(row.kind, &row.subject);
+        let has_departments = uses
+            .all()
+            .iter()
+            .any(|other| other.facts.name.starts_with(&start));
+        if is_known_so || (is_repeated || has_departments) && !keeps_name {
+            row.title = shortened(&qualified, 60).parse().unwrap_or(row.title);
+            row.facts.name = qualified;
+        }
+        row
+    }
+}
+
+impl<'a> History<'a> {
+    /// The approved use that a row stands for.
+    pub(super) fn use_of(&self, row: &Row) -> Option<Use> {
+        let uses = self.known.uses(row.kind, &row.subject);
+        if row.is_one_of_several {
+            return uses.named(&row.facts.name).cloned();
+        }
+        uses.all().first().cloned()
+    }
+
+    /// The latest proposal to grant or revoke a row's use.
+    pub(super) fn latest_about(&self, row: &Row) -> Option<&'a ProposalState> {
+        if !row.is_one_of_several {
+            return self.latest.get(&row.subject).copied();
+        }
+        let Some(own) = self.use_of(row) else {
+            return self.proposed_as(&row.subject, &row.facts.name);
+        };
+
+        let concerns_it = |vote: &&ProposalState| match self.known.use_of_vote(vote) {
+            Some(found) => found.id == own.id,
+            None => vote.content.action.revokes().is_some(),
+        };
+        let votes = self.state.proposals.about(row.subject.as_str());
+        votes
+            .filter(|vote| vote.status != ProposalStatus::Withdrawn)
+            .filter(concerns_it)
+            .last()
+    }
+
+    fn proposed_as(&self, subject: &Subject, name: &str) -> Option<&'a ProposalState> {
+        let has_name = |vote: &&ProposalState| {
+            system_name(&vote.content.parameters).is_some_and(|stated| is_same_name(stated, name))
+        };
+        let votes = self.state.proposals.described_about(subject.as_str());
+        votes
+            .filter(|vote| vote.status != ProposalStatus::Withdrawn)
+            .filter(has_name)
+            .last()
+    }
+}

@@ -1,0 +1,218 @@
+//! The uses of one model or agent. A board approves uses: one model may be a clinical scribe and a menu translator.
+//!
+//! The ledger has no event for a use, so uses are derived from the grants in the order of their decisions. A later
+//! decision never moves a grant to another use, and a subject that has only had one name has one use.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+
+use super::facts::{SystemFacts, system_name};
+use super::inventory::system_kind;
+use super::subjects::slug;
+use crate::wording::words::ARTIFACT;
+use althing::rules::state::ProposalState;
+use althing::values::scope::ScopeDimension;
+use althing::{GrantId, GrantKind, GrantTerms, Scope, State, Subject};
+
+/// What a model or agent is approved for, with its own facts, owner and review.
+#[derive(Debug, Clone, Serialize)]
+pub struct Use {
+    /// Its first grant.
+    pub id: GrantId,
+    pub subject: Subject,
+    /// Every grant that it has had, the oldest first.
+    pub grants: Vec<GrantId>,
+    #[serde(flatten)]
+    pub facts: SystemFacts,
+}
+
+/// All uses of one subject, the oldest first.
+#[derive(Debug, Default)]
+pub struct Uses {
+    all: Vec<Use>,
+    by_grant: BTreeMap<GrantId, usize>,
+    by_name: BTreeMap<String, usize>,
+}
+
+/// Whether two names of a use differ at most in capitals and spacing.
+pub fn is_same_name(one: &str, other: &str) -> bool {
+    slug(one) == slug(other)
+}
+
+impl Uses {
+    pub fn of(state: &State, kind: GrantKind, subject: &Subject) -> Self {
+        Self::before(state, kind, subject, None)
+    }
+
+    /// The uses as they were before a grant was issued, or as they are if it never was.
+    pub(crate) fn before(
+        state: &State,
+        kind: GrantKind,
+        subject: &Subject,
+        before: Option<GrantId>,
+    ) -> Self {
+        let described = state.proposals.described_about(subject.as_str());
+        let described =
+            BTreeMap::from_iter(described.map(|vote| (vote.id, &vote.content.parameters)));
+        let names = BTreeSet::from_iter(
+            described
+                .values()
+                .filter_map(|parameters| system_name(parameters)),
+        );
+
+        let mut uses = Self::default();
+        for id in in_order(state, kind, subject) {
+            if Some(id) == before {
+                break;
+            }
+            let facts = described
+                .get(&id)
+                .map(|parameters| SystemFacts::of(parameters))
+                .unwrap_or_default();
+
+            // Ended grants take time to read, and with a single name there is nothing to tell apart.
+            let mut index = 0;
+            if names.len() > 1
+                && let Some(grant) = state.grants.get(id)
+            {
+                let joined =
+                    uses.position(state, &grant.terms, &facts.name, state.proposals.get(id));
+                index = joined.unwrap_or(uses.all.len());
+            }
+            uses.add(index, id, subject, facts);
+        }
+        uses
+    }
+
+    fn add(&mut self, index: usize, id: GrantId, subject: &Subject, facts: SystemFacts) {
+        self.by_grant.insert(id, index);
+        if !facts.name.is_empty() {
+            self.by_name.insert(slug(&facts.name), index);
+        }
+        match self.all.get_mut(index) {
+            Some(joined) => {
+                joined.grants.push(id);
+                joined.facts.update(facts);
+            }
+            None => self.all.push(Use {
+                id,
+                subject: subject.clone(),
+                grants: vec![id],
+                facts,
+            }),
+        }
+    }
+
+    pub fn all(&self) -> &[Use] {
+        &self.all
+    }
+
+    pub fn are_several(&self) -> bool {
+        self.all.len() > 1
+    }
+
+    pub fn containing(&self, grant: GrantId) -> Option<&Use> {
+        self.all.get(*self.by_grant.get(&grant)?)
+    }
+
+    /// The use that has, or once had, this name.
+    pub(crate) fn named(&self, name: &str) -> Option<&Use> {
+        self.all.get(*self.by_name.get(&slug(name))?)
+    }
+
+    /// The use that a grant with these terms and this name belongs to; `None` if it would start another.
+    pub(crate) fn joined_by(
+        &self,
+        state: &State,
+        terms: &GrantTerms,
+        name: &str,
+        vote: Option<&ProposalState>,
+    ) -> Option<&Use> {
+        let issued = vote.and_then(|vote| self.containing(vote.id));
+        issued.or_else(|| self.all.get(self.position(state, terms, name, vote)?))
+    }
+
+    fn position(
+        &self,
+        state: &State,
+        terms: &GrantTerms,
+        name: &str,
+        vote: Option<&ProposalState>,
+    ) -> Option<usize> {
+        let named = self.by_name.get(&slug(name));
+        let replaced = Vec::from_iter(terms.replaces.iter().filter_map(|id| self.by_grant.get(id)));
+        if named.is_some_and(|named| replaced.is_empty() || replaced.contains(&named)) {
+            return named.copied();
+        }
+        if let Some(index) = replaced.into_iter().max() {
+            return Some(*index);
+        }
+
+        let is_live = |id: &GrantId| was_live(state, *id, vote);
+        let is_named_and_live =
+            |other: &Use| !other.facts.name.is_empty() && other.grants.iter().rev().any(is_live);
+        if !name.is_empty() && self.all.iter().any(is_named_and_live) {
+            return None;
+        }
+
+        let overlaps = |id: &GrantId| {
+            let grant = state.grants.get(*id);
+            grant.is_some_and(|grant| overlap_in_any_version(&grant.terms.scope, &terms.scope))
+        };
+        let newest_with = |is_wanted: &dyn Fn(&GrantId) -> bool| {
+            self.all
+                .iter()
+                .rposition(|other| other.grants.iter().rev().any(is_wanted))
+        };
+        newest_with(&|id| overlaps(id) && is_live(id))
+            .or_else(|| newest_with(&overlaps))
+            .or(self.all.len().checked_sub(1))
+    }
+}
+
+/// A subject's grants in the order of their decisions. An agent's delegations are among them.
+fn in_order(state: &State, kind: GrantKind, subject: &Subject) -> Vec<GrantId> {
+    let mut ids = state.grants.of(system_kind(kind), subject).to_vec();
+    let delegated = state.grants.of(GrantKind::Delegation, subject);
+    if kind != GrantKind::Model && !delegated.is_empty() {
+        ids.extend(delegated);
+        ids.sort_by_cached_key(|id| deciding_entry(state, *id));
+    }
+    ids
+}
+
+fn deciding_entry(state: &State, vote: GrantId) -> Option<u64> {
+    Some(state.proposals.get(vote)?.ended.as_ref()?.entry)
+}
+
+/// Whether a grant stood just before a vote ended, or stands now if it has not. Decisions can share an instant, so
+/// their entries give the order.
+pub(crate) fn was_live(state: &State, id: GrantId, vote: Option<&ProposalState>) -> bool {
+    let Some(grant) = state.grants.get(id) else {
+        return false;
+    };
+    let end = vote.and_then(|vote| vote.ended.as_ref());
+    let at = end.map_or(state.now, |end| end.at);
+    let entry = Some(end.map_or(u64::MAX, |end| end.entry));
+
+    deciding_entry(state, id) < entry
+        && grant.expires_at.is_none_or(|expiry| at < expiry)
+        && grant
+            .ended
+            .is_none_or(|(by, _)| deciding_entry(state, by) >= entry)
+}
+
+fn overlap_in_any_version(one: &Scope, other: &Scope) -> bool {
+    let mut limits = one
+        .dimensions()
+        .filter(|(key, _)| ![ARTIFACT, "version"].contains(&key.as_str()));
+    limits.all(
+        |(key, limit)| match (limit, other.dimensions().find(|(same, _)| *same == key)) {
+            (ScopeDimension::Values(ours), Some((_, ScopeDimension::Values(theirs)))) => {
+                !ours.is_disjoint(theirs)
+            }
+            _ => true,
+        },
+    )
+}

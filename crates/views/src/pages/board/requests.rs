@@ -1,0 +1,116 @@
+//! Requests from teams: the board's list of links, and the one page that a link opens.
+
+use maud::{Markup, html};
+
+use crate::forms::FieldInput;
+use crate::forms::request::{DOCUMENTS, FIELDS, IS_AGENT, RequestForm, max_chars};
+use crate::forms::rows::FILE;
+use crate::pages::lists::ListPage;
+use crate::pages::{inputs, parts};
+use crate::wording::owners::Ownership;
+use crate::wording::words::shortened;
+
+/// How far a request has come.
+pub enum Progress<'a> {
+    Blank,
+    Submitted,
+    Discarded,
+    Signed(Box<Ownership<'a>>),
+}
+
+impl Progress<'_> {
+    fn sentence(&self) -> String {
+        match self {
+            Self::Blank => "Nothing has been sent yet.".to_owned(),
+            Self::Submitted => "The request is waiting for a member to put it to the vote. Until then, it can be corrected.".to_owned(),
+            Self::Discarded => "The board did not put this request to the vote. It can be corrected and sent again.".to_owned(),
+            Self::Signed(ownership) => ownership.outcome(),
+        }
+    }
+}
+
+pub struct ListedRequest<'a> {
+    pub id: &'a str,
+    pub team: &'a str,
+    pub address: &'a str,
+    pub progress: Progress<'a>,
+    /// The page of its draft or its vote.
+    pub path: Option<String>,
+    pub has_link: bool,
+}
+
+/// The board's page, with the link that was just created.
+pub fn list(requests: &ListPage<'_, ListedRequest<'_>>, new_link: Option<&str>) -> Markup {
+    html! {
+        @if let Some(link) = new_link {
+            div.card.slim {
+                p { "Send this link to the team. It is shown only now, and anyone who has it can write their request." }
+                (parts::share(link, "The team's link"))
+            }
+        }
+        form.card.slim method="post" action="/requests" {
+            p { "A link lets a team send and correct one request, and see its outcome. It opens nothing else." }
+            label.field { "Which team is it for?" input type="text" name="team" required maxlength="60"; }
+            p { button type="submit" { "Create a link" } }
+        }
+        @if !requests.shown.is_empty() { div.cards.wide #requests { @for request in requests.shown { (row(request)) } } }
+        (requests.steps("Other requests"))
+    }
+}
+
+fn row(request: &ListedRequest<'_>) -> Markup {
+    let (action, label) = if request.has_link {
+        ("revoke", "Revoke the link")
+    } else {
+        ("forget", "Delete the address and stop its mail")
+    };
+    html! {
+        article {
+            h3 { (parts::said(request.team)) " " @if !request.has_link { (parts::badge("over", "link revoked")) } }
+            p {
+                (parts::prose(&shortened(&request.progress.sentence(), 300)))
+                @if let Some(path) = &request.path { " " a href=(path) { "Open" } }
+            }
+            @if !request.address.is_empty() { p { "Owner's address: " (parts::said(request.address)) } }
+            form method="post" action={ "/requests/" (request.id) "/" (action) } { p { button.second type="submit" { (label) } } }
+        }
+    }
+}
+
+/// The team's page. It has the form for as long as the request can be corrected.
+pub fn page(progress: &Progress<'_>, form: Option<&RequestForm>, problem: Option<&str>) -> Markup {
+    html! {
+        @if let Some(problem) = problem { p.notice.bad role="alert" { "This was not sent. " (parts::prose(problem)) } }
+        p.notice #outcome { (parts::prose(&progress.sentence())) }
+        p { "Keep this link: it shows what becomes of your request." }
+        @if let Some(form) = form { (fields(form)) }
+    }
+}
+
+fn fields(form: &RequestForm) -> Markup {
+    let proposal = form.as_proposal();
+    html! {
+        form.card.slim.request method="post" {
+            @for field in &FIELDS {
+                @let value = form.value(field.name);
+                label.field {
+                    (field.label) @if !field.is_needed { span.quiet { " (optional)" } }
+                    @if field.input == FieldInput::Lines {
+                        textarea name=(field.name) rows="4" required[field.is_needed] maxlength=(max_chars(field)) { "\n" (value) }
+                    } @else {
+                        input type="text" name=(field.name) value=(value) required[field.is_needed] maxlength=(max_chars(field)) autocapitalize="none";
+                    }
+                    small { (field.hint) }
+                }
+            }
+            p { label { input type="checkbox" name=(IS_AGENT) checked[!form.value(IS_AGENT).is_empty()]; " It is an agent, which takes actions by itself" } }
+            details.more open[!proposal.rows(FILE, 0).is_empty()] {
+                summary { "Documents" }
+                p { "A file stays on your device. The board gets its link, and a checksum that shows it has not changed." }
+                @for row in proposal.rows(FILE, DOCUMENTS).iter().take(DOCUMENTS) { (inputs::citation(row)) }
+            }
+            p { small { "Once a member signs it, everything but the mail address stays on the board's record for good." } }
+            p { button type="submit" { "Send to the board" } }
+        }
+    }
+}

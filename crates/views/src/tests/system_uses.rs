@@ -1,0 +1,212 @@
+//! Several uses of one model: what belongs to each, and what a decision about one leaves alone.
+
+use althing::records::UseCounts;
+use althing::testing::{TestGroup, actions};
+use althing::{Action, Decision, GrantKind, GrantTerms, ProposalId, Seconds};
+use serde_json::json;
+
+use super::cards::{card, propose, vote};
+use super::{approve, settled};
+use crate::forms::read_scope;
+use crate::model::notices::Topic;
+use crate::model::review::Conclusion;
+use crate::model::switch_off::StoppedUse;
+use crate::model::system_uses::Uses;
+use crate::model::timeline::Timeline;
+use crate::uses::date;
+use crate::wording::names::Names;
+use crate::wording::owners::Ownership;
+
+const DAY: u64 = 86_400;
+
+fn request(
+    group: &mut TestGroup,
+    name: &str,
+    scope: &str,
+    replaces: Option<ProposalId>,
+) -> ProposalId {
+    let terms = GrantTerms {
+        scope: read_scope(scope).unwrap(),
+        replaces: replaces.into_iter().collect(),
+        duration_seconds: Some(Seconds::days(100)),
+        ..GrantTerms::unlimited(actions::model("gpt"))
+    };
+    let review = date(group.now.saturating_add(Seconds::days(10)));
+    let facts = json!({"name": name, "owner": name.to_uppercase(), "review_date": review});
+    propose(
+        group,
+        Action::AuthorizeModel(terms),
+        json!({"system": facts}),
+    )
+}
+
+fn two_uses(members: usize) -> (TestGroup, [ProposalId; 2]) {
+    let mut group = TestGroup::of(&vec![1; members]);
+    let ids = [("Scribe", "app=scribe, version=1"), ("Menu", "app=menu")].map(|(name, scope)| {
+        let id = request(&mut group, name, scope, None);
+        approve(&mut group, &Vec::from_iter(0..members), id);
+        id
+    });
+    (group, ids)
+}
+
+fn conclude(group: &mut TestGroup, grant: ProposalId, conclusion: Conclusion) -> ProposalId {
+    let form = conclusion.form(&group.state, &Names::of(&group.state), grant, group.now);
+    let draft = form.unwrap().draft().unwrap();
+    propose(group, draft.action, draft.parameters.into())
+}
+
+fn headlines(group: &TestGroup, topic: Topic) -> Vec<String> {
+    let notices = Timeline::for_notices(&settled(group)).notices(&Names::of(&group.state));
+    notices
+        .into_iter()
+        .filter(|notice| notice.topic == topic)
+        .map(|notice| notice.headline)
+        .collect()
+}
+
+#[test]
+fn a_grant_joins_the_use_that_it_replaces_names_or_overlaps() {
+    for (name, scope, replaces_scribe, expected) in [
+        ("Notes", "app=menu", true, 0),
+        ("scribe", "app=other", false, 0),
+        ("", "app=scribe, version=2", false, 0),
+        ("", "app=other", false, 1),
+        ("Coder", "app=scribe", false, 2),
+    ] {
+        let (mut group, [scribe, _]) = two_uses(3);
+        let id = request(&mut group, name, scope, replaces_scribe.then_some(scribe));
+        approve(&mut group, &[0, 1], id);
+        // Later decisions move no grant.
+        group.pass(&[0, 1], actions::revoke("gpt"));
+
+        let uses = Uses::of(&group.state, GrantKind::Model, &actions::model("gpt"));
+        let found = uses
+            .all()
+            .iter()
+            .position(|found| found.grants.contains(&id));
+        assert_eq!(found, Some(expected), "{name} {scope}");
+    }
+}
+
+#[test]
+fn revoking_one_use_leaves_the_other_and_its_review() {
+    let (mut group, [_, menu]) = two_uses(3);
+    assert_eq!(headlines(&group, Topic::ReviewDue).len(), 2);
+    let revocation = conclude(&mut group, menu, Conclusion::Withdraw);
+    approve(&mut group, &[0, 1], revocation);
+    assert_eq!(
+        headlines(&group, Topic::ReviewDue),
+        ["Scribe (gpt) is due for review"]
+    );
+
+    let stopped = StoppedUse::all(
+        &settled(&group),
+        &Names::of(&group.state),
+        group.proposal(revocation),
+    );
+    let [stopped] = <[_; 1]>::try_from(stopped).unwrap();
+    assert_eq!(stopped.stopped.facts.owner, "MENU");
+    assert!(
+        stopped
+            .unless_enforced(None, Some(&UseCounts::default()))
+            .unwrap()
+            .needs_attention()
+    );
+}
+
+#[test]
+fn a_card_says_what_it_means_for_the_other_uses() {
+    let (mut group, _) = two_uses(3);
+    let third = request(&mut group, "Coder", "app=menu", None);
+    let third = card(&group, third);
+    assert!(
+        third.effect.contains("can't tell this use from Menu,"),
+        "{}",
+        third.effect
+    );
+    assert_eq!(third.changes, []);
+    assert_eq!(
+        third.if_rejected.unwrap(),
+        "If it is rejected, Coder (gpt) gets no approval from this vote."
+    );
+
+    let freeze = group.propose(0, actions::freeze("gpt", 3));
+    assert_eq!(
+        card(&group, freeze).effect,
+        "Freeze gpt for 3 days. This applies to every use of it: Scribe and Menu."
+    );
+}
+
+#[test]
+fn a_review_fails_only_if_enough_of_the_seven_members_took_part() {
+    for (approving, rejecting, expected) in [(1, 1, 0), (0, 2, 0), (0, 3, 1), (2, 2, 1)] {
+        let (mut group, [scribe, _]) = two_uses(7);
+        let review = conclude(&mut group, scribe, Conclusion::Continue);
+        approve(&mut group, &Vec::from_iter(0..approving), review);
+        for member in 0..rejecting {
+            vote(&mut group, 6 - member, review, Decision::Reject, "");
+        }
+        group.wait(8 * DAY);
+        assert_eq!(
+            headlines(&group, Topic::ReviewFailed),
+            vec!["Scribe (gpt) failed its review, but stays approved"; expected],
+            "{approving} to {rejecting}"
+        );
+    }
+}
+
+#[test]
+fn bulk_approval_skips_questions_and_a_bad_history() {
+    for (was_revoked, decision, reason, expected) in [
+        (false, Decision::Approve, "Fine.", true),
+        (false, Decision::Approve, "Are patients told?", false),
+        (
+            false,
+            Decision::Abstain,
+            "I need the evaluation first.",
+            false,
+        ),
+        (true, Decision::Approve, "", false),
+    ] {
+        let mut group = TestGroup::of(&[1; 3]);
+        if was_revoked {
+            group.pass(&[0, 1], actions::authorize("gpt"));
+            group.pass(&[0, 1], actions::revoke("gpt"));
+        }
+        let id = request(&mut group, "Scribe", "", None);
+        vote(&mut group, 1, id, decision, reason);
+        assert_eq!(
+            card(&group, id).allows_bulk_approval(),
+            expected,
+            "{reason}"
+        );
+    }
+}
+
+#[test]
+fn an_owner_hears_of_a_coming_end_until_the_board_names_another() {
+    let (mut group, [scribe, _]) = two_uses(3);
+    let news = |group: &TestGroup| {
+        let state = settled(group);
+        let names = Names::of(&group.state);
+        let notices = Timeline::for_notices(&state).notices(&names);
+        let news = Ownership::of(&state, &names, group.proposal(scribe)).news(&notices, &[]);
+        String::from_iter(news.into_iter().map(|item| item.text))
+    };
+    group.wait(70 * DAY);
+    assert_eq!(
+        news(&group)
+            .matches("An approval of Scribe ends on")
+            .count(),
+        1
+    );
+
+    let handed_over = request(&mut group, "Notes", "app=scribe", Some(scribe));
+    approve(&mut group, &[0, 1], handed_over);
+    group.wait(70 * DAY);
+    assert_eq!(
+        news(&group),
+        "The board has accepted the request for Scribe."
+    );
+}

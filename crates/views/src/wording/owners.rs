@@ -1,0 +1,282 @@
+//! What the owner of a use is told, and what the board is told to ask of the owner.
+//!
+//! An owner is not a member, so nothing that goes to one names another use or links to the board's pages.
+
+use super::names::Names;
+use super::words::{self, moment, shortened};
+use crate::SettledState;
+use crate::model::facts::{CONDITIONS, SystemFacts};
+use crate::model::inventory::Status;
+use crate::model::notices::{Notice, Topic};
+use crate::model::outcome::Outcome;
+use crate::model::review::newest_live;
+use crate::model::switch_off::StoppedUse;
+use crate::model::system_uses::{Use, is_same_name};
+use althing::authorization::VoteBrief;
+use althing::rules::state::ProposalState;
+use althing::{Decision, Grant, GrantId};
+
+/// For the board: that nothing is known to enforce a stop, and whom to ask.
+pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
+    let name = names.grant(stop.stopped.id);
+    let what = if stop.is_freeze {
+        "freeze"
+    } else {
+        "revocation"
+    };
+    let owner = match stop.stopped.facts.owner.as_str() {
+        "" => "whoever runs it (no owner is on record)".to_owned(),
+        owner => format!("its owner, {},", shortened(owner, 120)),
+    };
+
+    match &stop.switched_off {
+        Some(record) => format!(
+            "{name} was recorded as switched off on {} ({}). That is a person's word: no software has confirmed the {what}.",
+            moment(record.at()),
+            record.detail().unwrap_or_default()
+        ),
+        None if stop.is_in_force => format!(
+            "{name} may still be running: no software is known to enforce its {what}. Ask {owner} to switch it off."
+        ),
+        None => format!(
+            "No software is known to have enforced this {what} of {name}, and there is no record that {owner} carried it out."
+        ),
+    }
+}
+
+/// Whether a member's reason asks for an answer.
+pub(crate) fn is_question(decision: Decision, reason: &str) -> bool {
+    reason.contains(['?', '？', '؟']) || decision != Decision::Approve && !reason.trim().is_empty()
+}
+
+/// One thing to tell an owner.
+pub struct OwnerNews {
+    /// Names it, so that it is sent once.
+    pub key: String,
+    pub heading: &'static str,
+    pub text: String,
+    pub is_stop: bool,
+}
+
+/// A signed request, as its owner may know it.
+pub struct Ownership<'a> {
+    state: &'a SettledState<'a>,
+    names: &'a Names<'a>,
+    request: &'a ProposalState,
+    pub name: String,
+    /// The use, once it is approved and for as long as it names this owner.
+    owned: Option<Use>,
+}
+
+impl<'a> Ownership<'a> {
+    pub fn of(
+        state: &'a SettledState<'a>,
+        names: &'a Names<'a>,
+        request: &'a ProposalState,
+    ) -> Self {
+        let facts = SystemFacts::of(&request.content.parameters);
+        let owned = names
+            .use_of_grant(request.id)
+            .filter(|found| is_same_name(&found.facts.owner, &facts.owner));
+        Self {
+            state,
+            names,
+            request,
+            name: facts.name,
+            owned,
+        }
+    }
+
+    /// What became of the request, and where its use stands now.
+    pub fn outcome(&self) -> String {
+        let Some(owned) = &self.owned else {
+            return match Outcome::of(self.request) {
+                Outcome::Passed => "It was approved, and the board has since named another owner. No more mail is sent about it.".to_owned(),
+                _ => self.decision(self.request),
+            };
+        };
+
+        let id = newest_live(self.state, owned, self.state.at).or(owned.grants.last().copied());
+        match id.and_then(|id| self.state.grants.get(id).zip(self.status(id))) {
+            Some((grant, Status::Approved | Status::Scheduled)) => self.approval(grant),
+            Some((_, status)) => format!(
+                "{} was approved, but may not be used now: it is {}.",
+                self.name,
+                status.name()
+            ),
+            None => self.decision(self.request),
+        }
+    }
+
+    fn status(&self, id: GrantId) -> Option<Status> {
+        self.state
+            .standings()
+            .grant(id, self.state.at)
+            .as_ref()
+            .map(Status::from)
+    }
+
+    fn approval(&self, grant: &Grant) -> String {
+        let mut text = format!(
+            "{} is approved {}",
+            self.name,
+            words::limits(&grant.terms.scope)
+        );
+        text.extend(
+            grant
+                .terms
+                .not_before
+                .map(|start| format!(", from {}", moment(start))),
+        );
+        text += &grant
+            .expires_at
+            .map_or(", with no end date.".to_owned(), |end| {
+                format!(", until {}.", moment(end))
+            });
+        if let Some(owned) = &self.owned
+            && !owned.facts.conditions.is_empty()
+        {
+            text += &format!(" {CONDITIONS}: {}", owned.facts.conditions);
+        }
+        text
+    }
+
+    fn decision(&self, vote: &ProposalState) -> String {
+        let what = if vote.id == self.request.id {
+            "the request for"
+        } else {
+            "a review or change of"
+        };
+        let name = &self.name;
+        match Outcome::of(vote) {
+            Outcome::Open => format!(
+                "The board is voting on {what} {name} until {}.",
+                moment(vote.deadline)
+            ),
+            Outcome::Passed => format!("The board has accepted {what} {name}."),
+            Outcome::Rejected => format!("The board has rejected {what} {name}."),
+            Outcome::Lapsed => {
+                format!("Too few members voted for {what} {name}, so it has lapsed.")
+            }
+            _ => format!("The vote on {what} {name} has ended without effect."),
+        }
+    }
+
+    /// Everything to tell the owner, of the group's `notices` and recent `stops`.
+    pub fn news(&self, notices: &[Notice], stops: &[StoppedUse]) -> Vec<OwnerNews> {
+        let Some(owned) = &self.owned else {
+            return self.of_vote(self.request);
+        };
+        let approved_at = self.request.ended.as_ref().map(|end| end.at);
+        let own_stops = stops
+            .iter()
+            .filter(|stop| stop.stopped.id == owned.id && Some(stop.decided_at) >= approved_at);
+        let mut news = Vec::from_iter(own_stops.map(|stop| self.of_stop(stop)));
+        news.extend(self.of_block(owned));
+
+        for vote in self.state.proposals.about(owned.subject.as_str()) {
+            let replaces_own = vote.content.action.grants().is_some_and(|(_, terms)| {
+                terms.replaces.iter().any(|id| owned.grants.contains(id))
+            });
+            if vote.entry >= self.request.entry && (replaces_own || owned.grants.contains(&vote.id))
+            {
+                news.extend(self.of_vote(vote));
+            }
+        }
+        let own_notices = notices
+            .iter()
+            .filter(|notice| owned.grants.contains(&notice.proposal_id));
+        news.extend(own_notices.filter_map(|notice| self.of_notice(notice)));
+        news
+    }
+
+    fn of_vote(&self, vote: &ProposalState) -> Vec<OwnerNews> {
+        let mut news = Vec::new();
+        if vote.ended.is_some() {
+            let mut text = self.decision(vote);
+            if self.owned.is_some() {
+                text += &format!(" {}", self.outcome());
+            }
+            news.push(OwnerNews {
+                key: format!("decided:{}", vote.id),
+                heading: "The decision",
+                text,
+                is_stop: false,
+            });
+        }
+
+        let contact = self.names.person(vote.content.proposer);
+        for comment in VoteBrief::of(vote).comments {
+            let reason = comment.reason.as_str();
+            if is_question(comment.decision, reason) {
+                let member = self.names.person(comment.member);
+                news.push(OwnerNews {
+                    key: format!("question:{} {} {}", vote.id, comment.member, althing::Digest::of(reason.as_bytes()).short()),
+                    heading: "Questions and objections",
+                    text: format!("{member} writes about {}: “{reason}” Send your answer to them, or to {contact}, who put it to the board.", self.name),
+                    is_stop: false,
+                });
+            }
+        }
+        news
+    }
+
+    fn of_stop(&self, stop: &StoppedUse) -> OwnerNews {
+        let verb = if stop.is_freeze {
+            "froze"
+        } else {
+            "revoked an approval of"
+        };
+        let mut text = format!(
+            "The board {verb} {} on {}.",
+            self.name,
+            moment(stop.decided_at)
+        );
+        let mut freezes = self.state.grants.freezes(self.state.at);
+        if let Some((_, freeze)) = freezes.find(|(_, freeze)| freeze.by == stop.decision) {
+            text += &format!(" The freeze lasts until {}.", moment(freeze.until));
+        }
+        if stop.is_in_force {
+            text += " Make sure that it is switched off, and tell the board when it is. The decision itself stops only software that is connected to Althing.";
+        } else {
+            text += &format!(" {}", self.outcome());
+        }
+        OwnerNews {
+            key: format!("stop:{}", stop.decision),
+            heading: "The board has decided on a stop",
+            text,
+            is_stop: stop.is_in_force,
+        }
+    }
+
+    fn of_block(&self, owned: &Use) -> Option<OwnerNews> {
+        let grant = newest_live(self.state, owned, self.state.at)?;
+        (self.status(grant)? == Status::Blocked).then(|| OwnerNews {
+            key: "blocked".to_owned(),
+            heading: "Blocked",
+            text: format!("The operator of the board's server has blocked {}. That stops only software that is connected to this server.", self.name),
+            is_stop: true,
+        })
+    }
+
+    fn of_notice(&self, notice: &Notice) -> Option<OwnerNews> {
+        let name = &self.name;
+        let at = moment(notice.at);
+        let text = match notice.topic {
+            Topic::Expiring => format!(
+                "An approval of {name} ends on {at}. If you still need it, ask the board to renew it."
+            ),
+            Topic::Expired => format!(
+                "An approval of {name} ended on {at}. Switch off what it allowed, until the board renews it."
+            ),
+            Topic::ReviewDue => format!("The board's review of {name} is due on {at}."),
+            _ => return None,
+        };
+        Some(OwnerNews {
+            key: notice.key.clone(),
+            heading: notice.topic.heading(),
+            text,
+            is_stop: false,
+        })
+    }
+}
