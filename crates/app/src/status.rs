@@ -10,7 +10,7 @@ mod subject;
 
 use std::io;
 
-use crate::switch_off::Unenforced;
+use crate::switch_off::{Unenforced, is_awaited};
 use crate::{Access, blocks};
 use althing::NodeId;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
@@ -168,8 +168,7 @@ impl<'a> Status<'a> {
     }
 }
 
-/// The stopped uses whose owners have yet to switch them off. A group that names no owners may have no pages on which
-/// to record that, so its status does not ask for it.
+/// The stopped uses whose owners have yet to switch them off.
 fn not_switched_off(node: &Node, authorizer: &Authorizer, inquiry: Inquiry<'_>) -> Vec<StoppedUse> {
     let Inquiry {
         state,
@@ -192,6 +191,6 @@ fn not_switched_off(node: &Node, authorizer: &Authorizer, inquiry: Inquiry<'_>) 
         records: records.ok(),
     }
     .current();
-    stopped.retain(|one| one.needs_attention() && !one.stopped.facts.owner.is_empty());
+    stopped.retain(is_awaited);
     stopped
 }

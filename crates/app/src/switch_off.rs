@@ -52,3 +52,9 @@ impl Unenforced<'_> {
         unenforced.collect()
     }
 }
+
+/// Whether *Today* and the status ask for a switch-off. A group that keeps no facts about its uses may have no pages on
+/// which to record one, and would be warned for months.
+pub fn is_awaited(stop: &StoppedUse) -> bool {
+    stop.needs_attention() && stop.stopped.facts.stated().next().is_some()
+}

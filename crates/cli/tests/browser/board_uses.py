@@ -12,7 +12,7 @@ from playwright.sync_api import Page
 
 ROUTER = Path(__file__).parents[3] / "server/src/pages/mod.rs"
 # What anybody may ask for, with or without a link.
-PUBLIC = ("/assets/", "/login", "/logout", "/healthz", "/readyz", "/openapi.json", "/request/")
+PUBLIC = ("/assets/", "/login", "/logout", "/healthz", "/readyz", "/openapi.json", "/.well-known/", "/request/")
 
 
 def send_request(board: Board, app: str, name: str, team: str) -> Page:
@@ -55,7 +55,9 @@ def link_opens_nothing_else(board: Board, team: Page) -> None:
         for method in "GET", "POST":
             for headers in {"Sec-Fetch-Site": "same-origin"}, {"Authorization": f"Bearer {secret}"}:
                 status = team.request.fetch(url, method=method, headers=headers).status
-                check(400 <= status < 500, f"{method} {route} answers a team with {status}")
+                # The gate reports a bad token as its own failure, because its client is a proxy.
+                is_refused = status == 503 if route == "/v1/gate" else 400 <= status < 500
+                check(is_refused, f"{method} {route} answers a team with {status}")
     print(f"a team's link is refused on {len(closed)} routes", flush=True)
 
 

@@ -11,7 +11,7 @@ use crate::api::proofs::stop_receipt;
 use crate::error::HttpError;
 use crate::http::parameters::{Posted, bad};
 use crate::service::Asker;
-use althing::records::{EventKind, RecordEvent, UseCounts};
+use althing::records::{EventKind, RecordEvent, UseCounts, day_before};
 use althing::rules::state::ProposalState;
 use althing::storage::LockTimeout;
 use althing::{GrantId, ProposalId, ProposalStatus, Seconds};
@@ -19,7 +19,7 @@ use althing_app::invitations::Invitations;
 use althing_app::switch_off::Unenforced;
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::SettledState;
-use althing_views::model::switch_off::{StoppedUse, is_recent, met_running_work};
+use althing_views::model::switch_off::{FREEZE_DAYS, StoppedUse, is_recent, met_running_work};
 use althing_views::model::timeline::system_of;
 use althing_views::pages::board::switch_off::{self as markup, MAX_NOTE_CHARS};
 use althing_views::pages::{LinkStyle, Markup, parts};
@@ -47,7 +47,7 @@ fn of_decision(source: &PageSource<'_>, stop: &ProposalState) -> Vec<StoppedUse>
     let now = source.state.at;
     let records = match &stop.ended {
         Some(end) if !is_recent(end.at, now) => {
-            UseCounts::between(&service.dir, end.at, now).map(Arc::new)
+            UseCounts::between(&service.dir, day_before(end.at, FREEZE_DAYS), now).map(Arc::new)
         }
         _ => service.uses(),
     };

@@ -3,7 +3,7 @@
 use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, switch_off, system};
 use crate::http::parameters::Parameters;
 use althing_app::status::{Alert, Inquiry, Status};
-use althing_views::model::switch_off::StoppedUse;
+use althing_app::switch_off::is_awaited;
 use althing_views::pages::agenda::{self, Today};
 use althing_views::pages::{Markup, NavItem, board, links, parts};
 use althing_views::wording::vocabulary::Vocabulary;
@@ -29,7 +29,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let status = Status::of(&asker.service.node, source.authorizer, inquiry)?;
 
     let mut unenforced = switch_off::current(source);
-    unenforced.retain(StoppedUse::needs_attention);
+    unenforced.retain(is_awaited);
 
     let today = Today {
         state,

@@ -110,6 +110,12 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
     });
     let uses = [(); 2].map(|()| sign_first_draft(&group, &server, &chair));
     submit(&server, &links[0], "Other", "").is(409);
+    assert!(
+        !chair
+            .get(&format!("/proposals/{}", uses[0]))
+            .text()
+            .contains("+ Menu")
+    );
     for id in uses {
         let ballot = group.ballot(1, id, Decision::Approve);
         group.ledger.submit(ballot).unwrap();
@@ -131,7 +137,7 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
         "Menu team"
     );
 
-    let decision = format!("/proposals/{}", group.pass(actions::revoke("gpt")));
+    let decision = format!("/proposals/{}", group.pass(actions::freeze("gpt", 3)));
     let expect_running = |expected: usize| {
         for path in [
             "/",
@@ -147,9 +153,10 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
             );
             assert!(!page.contains("nothing was running"), "{path}");
         }
+        let status = chair.get("/v1/status").json();
         assert_eq!(
-            chair.get("/v1/status").json()["needs_attention"],
-            expected > 0
+            status["not_switched_off"].as_array().unwrap().len(),
+            expected
         );
     };
     expect_running(2);
@@ -162,6 +169,9 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
         chair.post(&path, &form).is(303);
         expect_running(left);
     }
+    group.pass(actions::revoke("gpt"));
+    expect_running(0);
+
     let status = chair.get("/v1/status").json();
     assert_eq!(status["confirmations"][0]["members"][0]["stopped"], 0);
     assert!(

@@ -6,6 +6,16 @@ use althing::{Digest, GrantKind, Subject, SubjectName};
 
 /// Subjects are ASCII without spaces. Percent-encoding keeps names in other scripts distinct.
 pub(crate) fn slug(name: &str) -> String {
+    // An inventory compares thousands of names, and most need neither normalizing nor encoding.
+    if name
+        .bytes()
+        .all(|byte| byte.is_ascii_graphic() || byte == b' ')
+    {
+        return Vec::from_iter(name.split_ascii_whitespace())
+            .join("-")
+            .to_ascii_lowercase();
+    }
+
     // macOS saves "ö" as two characters.
     let name: String = name.nfc().collect();
     let joined = name

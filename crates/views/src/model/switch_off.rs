@@ -19,6 +19,9 @@ use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, ProposalId, ProposalKind, ProposalStatus, Timestamp};
 
+/// How long before a revocation its use can have been switched off for a freeze.
+pub const FREEZE_DAYS: u32 = 3;
+
 /// One use that a freeze or revocation applies to.
 #[derive(Debug, Clone, Serialize)]
 pub struct StoppedUse {
@@ -37,6 +40,9 @@ pub struct StoppedUse {
     shares_subject: bool,
     #[serde(skip)]
     shares_decision: bool,
+    /// For a revocation, the freezes in force at the time. A use that was switched off for one is still off.
+    #[serde(skip)]
+    follows: Vec<ProposalId>,
 }
 
 /// The stops that passed within the days for which records are counted, the latest first.
@@ -59,7 +65,7 @@ pub fn recent_stops<'a>(state: &'a SettledState<'_>) -> Vec<&'a ProposalState> {
 
 /// Whether everything that was recorded since a stop is still counted.
 pub fn is_recent(decided_at: Timestamp, now: Timestamp) -> bool {
-    decided_at >= day_before(now, USED_DAYS - 1)
+    decided_at >= day_before(now, USED_DAYS - 1 - FREEZE_DAYS)
 }
 
 /// Whether a member has confirmed that something was running under Althing.
@@ -107,6 +113,10 @@ impl StoppedUse {
                         .is_some_and(|grant| grant.ended_by == Some(stop.id)))
         };
 
+        let mut follows = Vec::new();
+        if !is_freeze {
+            follows.extend(state.grants.freezes(end.at).map(|(_, freeze)| freeze.by));
+        }
         let mut found = Vec::new();
         for (kind, subject) in subjects {
             let uses = names.uses(kind, subject);
@@ -128,6 +138,7 @@ impl StoppedUse {
                     switched_off: None,
                     shares_subject: uses.are_several(),
                     shares_decision: false,
+                    follows: follows.clone(),
                 });
             }
         }
@@ -161,7 +172,10 @@ impl StoppedUse {
         let mut recorded = records.into_iter().flat_map(UseCounts::switch_offs);
         self.switched_off = recorded
             .find(|event| {
-                event.decision() == Some(self.decision) && event.grant() == Some(self.stopped.id)
+                event
+                    .decision()
+                    .is_some_and(|id| id == self.decision || self.follows.contains(&id))
+                    && event.grant() == Some(self.stopped.id)
             })
             .cloned();
         Some(self)

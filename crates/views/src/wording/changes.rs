@@ -40,14 +40,7 @@ fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
         });
     let system = match own {
         Some(grant) => names.grant(grant),
-        None if names
-            .uses(change.kind, subject)
-            .all()
-            .iter()
-            .all(|known| known.facts.name.is_empty()) =>
-        {
-            names.system(subject.as_str())
-        }
+        None if names.is_unambiguous(change.kind, subject) => names.system(subject.as_str()),
         // The terms alone don't say whether this is another use, so it must not get the name of the first.
         None => short_name(subject.as_str()).to_owned(),
     };

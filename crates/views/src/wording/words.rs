@@ -241,6 +241,11 @@ fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &Revocation
         return format!("{name} may no longer {verb}.");
     };
     match state.grants.get(id) {
+        Some(grant) if names.uses(kind, &terms.subject).are_several() => format!(
+            "{} loses the approval that holds {}. The other uses of {name} are not revoked.",
+            names.grant(id),
+            limits(&grant.terms.scope)
+        ),
         Some(grant) => format!(
             "Revoke only this approval: {}",
             granted(&names.grant(id), grant.kind, &grant.terms)

@@ -18,6 +18,17 @@ impl Names<'_> {
         Arc::clone(entry.or_insert_with(|| Arc::new(Uses::of(self.state, kind, subject))))
     }
 
+    /// Whether a subject's name can't be that of another use than the one being proposed.
+    pub(crate) fn is_unambiguous(&self, kind: GrantKind, subject: &Subject) -> bool {
+        let uses = self.uses(kind, subject);
+        let second_description = self
+            .state
+            .proposals
+            .described_about(subject.as_str())
+            .nth(1);
+        second_description.is_none() && uses.all().iter().all(|known| known.facts.name.is_empty())
+    }
+
     pub fn use_of_grant(&self, id: GrantId) -> Option<Use> {
         let grant = self.state.grants.get(id)?;
         self.uses(grant.kind, &grant.terms.subject)
@@ -78,6 +89,12 @@ impl Names<'_> {
             .map(|found| found.facts.name.as_str())
             .or(stated);
         match name {
+            // An import's "Copilot (Finance)" spells its subject already.
+            Some(name)
+                if name.starts_with(&format!("{} (", short_name(&id))) && !self.is_shared(name) =>
+            {
+                name.to_owned()
+            }
             Some(name)
                 if !name.is_empty() && self.known_name(&id).is_some_and(|known| known != name) =>
             {
