@@ -89,7 +89,7 @@ fn a_report_shows_its_own_period_however_long_ago() {
     ] {
         assert!(old.contains(text) && !new.contains(text), "{text}");
     }
-    for text in [">revoked<", "no confirmation from"] {
+    for text in [">revoked<", "triage may still be running"] {
         assert!(new.contains(text) && !old.contains(text), "{text}");
     }
     place
@@ -651,10 +651,10 @@ fn an_import_lists_one_product_for_several_departments() {
             .as_array()
             .unwrap()
         {
-            place.ok(&format!(
-                "vote {} approve --as bea",
-                open["proposal_id"].as_str().unwrap()
-            ));
+            let id = open["proposal_id"].as_str().unwrap();
+            for name in ["bea", "dan"] {
+                place.ok(&format!("vote {id} approve --as {name}"));
+            }
         }
         report
     };

@@ -103,7 +103,7 @@ fn group() -> Vec<Endpoint> {
             Read,
         )
         .says("All grants that were ever given")
-        .shows::<AuthorizationList>(""),
+        .shows::<AuthorizationList>("uses:array"),
         get("listEvidence", "/v1/evidence", group::evidence_list, Read)
             .says("All evidence of equivocation")
             .shows::<EvidenceList>(""),

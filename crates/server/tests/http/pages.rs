@@ -58,8 +58,8 @@ fn every_link_of_every_page_leads_to_an_answer() {
     let mut next = 0;
     while let Some(path) = paths.get(next).cloned() {
         next += 1;
-        // Only members can import.
-        let status = if path == "/inventory/import" {
+        // Only members can import, or see the requests of teams.
+        let status = if path == "/inventory/import" || path == "/requests" {
             401
         } else {
             200
