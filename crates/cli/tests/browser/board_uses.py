@@ -137,7 +137,7 @@ def two_uses(board: Board) -> None:
     kitchen.reload()
     says(kitchen, "it is revoked")
 
-    check(not board.mail.count("menu", "scribe") and not board.mail.count("scribe", "Menu"), "owners hear only their own")
+    check(not board.mail.count("menu", "scribe") and not board.mail.count("scribe", "Menu"), "no mail is mixed up")
     if board.site.pictures:
         for app, *_ in uses:
             (board.site.pictures / f"mail-{app}.txt").write_text("\n".join(board.mail.messages[app]))

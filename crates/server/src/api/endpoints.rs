@@ -49,7 +49,7 @@ fn questions() -> Vec<Endpoint> {
         "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean?";
     let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
                   outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean \
-        confirmations:array leases:array notices:array unjudged:array refused_batches:object? \
+        confirmations:array leases:array notices:array unjudged:array not_switched_off:array refused_batches:object? \
         needs_attention:boolean kept:strings missing:strings stops:array";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
