@@ -110,7 +110,7 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             plural(report.in_clear, "record")
         );
         let error = CliError::new(ExitReason::Failure, "records.no-person", message);
-        return Err(error.hint("see `althing records find | grep NAME`; for future records, give that field as the person"));
+        return Err(error.hint("look for the name in the output of `althing records find`; for future records, give that field as the person"));
     }
     if !is_known {
         let message = "no record is about this person, or they were already forgotten";
