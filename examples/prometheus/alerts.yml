@@ -8,6 +8,13 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} is not responding."
+      # Without metrics, no other alert can fire.
+      - alert: AlthingMetricsAbsent
+        expr: absent(up{job="althing"}) or (up{job="althing"} == 1 unless on (job, instance) althing_authorization_ready)
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus gets no metrics from {{ or $labels.instance \"any Althing server\" }}. Check its targets, and the ServiceMonitor's Secrets."
       - alert: AlthingNotReady
         expr: althing_authorization_ready == 0
         for: 1m
