@@ -4,6 +4,7 @@ import copy
 
 import pytest
 import yaml
+from sidecars import GCS_FUSE, ISTIO_INIT, ISTIO_PROXY, REPOSITORIES, inject
 from support import ROOT, wait_until
 
 VALUES = {
@@ -14,7 +15,7 @@ VALUES = {
     "admission": {
         "namespaces": ["governed"],
         "serverUrl": "https://althing.althing.svc:8460",
-        "exemptImages": ["registry.example:5000/mesh"],
+        "exemptImages": ["registry.example:5000/mesh", *REPOSITORIES],
     },
 }
 EXAMPLE = yaml.safe_load((ROOT / "examples/kubernetes/model.yaml").read_text())["spec"]["template"]["spec"]
@@ -25,6 +26,8 @@ MESH = {"name": "mesh", "image": "registry.example:5000/mesh:1"}
 WRAPPED = {"name": "second"} | {key: MODEL[key] for key in ("image", "command", "args", "env", "volumeMounts")}
 PROGRAM = "/althing-bin/althing"
 MOUNT = {"name": "althing-bin", "mountPath": "/althing-bin", "readOnly": True}
+WRITER = {"volumeMounts": [MOUNT | {"readOnly": False}]}
+SIDECAR = MESH | {"restartPolicy": "Always"}
 EXEC = {"exec": {"command": ["model-server"]}}
 
 
@@ -71,6 +74,16 @@ CASES = {
     "every option": (options("--kind=model", "--artifact=/weights", "--grace=60", "--tolerance=300"), None),
     "a wrapped init container": (pod(initContainers=[COPIER, WRAPPED]), None),
     "an exempt sidecar": (pod(containers=[MODEL, MESH]), None),
+    "Istio": (inject(pod(), ISTIO_INIT, ISTIO_PROXY), None),
+    "GKE's Cloud Storage driver": (inject(pod(), GCS_FUSE), None),
+    "both, and a wrapped init container": (
+        inject(pod(initContainers=[COPIER, WRAPPED]), ISTIO_INIT, ISTIO_PROXY, GCS_FUSE),
+        None,
+    ),
+    "shared processes once the copier has ended": (
+        pod(initContainers=[MESH | {"name": "setup"}, COPIER, SIDECAR], shareProcessNamespace=True),
+        None,
+    ),
     "only exempt containers": (pod(containers=[MESH], initContainers=None, volumes=None), None),
     "a service account's token": (pod(automountServiceAccountToken=True), None),
     "another version of the copier": (copier(image=f"registry.example/althing:9@sha256:{'0' * 64}"), None),
@@ -98,13 +111,26 @@ CASES = {
     "a host alias": (pod(hostAliases=[{"ip": "127.0.0.1", "hostnames": ["althing.althing.svc"]}]), "could redirect"),
     "another name server": (pod(dnsConfig={"nameservers": ["127.0.0.1"]}), "could redirect"),
     "another search domain": (pod(dnsConfig={"searches": ["mine.example"]}), "could redirect"),
-    "no copier": (pod(initContainers=None), "the first init container"),
-    "a late copier": (pod(initContainers=[WRAPPED, COPIER]), "the first init container"),
-    "a copier from elsewhere": (copier(image="registry.example/althing-fork:0.1.2"), "the first init container"),
-    "a copier with arguments": (copier(args=["--help"]), "the first init container"),
+    "no copier": (pod(initContainers=None), "exactly one init container"),
+    "a late copier": (pod(initContainers=[WRAPPED, COPIER]), "second must come after"),
+    "two copiers": (pod(initContainers=[COPIER, COPIER | {"name": "again"}]), "exactly one init container"),
+    "a copier that keeps running": (copier(restartPolicy="Always"), "exactly one init container"),
+    "a copier as a container": (pod(containers=[MODEL, COPIER], initContainers=None), "exactly one init container"),
+    "a plain first init container": (pod(initContainers=[PLAIN, COPIER]), "plain must have the command"),
+    "a writer before the copier": (pod(initContainers=[MESH | WRITER, COPIER]), "mesh must mount"),
+    "a writer after the copier": (pod(initContainers=[COPIER, MESH | WRITER]), "mesh must mount"),
+    "a writing sidecar": (pod(initContainers=[SIDECAR | WRITER, COPIER]), "mesh must mount"),
+    "a wrapped writer": (pod(initContainers=[COPIER, WRAPPED | WRITER]), "second must mount"),
+    "a sidecar that sees the copier": (
+        pod(initContainers=[SIDECAR, COPIER], shareProcessNamespace=True),
+        "mesh could replace the program",
+    ),
+    "a sidecar that sees the node": (pod(initContainers=[SIDECAR, COPIER], hostPID=True), "mesh could replace"),
+    "a copier from elsewhere": (copier(image="registry.example/althing-fork:0.1.2"), "exactly one init container"),
+    "a copier with arguments": (copier(args=["--help"]), "exactly one init container"),
     "a copier with another program": (
         copier(volumeMounts=[*COPIER["volumeMounts"], {"name": "althing-state", "mountPath": "/usr/bin"}]),
-        "the first init container",
+        "exactly one init container",
     ),
     "a volume with contents": (
         pod(volumes=[{"name": "althing-bin", "configMap": {"name": "mine"}}, *EXAMPLE["volumes"][1:]]),
@@ -144,9 +170,13 @@ def test_a_running_pod_cannot_gain_an_unwrapped_container(cluster):
     assert_verdict(create(cluster, pod("running", containers=[MODEL, MESH])), None)
     ephemeral = "--subresource=ephemeralcontainers"
     assert_verdict(patch({"ephemeralContainers": [PLAIN]}, ephemeral), "plain must have the command")
-    assert_verdict(patch({"ephemeralContainers": [WRAPPED]}, ephemeral), None)
+    debugger = MESH | {"name": "debugger"}
+    assert_verdict(patch({"ephemeralContainers": [debugger | WRITER]}, ephemeral), "debugger must mount")
+    targeted = debugger | {"targetContainerName": COPIER["name"]}
+    assert_verdict(patch({"ephemeralContainers": [targeted]}, ephemeral), "debugger could replace")
+    assert_verdict(patch({"ephemeralContainers": [WRAPPED | {"targetContainerName": "model"}]}, ephemeral), None)
     assert_verdict(patch({"containers": [MESH | {"image": PLAIN["image"]}]}), "mesh must have the command")
-    assert_verdict(patch({"initContainers": [COPIER | {"image": PLAIN["image"]}]}), "the first init container")
+    assert_verdict(patch({"initContainers": [COPIER | {"image": PLAIN["image"]}]}), "exactly one init container")
     assert_verdict(patch({"containers": [{"name": "model", "image": "registry.example/triage:1.3"}]}), None)
 
 

@@ -29,15 +29,15 @@ spec:
         object.spec.?ephemeralContainers != oldObject.spec.?ephemeralContainers
 
   variables:
+    - name: inits
+      expression: dyn(object.spec).?initContainers.orValue([])
     - name: all
       expression: >-
-        dyn(object.spec).?initContainers.orValue([]) + dyn(object.spec).containers +
-        dyn(object.spec).?ephemeralContainers.orValue([])
+        variables.inits + dyn(object.spec).containers + dyn(object.spec).?ephemeralContainers.orValue([])
     # Any tag or digest will do, so that upgrading the server does not lock out every model.
     - name: copiers
       expression: >-
-        dyn(object.spec).?initContainers.orValue([]).filter(c,
-          c.name == object.spec.initContainers[0].name &&
+        variables.inits.filter(c,
           c.image.find('^[^@]*/[^:@]*|^[^:@]*') == {{ toJson .Values.image.repository }} &&
           c.?command.orValue([]) == ['/usr/bin/althing', 'copy-program', '/althing-bin/althing'] &&
           !has(c.args) && !has(c.restartPolicy) &&
@@ -51,6 +51,13 @@ spec:
       expression: >-
         variables.others.filter(c,
           !(c.image.find('^[^@]*/[^:@]*|^[^:@]*') in {{ toJson .Values.admission.exemptImages }}))
+    # The init containers that start before the copier. Istio and GKE put theirs there.
+    - name: initNames
+      expression: variables.inits.map(c, string(c.name))
+    - name: earlier
+      expression: >-
+        variables.inits.filter(c, variables.copiers.exists(copier,
+          variables.initNames.indexOf(string(c.name)) < variables.initNames.indexOf(string(copier.name))))
     # Options such as --ledger would let the wrapper ask somebody else, so only these are allowed.
     - name: option
       expression: >-
@@ -83,6 +90,14 @@ spec:
           (m.name == 'althing-bin' || m.mountPath.contains('althing-bin')) && !(
             m.name == 'althing-bin' && m.mountPath == '/althing-bin' && m.?readOnly.orValue(false) &&
             !has(m.subPath) && !has(m.subPathExpr))))
+    - name: premature
+      expression: variables.earlier.filter(c, variables.governed.exists(wrapped, wrapped.name == c.name))
+    # A container that sees the copier's process can write to the volume through /proc/PID/root.
+    - name: watching
+      expression: >-
+        variables.earlier.filter(c, has(c.restartPolicy) &&
+          (object.spec.?shareProcessNamespace.orValue(false) || object.spec.?hostPID.orValue(false))) +
+        variables.all.filter(c, variables.copiers.exists(copier, copier.name == c.?targetContainerName.orValue('')))
     - name: executing
       expression: >-
         variables.governed.filter(c,
@@ -94,7 +109,7 @@ spec:
     - expression: >-
         size(variables.unwrapped.filter(c, 'copy-program' in c.?command.orValue([]))) == 0
       message: &copier >-
-        the first init container must use the image {{ .Values.image.repository }} with the command
+        exactly one init container must use the image {{ .Values.image.repository }} with the command
         [/usr/bin/althing, copy-program, /althing-bin/althing], and mount only the volume althing-bin, at /althing-bin
     - expression: size(variables.unwrapped) == 0
       messageExpression: >-
@@ -116,6 +131,13 @@ spec:
       messageExpression: >-
         'container ' + (variables.unmounted + variables.overwriting)[0].name +
         ' must mount the whole volume althing-bin read-only at /althing-bin, and nothing over it'
+    - expression: size(variables.premature) == 0
+      messageExpression: >-
+        'container ' + variables.premature[0].name + ' must come after the init container that copies the program'
+    - expression: size(variables.watching) == 0
+      messageExpression: >-
+        'container ' + variables.watching[0].name + ' could replace the program, because it shares processes with' +
+        ' the init container that copies it; remove shareProcessNamespace, hostPID or targetContainerName'
     - expression: size(variables.executing) == 0
       messageExpression: >-
         'container ' + variables.executing[0].name + ' has an exec probe or hook, which a vote would not stop;' +
