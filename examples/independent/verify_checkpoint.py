@@ -223,12 +223,16 @@ def outcome(statements, entry, time):
     enrolled = {one["installation"]: one.get("since", entry) < entry for one in statements if "stop" not in one}
     current = {one for one, count in counts.items() if count["decided_at"] == time}
     awaited = {other for count in counts.values() for other in count["others"]} | enrolled.keys()
-    if any(count["lost"] or count["stopped"] + count["outlasted"] != count["running"] for count in counts.values()):
+    if any(count["stopped"] + count["outlasted"] + count["lost"] != count["running"] for count in counts.values()):
         return "still running"
+    if any(count["lost"] for count in counts.values()):
+        return "lost contact"
     if not current or max(len(counts), len(enrolled)) >= 64 or any(enrolled.get(one, True) for one in awaited - current):
         return "no confirmation"
     if any(count["outlasted"] for count in counts.values()):
         return "ran until it was allowed again"
+    if any(count["stopped"] and not count.keys() & {"last_stopped_at", "within_ms"} for count in counts.values()):
+        return "an operator declared a silent process or machine stopped"
     times = [count.get("within_ms") if one in current else None for one, count in counts.items() if count["running"]]
     if not times:
         return "nothing was running"

@@ -76,7 +76,9 @@ impl PointCount {
         self.within_ms = None;
     }
 
-    const fn is_declared(&self) -> bool {
+    /// Returns whether a point has stopped only by the operator's word.
+    #[must_use]
+    pub const fn is_declared(&self) -> bool {
         self.stopped > 0 && self.last_stopped_at.is_none() && self.within_ms.is_none()
     }
 
@@ -201,6 +203,12 @@ pub struct MemberOutcome {
 }
 
 impl MemberOutcome {
+    /// Returns whether the member's machines know that nothing ran on. An operator's word is not enough.
+    #[must_use]
+    pub fn is_confirmed(&self) -> bool {
+        self.outcome <= Outcome::Stopped && !self.declared
+    }
+
     /// Returns whether every point that has not ended is lost, so that none is known to be running.
     #[must_use]
     pub const fn has_only_lost_contact(&self) -> bool {
@@ -375,12 +383,10 @@ impl GroupOutcome {
             .filter(move |member| member.outcome == outcome)
     }
 
-    /// Returns whether every member has confirmed that it stopped in time or ran nothing.
+    /// Returns whether every member [has confirmed](MemberOutcome::is_confirmed) that it stopped in time or ran nothing.
     #[must_use]
     pub fn is_complete(&self) -> bool {
-        self.0
-            .iter()
-            .all(|member| member.outcome <= Outcome::Stopped)
+        self.0.iter().all(MemberOutcome::is_confirmed)
     }
 
     /// The longest time to stop of the members that have stopped, if each knows its own.
@@ -407,7 +413,7 @@ impl GroupOutcome {
 
 impl fmt::Display for GroupOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let stopped = self.with(Outcome::Stopped).count();
+        let confirmed = self.0.iter().filter(|it| it.is_confirmed()).count();
         let (idle, all) = (self.with(Outcome::NothingRunning).count(), self.0.len());
         let members = if all == 1 { "member" } else { "members" };
         if all > 0 && self.with(Outcome::CannotConfirm).count() == all {
@@ -418,10 +424,10 @@ impl fmt::Display for GroupOutcome {
                     .write_str("no member could confirm it, because it predates confirmations");
             }
             f.write_str("no member could confirm it")?;
-        } else if stopped == 0 && idle > 0 {
+        } else if confirmed == idle && idle > 0 {
             write!(f, "nothing was running at {idle} of {all} {members}")?;
         } else {
-            write!(f, "stopped at {} of {all} {members}", stopped + idle)?;
+            write!(f, "stopped at {confirmed} of {all} {members}")?;
             match self.within_ms() {
                 Some(0) => f.write_str(" before the decision entered the ledger")?,
                 Some(millis) => write!(f, " within {}", duration(millis))?,
@@ -593,5 +599,31 @@ mod tests {
             group.to_string(),
             format!("stopped at 2 of 4 members{rest}")
         );
+    }
+
+    #[test]
+    fn an_operators_word_raises_no_alarm_but_does_not_count_as_a_confirmed_stop() {
+        let seen = counts(1, 1, [1, 1, 0, 0], &[]);
+        let mut declared = seen.clone();
+        declared.stop.as_mut().unwrap().mark_declared();
+        for (other, expected) in [
+            (seen, "stopped at 1 of 2 members"),
+            (
+                counts(1, 1, [0; 4], &[]),
+                "nothing was running at 1 of 2 members",
+            ),
+        ] {
+            let group = GroupOutcome(vec![
+                member("a", &[other]),
+                member("b", std::slice::from_ref(&declared)),
+            ]);
+            assert_eq!(
+                group.to_string(),
+                format!(
+                    "{expected}; an operator declared a silent process or machine stopped at b"
+                )
+            );
+            assert!(!group.is_complete() && !group.needs_attention());
+        }
     }
 }

@@ -21,8 +21,10 @@ pub struct StopReport {
     pub cause: &'static str,
     /// When the cause took effect.
     pub since: Timestamp,
-    /// When the last supervised process or stream stopped after that.
+    /// When the last supervised process or stream stopped after that. `None` if one was only declared stopped.
     pub stopped_at: Option<Timestamp>,
+    /// When an operator last declared, after that, that a silent process had stopped.
+    pub declared_at: Option<Timestamp>,
     /// The number of recorded attempts that were denied after that.
     pub denied: u64,
     /// The number of supervised processes that started and have no recorded stop.
@@ -35,12 +37,18 @@ impl StopReport {
     pub fn of(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Option<Self> {
         let events = uses.enforcement(subject)?;
         let (since, cause) = stopped_since(state, uses, subject)?;
-        let last_stop = events.last(EventKind::Stopped);
+        let declared_at = events.last_declared().filter(|at| *at >= since);
+        let stopped_at = match declared_at {
+            // Nobody knows when that process ended, so the time of the last stop is unknown too.
+            Some(_) => None,
+            None => events.last(EventKind::Stopped).filter(|at| *at >= since),
+        };
         Some(Self {
             subject: subject.clone(),
             cause,
             since,
-            stopped_at: last_stop.filter(|stop| *stop >= since),
+            stopped_at,
+            declared_at,
             denied: events.denied_since(since),
             unstopped: events.unstopped().count(),
         })
@@ -135,6 +143,9 @@ impl fmt::Display for StopReport {
             Some((same, time)) if same == date => write!(f, ", stopped {time}")?,
             Some((date, time)) => write!(f, ", stopped {date} {time}")?,
             None => {}
+        }
+        if self.declared_at.is_some() {
+            f.write_str(", an operator declared a silent process stopped")?;
         }
         match self.unstopped {
             0 => {}

@@ -75,6 +75,10 @@ pub struct RecordEvent {
 }
 
 impl RecordEvent {
+    /// The detail of a [`Stopped`](EventKind::Stopped) event that rests on an operator's word, because nobody saw the
+    /// process end.
+    pub const CLEARED: &'static str = "cleared";
+
     /// Creates an event that happened once.
     #[must_use]
     pub const fn new(kind: EventKind, at: Timestamp) -> Self {
@@ -236,13 +240,23 @@ pub struct Enforcement {
     denied: BTreeMap<Timestamp, u64>,
     /// The start times of the processes that have no stop.
     running: BTreeMap<Uuid, Timestamp>,
+    /// When an operator declared each silent process stopped.
+    #[serde(default)]
+    declared: BTreeMap<Uuid, Timestamp>,
 }
 
 impl Enforcement {
-    /// Returns the time of the latest event of a kind.
+    /// Returns the time of the latest event of a kind. A stop that was only [declared](Self::last_declared) does not
+    /// count.
     #[must_use]
     pub fn last(&self, kind: EventKind) -> Option<Timestamp> {
         self.last.get(&kind).copied()
+    }
+
+    /// Returns when an operator last declared that a silent process had stopped.
+    #[must_use]
+    pub fn last_declared(&self) -> Option<Timestamp> {
+        self.declared.values().copied().max()
     }
 
     /// Returns the first stop at or after `time`, among the latest 256.
@@ -266,6 +280,12 @@ impl Enforcement {
     }
 
     pub(crate) fn add(&mut self, event: &RecordEvent) {
+        if event.event == EventKind::Stopped && event.detail() == Some(RecordEvent::CLEARED) {
+            let run = event.run.unwrap_or_default();
+            self.running.remove(&run);
+            return add_run(&mut self.declared, run, event.at);
+        }
+
         let last = self.last.entry(event.event).or_insert(event.at);
         *last = event.at.max(*last);
         if event.event == EventKind::Stopped
@@ -276,20 +296,13 @@ impl Enforcement {
         }
         match (event.event, event.run) {
             (EventKind::Denied, _) => self.add_denied(event.at, event.count()),
-            (EventKind::Started, Some(run)) => self.add_running(run, event.at),
+            (EventKind::Started, Some(run)) => add_run(&mut self.running, run, event.at),
             (EventKind::Stopped, Some(run)) => {
                 self.running.remove(&run);
+                // The process had only lost contact, and has now reported its end itself.
+                self.declared.remove(&run);
             }
             _ => {}
-        }
-    }
-
-    fn add_running(&mut self, run: Uuid, at: Timestamp) {
-        self.running.insert(run, at);
-        if self.running.len() > MAX_TIMES
-            && let Some((&oldest, _)) = self.running.iter().min_by_key(|(_, at)| **at)
-        {
-            self.running.remove(&oldest);
         }
     }
 
@@ -305,5 +318,14 @@ impl Enforcement {
         {
             self.add_denied(early, count);
         }
+    }
+}
+
+fn add_run(runs: &mut BTreeMap<Uuid, Timestamp>, run: Uuid, at: Timestamp) {
+    runs.insert(run, at);
+    if runs.len() > MAX_TIMES
+        && let Some((&oldest, _)) = runs.iter().min_by_key(|(_, at)| **at)
+    {
+        runs.remove(&oldest);
     }
 }

@@ -77,3 +77,31 @@ fn saved_counts_are_used_only_for_the_records_they_came_from() {
         assert_eq!(total(&counted(&machine)), expected);
     }
 }
+
+#[test]
+fn a_cleared_process_is_no_stop_until_it_reports_its_end_itself() {
+    let (machine, subject) = (Machine::new(), actions::model("triage"));
+    let now = *machine.clock.lock().unwrap();
+    let run = "3f2a91c0-0000-4000-8000-000000000000".parse().unwrap();
+    // The latest stop, the latest declaration, and the number of processes with neither.
+    for (kind, detail, expected) in [
+        (EventKind::Started, "run", (None, None, 1)),
+        (EventKind::Stopped, "cleared", (None, Some(now), 0)),
+        (EventKind::Stopped, "revoked", (Some(now), None, 0)),
+    ] {
+        let event = RecordEvent::new(kind, now)
+            .with_subject(subject.clone())
+            .with_run(run)
+            .with_detail(detail);
+        machine.records.append_events(vec![event]).unwrap();
+
+        let counts = counted(&machine);
+        let summary = counts.enforcement(&subject).unwrap();
+        let found = (
+            summary.last(EventKind::Stopped),
+            summary.last_declared(),
+            summary.unstopped().count(),
+        );
+        assert_eq!(found, expected, "{detail}");
+    }
+}

@@ -132,8 +132,13 @@ impl Signer<'_> {
             .filter(|count| count.running > 0 || has_records)
         {
             let hash = Digest::of(signed.statement.as_str().as_bytes());
+            let basis = if count.is_declared() {
+                ", by an operator's word"
+            } else {
+                ""
+            };
             let detail = format!(
-                "{} of {} points have ended; {hash}",
+                "{} of {} points have ended{basis}; {hash}",
                 count.stopped, count.running
             );
             let event = RecordEvent::new(EventKind::Confirmed, content.at).with_detail(detail);

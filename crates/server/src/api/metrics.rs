@@ -318,6 +318,8 @@ pub(crate) fn cluster(status: Option<ClusterStatus>) -> String {
 pub(crate) fn stops(stops: &[ConfirmedStop], leases: &[OpenLease]) -> String {
     let help = "Members by what they have confirmed of a pending stop, or one of the last 30 days.";
     let mut members = header("althing_stop_members", "gauge", help);
+    let help = "Members at which a process or machine has stopped only by an operator's word.";
+    let mut declared = header("althing_stop_members_declared", "gauge", help);
     let help = "Upper bound on the time to stop, at the members that have stopped.";
     let mut seconds = header("althing_stop_seconds", "gauge", help);
     for stop in stops {
@@ -331,6 +333,8 @@ pub(crate) fn stops(stops: &[ConfirmedStop], leases: &[OpenLease]) -> String {
             let count = stop.members.with(*outcome).count();
             members += &format!("althing_stop_members{{{labels},outcome=\"{outcome}\"}} {count}\n");
         }
+        let count = stop.members.0.iter().filter(|it| it.declared).count();
+        declared += &format!("althing_stop_members_declared{{{labels}}} {count}\n");
         if let Some(millis) = stop.members.within_ms() {
             let within = Duration::from_millis(millis).as_secs_f64();
             seconds += &format!("althing_stop_seconds{{{labels}}} {within}\n");
@@ -338,6 +342,7 @@ pub(crate) fn stops(stops: &[ConfirmedStop], leases: &[OpenLease]) -> String {
     }
     let lost = leases.iter().filter(|lease| lease.lost).count();
     members
+        + &declared
         + &seconds
         + &gauge(
             "leases",

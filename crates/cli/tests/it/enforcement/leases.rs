@@ -17,6 +17,16 @@ fn eventually(mut holds: impl FnMut() -> bool) {
     }
 }
 
+fn get(url: &str, path: &str) -> String {
+    let mut stream = std::net::TcpStream::connect(&url["http://".len()..]).unwrap();
+    write!(
+        stream,
+        "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n"
+    )
+    .unwrap();
+    std::io::read_to_string(stream).unwrap()
+}
+
 impl Group {
     /// Starts another program with these further arguments, in the group's directory and environment.
     #[cfg(target_os = "linux")]
@@ -145,9 +155,36 @@ fn a_killed_wrapper_has_lost_contact_until_the_operator_clears_it() {
     group.run(&format!("leases --clear {id}")).exits(0);
     assert_eq!(
         group.status()["confirmations"][0]["sentence"],
-        "stopped at 1 of 1 member; an operator declared a silent process or machine stopped at ada"
+        "stopped at 0 of 1 member; an operator declared a silent process or machine stopped at ada"
     );
     assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
+
+    // Nothing passes the operator's word off as a machine's.
+    let report = group.stop_report();
+    assert!(report["stopped_at"].is_null() && report["declared_at"].is_string());
+    let status = group.run("status").stdout;
+    assert!(
+        status.contains("UTC, an operator declared a silent process stopped, 0 calls denied"),
+        "{status}"
+    );
+    let confirmed = group.events("confirmed").pop().unwrap();
+    assert!(confirmed["detail"].to_string().contains("operator's word"));
+    group
+        .run("receipt create --stop triage --out stop.json")
+        .exits(0);
+    let verified = group.run("verify --json").json();
+    let ledger = verified["ledger"].as_str().unwrap();
+    let shown = group.run(&format!("receipt show stop.json --json --group {ledger}"));
+    assert_eq!(shown.exits(0).json()["complete"], false);
+
+    let (server, url) = group.serve();
+    let metrics = get(&url, "/metrics");
+    let mut gauges = metrics.lines();
+    assert!(
+        gauges.any(|it| it.starts_with("althing_stop_members_declared{") && it.ends_with(" 1")),
+        "{metrics}"
+    );
+    drop(server);
 
     group.run("leases --confirm off").exits(0);
     group.decide("emergency-freeze *");
@@ -310,15 +347,7 @@ fn no_stop_is_lost_across_an_outage_of_the_server() {
 fn a_gate_and_an_mcp_session_hold_leases_until_they_deny() {
     let group = Group::granting("authorize-agent booker");
     let (_server, url) = group.serve();
-    let get = |path: &str| {
-        let mut stream = std::net::TcpStream::connect(&url["http://".len()..]).unwrap();
-        write!(
-            stream,
-            "GET {path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n"
-        )
-        .unwrap();
-        std::io::read_to_string(stream).unwrap()
-    };
+    let get = |path: &str| get(&url, path);
     assert!(get("/v1/gate?subject=booker").starts_with("HTTP/1.1 200"));
     // The server outlives the cancellation and SIGTERM, until the test lets it go.
     let server = "trap '' TERM; head -n 1; until [ -e may-exit ]; do sleep 0.1; done";
@@ -525,6 +554,86 @@ fn as_root_the_lease_of_a_killed_container_ends_by_itself() {
     eventually(|| group.status()["leases"] == json!([]));
     group.decide("revoke-model triage");
     assert_eq!(group.outcome(), json!(["nothing-running", 0, 0]));
+}
+
+/// A new cgroup (version 2) below this process's own. Dropping it kills what is left there, and removes it.
+#[cfg(target_os = "linux")]
+struct Cgroup(std::path::PathBuf);
+
+#[cfg(target_os = "linux")]
+impl Cgroup {
+    fn create() -> Self {
+        let mounts = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"].map(std::path::Path::new);
+        let mut mounts = mounts.into_iter();
+        let mount = mounts.find(|mount| mount.join("cgroup.controllers").exists());
+        let listed = fs::read_to_string("/proc/self/cgroup").unwrap();
+        let own = listed.lines().find_map(|line| line.strip_prefix("0::/"));
+
+        let name = format!("althing-test-{}", std::process::id());
+        let path = mount.unwrap().join(own.unwrap()).join(name);
+        fs::create_dir(&path).unwrap();
+        Self(path)
+    }
+
+    fn kill(&self) {
+        fs::write(self.0.join("cgroup.kill"), "1").unwrap();
+        let events = || fs::read_to_string(self.0.join("cgroup.events")).unwrap();
+        eventually(|| events().contains("populated 0"));
+    }
+}
+
+#[cfg(target_os = "linux")]
+impl Drop for Cgroup {
+    fn drop(&mut self) {
+        self.kill();
+        fs::remove_dir(&self.0).unwrap();
+    }
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs root; `.ci/deploy` runs it"]
+fn as_root_the_lease_of_a_killed_service_ends_once_its_cgroup_is_empty_or_replaced() {
+    // The command leaves a descendant outside its process group, which outlives the wrapper and the watchdog.
+    let command = r#"sh -c 'setsid sh -c "echo up; exec sleep 600 >/dev/null 2>&1" & wait'"#;
+    let enter = r#"echo $$ > "$0/cgroup.procs" && exec "$@""#;
+    for ending in ["empty", "removed", "replaced"] {
+        let group = Group::granting("authorize-model triage");
+        let start = |cgroup: &Cgroup, line: &str| {
+            let mut service = Command::new("sh");
+            service.args(["-c", enter]).arg(&cgroup.0);
+            service.arg(env!("CARGO_BIN_EXE_althing"));
+            group.start_as(service, line)
+        };
+        let cgroup = Cgroup::create();
+        let model = start(&cgroup, &format!("run triage -- {command}"));
+        assert_eq!(model.line(), "up");
+
+        model.signal(Signal::KILL);
+        model.exit_code();
+        let members = || fs::read_to_string(cgroup.0.join("cgroup.procs")).unwrap();
+        eventually(|| members().lines().count() == 1);
+        group.age_leases();
+        group.decide("revoke-model triage");
+        assert_eq!(group.status()["leases"][0]["lost"], true);
+
+        cgroup.kill();
+        let mut cgroup = Some(cgroup);
+        let mut successor = None;
+        if ending != "empty" {
+            drop(cgroup.take());
+        }
+        if ending == "replaced" {
+            // As after a restart by systemd, the same path has processes again.
+            group.decide("authorize-model other");
+            let line = format!("run other -- {SERVER}");
+            let running = successor.insert(start(cgroup.insert(Cgroup::create()), &line));
+            assert_eq!(running.line(), "up");
+        }
+        eventually(|| group.outcome() == json!(["stopped", 1, 1]));
+        let member = &group.status()["confirmations"][0]["members"][0];
+        assert_eq!(member["declared"], false, "{ending}");
+    }
 }
 
 #[cfg(target_os = "linux")]

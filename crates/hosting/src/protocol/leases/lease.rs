@@ -10,7 +10,7 @@ use althing::records::{EventKind, RecordEvent};
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject, Timestamp};
 
 /// The cause of an end that the operator has declared.
-pub(crate) const CLEARED: &str = "cleared";
+pub(crate) const CLEARED: &str = RecordEvent::CLEARED;
 /// The cause of an end that another process has proved, after the wrapper was killed.
 pub(crate) const KILLED: &str = "killed";
 /// The Python package's name for [`KILLED`].
