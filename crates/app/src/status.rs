@@ -7,6 +7,7 @@ mod alerts;
 mod document;
 mod pending;
 mod subject;
+mod token;
 
 use std::io;
 
@@ -33,6 +34,7 @@ pub use alerts::Alert;
 pub use document::StatusDocument;
 pub use pending::PendingStop;
 pub use subject::SubjectStatus;
+pub use token::ExpiringToken;
 
 /// Who asks for the status, and about which moment.
 #[derive(Clone, Copy)]
@@ -44,6 +46,8 @@ pub struct Inquiry<'a> {
     /// The member whose vote is "your vote".
     pub member: Option<NodeId>,
     pub access: Access,
+    /// The server owns the token file, so the caller looks them up.
+    pub expiring_tokens: &'a [ExpiringToken],
     /// The installation's records, if the reader may see them.
     pub uses: Option<Result<&'a UseCounts, &'a io::Error>>,
     /// True if this process has not asked the host, or got no usable answer.
@@ -67,6 +71,7 @@ pub struct Status<'a> {
     health: Health,
     has_lost_lease: bool,
     has_silent_machine: bool,
+    expiring_tokens: &'a [ExpiringToken],
     dropped: Vec<DroppedDecision>,
 }
 
@@ -117,6 +122,7 @@ impl<'a> Status<'a> {
             inquiry,
             has_lost_lease,
             has_silent_machine,
+            expiring_tokens: if is_own { inquiry.expiring_tokens } else { &[] },
             authorizer,
             timeline,
             notices,

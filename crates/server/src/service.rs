@@ -14,7 +14,7 @@ use tokio::time::timeout;
 use crate::api::metrics::Metrics;
 use crate::api::records::RecordDesk;
 use crate::auth::access::{AccessMode, Client};
-use crate::auth::expiring::ExpiringTokens;
+use crate::auth::expiring::TokenUses;
 use crate::auth::tokens::TokenFile;
 use crate::error::HttpError;
 use crate::http::shares::{FairShares, ShareGuard};
@@ -28,6 +28,7 @@ use althing::records::{Records, UseCounts};
 use althing::storage::LedgerFiles;
 use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
 use althing_app::Access;
+use althing_app::status::ExpiringToken;
 use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::SettledState;
@@ -63,7 +64,7 @@ pub(crate) struct Service {
     pub(crate) mail_from: Option<MailAddress>,
     pub(crate) sends_mail: bool,
     pub(crate) tokens: TokenFile,
-    pub(crate) expiring_tokens: ExpiringTokens,
+    pub(crate) token_uses: TokenUses,
     pub(crate) cookies: LoginCookies,
     pub(crate) patience: Duration,
     pub(crate) url: PublicUrl,
@@ -167,7 +168,7 @@ impl Service {
             mail_from: server_options.mail_from.clone(),
             sends_mail: config.mail.is_some(),
             tokens: TokenFile::of_ledger(&config.ledger),
-            expiring_tokens: ExpiringTokens::default(),
+            token_uses: TokenUses::default(),
             dir: config.ledger,
             cookies: LoginCookies::new(
                 config.tls.is_some() || config.url.is_secure(),
@@ -248,7 +249,16 @@ impl Service {
         {
             return Err(HttpError::busy(code, message).hint(hint));
         }
-        self.view().await
+
+        Ok(Readiness {
+            view: self.view().await?,
+            is_writer_busy,
+        })
+    }
+
+    /// The tokens that are in use and expire soon. This reads files.
+    pub(crate) fn expiring_tokens(&self) -> Vec<ExpiringToken> {
+        self.tokens.expiring(system_time())
     }
 
     /// The authorizer for one request. Only reading new entries leaves the calling thread.

@@ -1,6 +1,6 @@
 //! What this installation knows beyond the ledger, and somebody should look at.
 
-use super::{PendingStop, Status};
+use super::{ExpiringToken, PendingStop, Status};
 use althing::authorization::{Block, DroppedDecision, Health, Role};
 use althing::records::RefusedBatches;
 use althing::rules::statements::id_of;
@@ -20,6 +20,7 @@ pub enum Alert<'a> {
     PendingStop(&'a PendingStop),
     LostLease,
     SilentMachine,
+    ExpiringToken(&'a ExpiringToken),
     KeptEvidence(&'a str),
     AwaitsReplicas,
     /// The host answers, but has left this statement out.
@@ -47,6 +48,7 @@ impl Status<'_> {
         if self.has_silent_machine {
             alerts.push(Alert::SilentMachine);
         }
+        alerts.extend(self.expiring_tokens.iter().map(Alert::ExpiringToken));
 
         let node = &self.node;
         alerts.extend(
@@ -78,7 +80,7 @@ impl Status<'_> {
 impl Alert<'_> {
     pub fn label(self) -> &'static str {
         match self {
-            Self::Unhealthy(_) => "WARNING:",
+            Self::Unhealthy(_) | Self::ExpiringToken(_) => "WARNING:",
             Self::Blocked(_) => "BLOCKED:",
             Self::DroppedDecision(_) | Self::DroppedStatement(_) => "DROPPED:",
             Self::PendingStop(stop) if stop.progress.state == StopState::Collecting => {
@@ -110,6 +112,7 @@ impl Alert<'_> {
             Self::SilentMachine => "another machine of this member has not reported on a stop, \
                 and may still run its subject. `althing leases` names it."
                 .to_owned(),
+            Self::ExpiringToken(token) => token.warning(),
             Self::DroppedDecision(dropped) => format!(
                 "{} was {}, but a failover dropped that decision. It still applies here: have the group \
                  decide it again, or run `althing unblock --dropped {}`.",

@@ -5,7 +5,7 @@
 use serde::Serialize;
 
 use super::alerts::statement;
-use super::{Inquiry, Status};
+use super::{ExpiringToken, Inquiry, Status};
 use althing::authorization::{Block, DroppedDecision, Health};
 use althing::records::RefusedBatches;
 use althing_hosting::NodeReport;
@@ -36,6 +36,7 @@ pub struct StatusDocument<'a> {
     pub stops: Vec<StopReport>,
     confirmations: &'a [ConfirmedStop],
     pub leases: Vec<OpenLease>,
+    expiring_tokens: &'a [ExpiringToken],
     notices: Vec<Notice>,
     unjudged: &'a [UnjudgedCalls],
     not_switched_off: &'a [StoppedUse],
@@ -92,6 +93,7 @@ impl Status<'_> {
             stops,
             confirmations: &self.confirmations,
             leases,
+            expiring_tokens: self.expiring_tokens,
             notices: self
                 .notices
                 .iter()

@@ -21,6 +21,7 @@ use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_app::status::{Inquiry, Status};
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, Plans, Replication};
+use althing_server::tokens::TokenFile;
 use althing_views::moment::MomentViews as _;
 use althing_views::wording::vocabulary::Vocabulary;
 use group::{SeenHead, StatusReport};
@@ -81,6 +82,7 @@ pub fn run(
         vocabulary: Vocabulary::Ledger,
         member,
         access: Access::Own,
+        expiring_tokens: &TokenFile::of_ledger(session.ledger_dir()).expiring(session.now()),
         uses: Some(uses.as_ref()),
         is_out_of_touch: trouble.is_some() || session.is_offline(),
     };

@@ -8,10 +8,11 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
-use crate::style::{TextGrid, fields};
+use crate::style::{TextGrid, bad, escaped, fields};
 use althing::NodeId;
 use althing::values::label::Label;
 use althing::values::time::Timestamp;
+use althing_app::status::ExpiringToken;
 use althing_server::TokenScope;
 use althing_server::tokens::{ApiToken, TokenBinding, TokenError, TokenFile};
 
@@ -132,6 +133,7 @@ impl CommandReport for CreateReport {
 #[derive(Serialize)]
 struct ListReport {
     tokens: Vec<TokenView>,
+    expiring_tokens: Vec<ExpiringToken>,
 }
 
 impl CommandReport for ListReport {
@@ -151,7 +153,12 @@ impl CommandReport for ListReport {
                 token.signs_for(),
             ]);
         }
-        grid.text()
+
+        let mut text = grid.text();
+        for token in &self.expiring_tokens {
+            text += &format!("\n{} {}\n", bad("WARNING:"), escaped(&token.warning()));
+        }
+        text
     }
 }
 
@@ -213,7 +220,10 @@ pub fn run(
                 .into_iter()
                 .map(view)
                 .collect::<Result<_, _>>()?;
-            output.show(&ListReport { tokens })?;
+            output.show(&ListReport {
+                tokens,
+                expiring_tokens: file.expiring(session.now()),
+            })?;
         }
         TokenCommand::Revoke(revoke) => {
             let ApiToken { id, name, .. } = file.revoke(&revoke.id)?;

@@ -203,6 +203,7 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
             vocabulary: Vocabulary::Ledger,
             member: node.map(|node| member(&state, &node)).transpose()?,
             access: reader.access(),
+            expiring_tokens: &reader.service.expiring_tokens(),
             uses: uses.as_ref().map(Result::as_deref),
             is_out_of_touch: false,
         };

@@ -6,9 +6,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::tasks::resources::{Resources, imminent_expiry};
+use crate::tasks::resources::Resources;
 use althing::authorization::{Authorizer, Health};
-use althing::ledger::clock::system_time;
 use althing::receipts::confirmation::Outcome;
 use althing::values::time::Seconds;
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
@@ -261,14 +260,10 @@ pub(crate) fn resources(resources: &Resources) -> String {
         size += &format!("althing_disk_size_bytes{labels} {}\n", disk.size);
     }
     let mut out = available + &size;
-    let expiring = resources
-        .tokens
-        .iter()
-        .filter_map(|token| imminent_expiry(token, system_time()));
     out += &gauge(
         "tokens_expiring",
         "Tokens that are in use and expire soon.",
-        expiring.count(),
+        resources.expiring_tokens.len(),
     );
     if let Some(validity) = resources.certificate {
         out += &gauge(

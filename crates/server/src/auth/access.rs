@@ -240,7 +240,7 @@ pub(crate) fn client(
     };
     if let Some((token, end)) = given {
         require(&token, scope)?;
-        service.expiring_tokens.note_use(&token, system_time());
+        service.token_uses.note(&token, system_time());
         let span = tracing::Span::current();
         // As text, which is escaped.
         span.record("client", token.name.as_str());

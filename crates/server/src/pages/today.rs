@@ -23,6 +23,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         vocabulary: Vocabulary::Board(names),
         member,
         access: asker.access(),
+        expiring_tokens: &asker.service.expiring_tokens(),
         uses: uses.as_ref().map(Result::as_deref),
         is_out_of_touch: false,
     };

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::MailSettings;
-use crate::auth::tokens::ApiToken;
+use crate::auth::expiring::ends_soon;
 use crate::http::tls::Validity;
 use crate::service::Service;
 use crate::tasks::health::repeat;
 use althing::Timestamp;
 use althing::ledger::clock::system_time;
-use althing::values::time::Seconds;
+use althing_app::status::ExpiringToken;
 use althing_hosting::{StopProgress, StopState};
 use althing_views::text;
 
@@ -20,8 +20,6 @@ const INTERVAL: Duration = Duration::from_secs(15);
 
 /// A warning is repeated this often while its cause lasts.
 const REMINDER: Duration = Duration::from_secs(86_400);
-
-const EXPIRY_NOTICE: Seconds = Seconds::days(14);
 
 /// More space than this is never little, however large the disk.
 const AMPLE_BYTES: u64 = 5 << 30;
@@ -49,8 +47,7 @@ impl Disk {
 pub(crate) struct Resources {
     pub(crate) certificate: Option<Validity>,
     pub(crate) disks: Vec<Disk>,
-    /// The tokens in use that have an expiry.
-    pub(crate) tokens: Vec<ApiToken>,
+    pub(crate) expiring_tokens: Vec<ExpiringToken>,
 }
 
 impl Resources {
@@ -75,9 +72,7 @@ impl Resources {
         Self {
             certificate: served.and_then(|served| served.borrow().validity),
             disks: disks.collect(),
-            tokens: service
-                .expiring_tokens
-                .in_use(&service.tokens, system_time()),
+            expiring_tokens: service.expiring_tokens(),
         }
     }
 
@@ -93,38 +88,11 @@ impl Resources {
         if let Some(text) = self.disks.iter().find_map(Disk::warning) {
             warnings.push(("the server's disk is almost full".to_owned(), text));
         }
-        warnings.extend(
-            self.tokens
-                .iter()
-                .filter_map(|token| token_warning(token, now)),
-        );
+        for token in &self.expiring_tokens {
+            warnings.push((format!("token {} expires soon", token.id), token.warning()));
+        }
         warnings
     }
-}
-
-fn ends_soon(validity: Validity, now: Timestamp) -> bool {
-    let until = validity.until.as_micros();
-    let left = until.saturating_sub(now.as_micros());
-    // Automatic renewal usually leaves a third of the lifetime, however short that is.
-    let lifetime = until.saturating_sub(validity.from.as_micros());
-    left <= (lifetime / 5).min(EXPIRY_NOTICE.get() * 1_000_000)
-}
-
-/// When a token expires, if it is time to warn of that.
-pub(crate) fn imminent_expiry(token: &ApiToken, now: Timestamp) -> Option<Timestamp> {
-    let until = token.expires_at?;
-    let from = token.created_at;
-    (now < until && ends_soon(Validity { from, until }, now)).then_some(until)
-}
-
-fn token_warning(token: &ApiToken, now: Timestamp) -> Option<(String, String)> {
-    let text = format!(
-        "The token of {} is in use, and is valid until {} UTC. After that, its replicas hear of no stop, and its \
-         wrappers stop their models. Give them a new one from `althing token create`, and revoke this one.",
-        token.name,
-        text::time(imminent_expiry(token, now)?)
-    );
-    Some((format!("token {} expires soon", token.id), text))
 }
 
 fn stop_warning(stop: &StopProgress) -> Option<(String, String)> {
@@ -139,7 +107,7 @@ fn stop_warning(stop: &StopProgress) -> Option<(String, String)> {
 }
 
 fn expiry_warning(validity: Validity, now: Timestamp) -> Option<(&'static str, String)> {
-    if !ends_soon(validity, now) {
+    if !ends_soon(validity.from, validity.until, now) {
         return None;
     }
     let subject = if now < validity.until {
@@ -160,6 +128,11 @@ pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
     let mut announced = BTreeMap::<String, Instant>::new();
     let mut due = Instant::now();
     repeat(move || {
+        // The token's next use tries again. A full disk has a warning of its own.
+        if let Err(error) = service.token_uses.store(&service.tokens) {
+            tracing::debug!(%error, "the use of a token was not stored");
+        }
+
         let now = Instant::now();
         if now < due {
             return;

@@ -1,12 +1,16 @@
 //! Servers that can't hear of a stop, or soon won't, say so.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
 
 use althing::Seconds;
 use althing::ledger::clock::system_time;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde_json::json;
 
 use super::Year;
-use super::following::eventually;
+use super::following::{eventually, forward, read_token};
 use crate::harness::copy_dir;
 
 impl Year {
@@ -21,9 +25,47 @@ impl Year {
         eventually(|| self.json(name, "--offline status")["health"]["state"] == expected);
     }
 
-    fn await_log(&self, name: &str, text: &str) {
-        let log = self.one(name).home.join("server.log");
-        eventually(|| fs::read_to_string(&log).unwrap().contains(text));
+    fn get(&self, name: &str, path: &str, token: &str) -> String {
+        let request = format!(
+            "GET {path} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\r\n"
+        );
+        String::from_utf8(forward(self.one(name).port, &request)).unwrap()
+    }
+
+    #[track_caller]
+    fn await_gauge(&self, name: &str, gauge: &str, value: u8) {
+        let token = read_token(self, name);
+        let line = format!("\nalthing_{gauge} {value}\n");
+        eventually(|| self.get(name, "/metrics", &token).contains(&line));
+    }
+
+    /// The options of a server that leaves each mail in a file.
+    fn mail_options(&self, name: &str) -> String {
+        let sendmail = self.one(name).home.join("sendmail");
+        fs::write(
+            &sendmail,
+            "#!/bin/sh\n/bin/cat > draft.$$ && /bin/mv draft.$$ mail.$$\n",
+        )
+        .unwrap();
+        fs::set_permissions(&sendmail, fs::Permissions::from_mode(0o700)).unwrap();
+        format!(
+            "--mail ops@clinic.example --sendmail {}",
+            sendmail.display()
+        )
+    }
+
+    /// The bodies of all of those mails.
+    fn mail(&self, name: &str) -> String {
+        let mut bodies = Vec::new();
+        for file in fs::read_dir(&self.one(name).home).unwrap() {
+            let path = file.unwrap().path();
+            if path.file_stem().is_some_and(|stem| stem == "mail") {
+                let message = fs::read_to_string(path).unwrap();
+                let (_, body) = message.split_once("\n\n").unwrap();
+                bodies.extend(BASE64.decode(body.replace('\n', "")).unwrap());
+            }
+        }
+        String::from_utf8(bodies).unwrap()
     }
 }
 
@@ -54,6 +96,8 @@ fn a_server_without_its_new_key_warns_and_then_allows_nothing_until_it_gets_it()
     group.stop("a");
     group.serve("a");
     group.await_health("b", "key-rotated");
+    group.await_gauge("b", "replica_state{state=\"key-rotated\"}", 1);
+    group.await_gauge("b", "authorization_ready", 0);
     assert!(
         group
             .run("b", "check urn:m:x")
@@ -118,6 +162,7 @@ fn a_follower_is_stale_while_its_host_hears_no_server() {
         group.ok(name, "check urn:m:x");
     }
     assert_eq!(group.json("a", "status")["health"]["state"], "isolated");
+    group.await_gauge("a", "replica_state{state=\"isolated\"}", 1);
     group.serve_with("d", &unreachable);
     for name in ["a", "c"] {
         eventually(|| {
@@ -148,6 +193,9 @@ fn a_server_warns_of_an_expiring_token_in_use_and_of_a_stop_that_needs_signing_a
         ),
     );
 
+    group.await_gauge("b", "tokens_expiring", 0);
+    group.await_gauge("b", "stops_to_sign_again", 0);
+
     // The deciding ballot is signed in time, and arrives a few minutes after the deadline.
     group.stop("a");
     for name in ["b", "c"] {
@@ -159,15 +207,38 @@ fn a_server_warns_of_an_expiring_token_in_use_and_of_a_stop_that_needs_signing_a
     group.stop("b");
     group.ok("d", "stop urn:m:x --revoke --reason Incident");
     group.wait_days(1);
-    group.serve_with("b", &format!("--url {}", group.url("b")));
+    let mail = group.mail_options("b");
+    group.serve_with("b", &format!("--url {} {mail}", group.url("b")));
     group.ok("d", "status");
     group.ok("spare", "status");
 
-    group.await_log("b", "the stop of urn:m:x needs signing again");
-    group.await_log(
-        "b",
-        &format!("token {} expires soon", used["id"].as_str().unwrap()),
+    group.await_gauge("b", "stops_to_sign_again", 1);
+    eventually(|| group.mail("b").contains("other members may allow it"));
+
+    // Every interface warns of the same token.
+    let warning = format!("`althing token revoke {}`", used["id"].as_str().unwrap());
+    group.await_gauge("b", "tokens_expiring", 1);
+    eventually(|| group.mail("b").contains(&warning));
+    assert!(!group.mail("b").contains(idle["id"].as_str().unwrap()));
+    let served = group.get("b", "/v1/status", &read_token(&group, "b"));
+    assert!(
+        served.contains(&format!("\"id\":{}", used["id"])),
+        "{served}"
     );
-    let log = fs::read_to_string(group.one("b").home.join("server.log")).unwrap();
-    assert!(!log.contains(idle["id"].as_str().unwrap()));
+
+    // Commands know without the server.
+    group.stop("b");
+    for command in ["status", "token list"] {
+        assert!(group.ok("b", command).stdout.contains(&warning));
+        let expiring = group.json("b", command)["expiring_tokens"].clone();
+        assert_eq!(
+            expiring,
+            json!([{"id": used["id"], "name": "used", "expires_at": end}])
+        );
+    }
+    group.ok(
+        "b",
+        &format!("token revoke {}", used["id"].as_str().unwrap()),
+    );
+    assert!(!group.ok("b", "status").stdout.contains("token revoke"));
 }

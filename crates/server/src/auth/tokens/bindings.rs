@@ -1,18 +1,18 @@
-//! Which member a token signs for, and which tokens have the operator permission.
+//! Which member a token signs for, which tokens have the operator permission, and when tokens were last used.
 //!
 //! ```text
-//! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator"}}}
+//! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator"}}, "used_at": {SHA256: TIME}}
 //! ```
 //!
 //! This is a separate file because released servers reject unknown fields in `tokens.json`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
 use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
-use althing::{Digest, NodeId};
+use althing::{Digest, NodeId, Timestamp};
 
 const FILE: &str = althing::side_files::TOKEN_BINDINGS.name();
 const VERSION: u32 = 1;
@@ -57,6 +57,9 @@ struct Content {
     version: u32,
     // Keyed by hash: ids are short enough that a later token could inherit a revoked one's entry.
     tokens: BTreeMap<Digest, TokenBinding>,
+    /// Only of the tokens that expire.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    used_at: BTreeMap<Digest, Timestamp>,
 }
 
 impl TokenFile {
@@ -65,7 +68,8 @@ impl TokenFile {
     /// # Errors
     /// [`TokenError`] if the bindings can't be read.
     pub fn binding(&self, token: &ApiToken) -> Result<TokenBinding, TokenError> {
-        Ok(self.bindings()?.remove(&token.sha256).unwrap_or_default())
+        let mut bindings = self.bindings()?.tokens;
+        Ok(bindings.remove(&token.sha256).unwrap_or_default())
     }
 
     /// Returns the member that a token signs for, after durably binding an unbound token to `signer`.
@@ -81,29 +85,45 @@ impl TokenFile {
         Ok(member)
     }
 
-    /// Stores a binding and drops those of revoked tokens. The caller holds the lock.
+    /// Stores a binding. The caller holds the lock.
     pub(super) fn store_binding(
         &self,
         token: &ApiToken,
         binding: TokenBinding,
     ) -> Result<(), TokenError> {
-        let mut stored = self.bindings()?;
-        let existing = self.list()?.into_iter();
-        let kept = existing.filter_map(|token| stored.remove_entry(&token.sha256));
-        let mut tokens: BTreeMap<_, _> = kept.collect();
-        tokens.insert(token.sha256, binding);
-        let version = VERSION;
-        write_private(&self.bindings_path(), &Content { version, tokens })
+        let mut content = self.without_revoked()?;
+        content.tokens.insert(token.sha256, binding);
+        write_private(&self.bindings_path(), &content)
     }
 
-    fn bindings(&self) -> Result<BTreeMap<Digest, TokenBinding>, TokenError> {
+    pub(crate) fn last_uses(&self) -> Result<BTreeMap<Digest, Timestamp>, TokenError> {
+        Ok(self.bindings()?.used_at)
+    }
+
+    pub(crate) fn store_uses(&self, uses: BTreeMap<Digest, Timestamp>) -> Result<(), TokenError> {
+        let _lock = self.lock()?;
+        let mut content = self.without_revoked()?;
+        content.used_at.extend(uses);
+        write_private(&self.bindings_path(), &content)
+    }
+
+    fn without_revoked(&self) -> Result<Content, TokenError> {
+        let existing = BTreeSet::from_iter(self.list()?.iter().map(|token| token.sha256));
+        let mut content = self.bindings()?;
+        content.tokens.retain(|hash, _| existing.contains(hash));
+        content.used_at.retain(|hash, _| existing.contains(hash));
+        Ok(content)
+    }
+
+    fn bindings(&self) -> Result<Content, TokenError> {
         let path = self.bindings_path();
         match read_private::<Content>(&path)? {
-            None => Ok(BTreeMap::new()),
-            Some(Content {
+            None => Ok(Content {
                 version: VERSION,
-                tokens,
-            }) => Ok(tokens),
+                tokens: BTreeMap::new(),
+                used_at: BTreeMap::new(),
+            }),
+            Some(content) if content.version == VERSION => Ok(content),
             Some(Content { version, .. }) => Err(TokenError::Malformed {
                 path,
                 problem: format!("version {version} is not supported; upgrade Althing"),

@@ -1,0 +1,28 @@
+//! A token whose expiry would stop models or cut replicas off.
+
+use serde::Serialize;
+
+use althing::Timestamp;
+use althing::values::label::Label;
+use althing_views::text::time;
+
+/// A token that is in use and expires soon.
+#[derive(Debug, Clone, Serialize)]
+pub struct ExpiringToken {
+    pub id: String,
+    pub name: Label,
+    pub expires_at: Timestamp,
+}
+
+impl ExpiringToken {
+    pub fn warning(&self) -> String {
+        format!(
+            "The token of {} is in use, and is valid until {} UTC. After that, its replicas hear of no stop, and its \
+             wrappers stop their models. Give them a new one from `althing token create`, and then run \
+             `althing token revoke {}`.",
+            self.name,
+            time(self.expires_at),
+            self.id
+        )
+    }
+}
