@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::error::CliError;
 use althing::Head;
-use althing::storage::{FileStore, LockTimeout, OpenError, OpenOptions, Upstream, UpstreamError};
+use althing::storage::{LockTimeout, Upstream, UpstreamError};
 
 pub use local_data::copy_of;
 
@@ -83,14 +83,4 @@ pub fn make_place(copy: &Path) -> Result<(), CliError> {
         .mode(0o700)
         .create(place)
         .map_err(|error| CliError::file(place, &error))
-}
-
-/// Opens a ledger, or begins one.
-pub fn open_copy(dir: &Path, options: OpenOptions) -> Result<FileStore, OpenError> {
-    match FileStore::open_with(dir, options) {
-        Err(OpenError::NotFound { .. } | OpenError::NotInitialized { .. }) => {
-            FileStore::create(dir)
-        }
-        opened => opened,
-    }
 }

@@ -54,6 +54,7 @@ use althing::{Context, Head, Ledger, SubjectName, Subscription, Timestamp};
 pub use actions::{AlsoSigned, Committed, Plans, StopOutcome, StopRequest, Submission};
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, set_original};
+pub use database::{fetch_database, open_copy};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
 pub(crate) use freshness::HEARTBEAT;

@@ -13,7 +13,7 @@ use crate::upstream;
 use althing::chain::line::Head;
 use althing::storage::upstream::compare;
 use althing::storage::{EntryStore as _, FileStore, LedgerReader, OpenError, OpenOptions};
-use althing_hosting::internal::SyncOptions;
+use althing_hosting::internal::{SyncOptions, fetch_database, open_copy};
 
 impl CliSession {
     /// If the ledger is in a database, compares it with the cache byte by byte, and returns the name of the database.
@@ -82,7 +82,7 @@ impl CliSession {
         Ok(())
     }
 
-    /// Updates the cache of a database. While another process of this user does so, its entries have to do.
+    /// Updates the cache of a database, which need not exist yet.
     fn fetch_database(&self) -> Result<(), CliError> {
         let Some(upstream) = self.upstream.as_ref().filter(|_| !self.is_offline()) else {
             return Ok(());
@@ -94,11 +94,8 @@ impl CliSession {
             }
         }
         upstream::make_place(&self.ledger)?;
-        match upstream::open_copy(&self.ledger, OpenOptions::from(self.wait())) {
-            Ok(mut copy) => Ok(copy.catch_up(upstream.as_ref())?),
-            Err(OpenError::InUse { .. }) => Ok(()),
-            Err(error) => Err(error.into()),
-        }
+        fetch_database(&self.ledger, upstream.as_ref(), self.wait())?;
+        Ok(())
     }
 
     /// Refuses a place with a ledger, before anybody signs the founding of another one there.
@@ -140,11 +137,11 @@ impl CliSession {
     pub fn open_or_create_ledger(&self) -> Result<FileStore, CliError> {
         let options = OpenOptions::from(self.wait());
         let Some(upstream) = &self.upstream else {
-            return Ok(upstream::open_copy(&self.ledger, options)?);
+            return Ok(open_copy(&self.ledger, options)?);
         };
         upstream.set_up()?;
         upstream::make_place(&self.ledger)?;
-        let mut ledger = upstream::open_copy(&self.ledger, options)?;
+        let mut ledger = open_copy(&self.ledger, options)?;
         ledger.follow(Arc::clone(upstream));
         ledger.resume(self.wait())?;
         Ok(ledger)

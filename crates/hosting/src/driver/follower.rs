@@ -199,7 +199,7 @@ impl Node {
     ) -> Result<Follower, NodeError> {
         let started = self.ledger().now();
         let cached_at = match (self.fetch_database(), self.ledger().last_view()) {
-            (Err(_), Some(view)) => view.state.now,
+            (Ok(false) | Err(_), Some(view)) => view.state.now,
             _ => started,
         };
 

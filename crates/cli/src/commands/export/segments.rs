@@ -6,9 +6,9 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::session::CliSession;
-use crate::upstream::open_copy;
 use althing::authorization::Installation;
 use althing::storage::{EntryStore as _, OpenOptions};
+use althing_hosting::internal::open_copy;
 
 /// Writes the files of a ledger that verifies, as if it had always been kept there.
 pub(super) fn run(
