@@ -94,6 +94,7 @@ pub mod internal {
     pub use crate::transport::cluster::{ClusterStatus, RECORD_STATE};
     pub use crate::transport::connection::{ClusterStart, Connection, Connector};
     pub use crate::transport::http::ISOLATION_HEADER;
+    pub use crate::transport::liveness::WRITER_BUSY_HEADER;
 }
 
 /// A panic can't leave these values inconsistent: they are caches of what is on disk.

@@ -95,6 +95,24 @@ impl Executor {
     }
 }
 
+/// Runs `work`, and beside it `watch`, which gets the signal to end once `work` has. Without a thread, nothing watches.
+pub(crate) fn watched<T>(work: impl FnOnce() -> T, watch: impl Fn(&StopSignal) + Sync) -> T {
+    struct StopOnDrop<'a>(&'a StopSignal);
+    impl Drop for StopOnDrop<'_> {
+        fn drop(&mut self) {
+            self.0.stop();
+        }
+    }
+
+    let signal = StopSignal::default();
+    thread::scope(|scope| {
+        // The scope waits for the watcher, also after a panic.
+        let _stop = StopOnDrop(&signal);
+        let _watcher = thread::Builder::new().spawn_scoped(scope, || watch(&signal));
+        work()
+    })
+}
+
 /// Something that blocks a thread until it is interrupted, such as a long poll.
 type Interrupt = Box<dyn Fn() + Send>;
 

@@ -7,6 +7,7 @@ pub(crate) mod breaker;
 pub(crate) mod cluster;
 pub(crate) mod connection;
 pub(crate) mod http;
+pub(crate) mod liveness;
 mod private;
 mod proxy;
 pub(crate) mod resolver;

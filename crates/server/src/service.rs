@@ -221,11 +221,11 @@ impl Service {
             .map_err(|_| (&LedgerError::Abandoned).into())
     }
 
-    /// The ledger, where it could be written to just now.
+    /// Checks that the ledger could be written to just now.
     ///
     /// # Errors
     /// A [`HttpError`] that a write would have, too.
-    pub(crate) async fn ready(self: &Arc<Self>) -> Result<Arc<LedgerView>, HttpError> {
+    pub(crate) async fn ready(self: &Arc<Self>) -> Result<Readiness, HttpError> {
         let health = self.authorizer().await?.health();
         if let Some(problem) = health.problem().filter(|_| !health.is_ready()) {
             // Anyone may ask, so the details stay on the routes that take a token.
@@ -235,11 +235,14 @@ impl Service {
             );
             return Err(HttpError::busy(problem.code(), message).hint(problem.hint()));
         }
-        // A writer that is long at something else is as well as it last was.
-        if self.node.is_host()
-            && let Ok(asked) = timeout(PROBE, self.probe_writer()).await
-        {
-            asked?;
+
+        let mut is_writer_busy = false;
+        if self.node.is_host() {
+            match timeout(PROBE, self.probe_writer()).await {
+                Ok(asked) => asked?,
+                // A writer that is long at something else is as well as it last was.
+                Err(_) => is_writer_busy = true,
+            }
         }
         if let Some(WriteTrouble {
             code,
@@ -435,4 +438,11 @@ impl Asker {
             HttpError::busy("limit.turn", message).hint("retry with fewer concurrent requests")
         })
     }
+}
+
+/// What a server that is ready has found.
+pub(crate) struct Readiness {
+    pub(crate) view: Arc<LedgerView>,
+    /// True if the writer did not respond within [`PROBE`].
+    pub(crate) is_writer_busy: bool,
 }

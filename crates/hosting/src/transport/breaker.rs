@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::lock;
 
 /// How long a server has to show that it is there.
-const FIRST_REPLY: Duration = Duration::from_secs(2);
+pub(super) const FIRST_REPLY: Duration = Duration::from_secs(2);
 /// The timeout after that has failed. The request is still sent, so that a merely slow host gets a stop.
 const AFTER_TIMEOUT: Duration = Duration::from_millis(150);
 /// How long a reply or a timeout says something about a server. A user may sit at a prompt for much longer.
@@ -54,6 +54,19 @@ impl Breaker {
         }
     }
 
+    /// Returns whether somebody waits for a request with this timeout, and so should not wait it out if the server hangs.
+    pub(crate) fn must_watch(&self, timeout: Duration) -> bool {
+        timeout > FIRST_REPLY && self.followers.load(SeqCst) == 0
+    }
+
+    /// Shortens a timeout if the same route has just hung. A host whose disk hangs still replies to everything else.
+    pub(crate) fn limit_route(&self, route: &str, timeout: Duration, now: Instant) -> Duration {
+        if self.followers.load(SeqCst) == 0 && self.has_replied(route, now) == Some(false) {
+            return timeout.min(AFTER_TIMEOUT);
+        }
+        timeout
+    }
+
     /// Leaves the long timeouts as they are while `follow` runs.
     pub(crate) fn while_following(&self, follow: impl FnOnce()) {
         self.followers.fetch_add(1, SeqCst);
@@ -92,5 +105,22 @@ mod tests {
         breaker.note("host", true, now);
         assert_eq!(breaker.timeout("host", usual, true, now), usual);
         assert_eq!(breaker.timeout("host", usual, false, now), FIRST_REPLY);
+    }
+
+    #[test]
+    fn a_route_that_has_hung_is_not_waited_for_again_although_its_server_replies() {
+        let breaker = Breaker::default();
+        let usual = Duration::from_secs(20);
+        let now = Instant::now();
+        breaker.note("host/write", false, now);
+        breaker.note("host", true, now);
+
+        for (route, at, expected) in [
+            ("host/write", now, AFTER_TIMEOUT),
+            ("host/read", now, usual),
+            ("host/write", now + MEMORY, usual),
+        ] {
+            assert_eq!(breaker.limit_route(route, usual, at), expected, "{route}");
+        }
     }
 }

@@ -1,5 +1,6 @@
 //! The HTTPS connection to a host.
 
+use std::io::Read as _;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
@@ -16,9 +17,10 @@ use crate::protocol::exchange::{self, Summary};
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
 use crate::time::seconds;
-use crate::transport::breaker::Breaker;
+use crate::transport::breaker::{Breaker, FIRST_REPLY};
 use crate::transport::cluster::ClusterStatus;
 use crate::transport::connection::{ClusterStart, HostConnection, HostError};
+use crate::transport::liveness::{Hung, Liveness};
 use crate::transport::{self, CONNECT, REQUEST_TIMEOUT, connect};
 use crate::{keyring, lock};
 use althing::keys::{KeyStore, SigningKey};
@@ -34,12 +36,14 @@ use althing::{Checkpoint, Command, NodeId, Timestamp};
 const MAX_BYTES: u64 = 80 << 20;
 
 const CHECKPOINT: &str = "/v1/checkpoint";
+const STATEMENTS: &str = "/v1/statements";
 /// With a checkpoint: for how many milliseconds the host could have missed a revocation, if its polls are overdue.
 pub const ISOLATION_HEADER: &str = "x-althing-isolated-ms";
 
 /// A host at an address.
 pub struct HttpHost {
-    agent: Agent,
+    /// Replaced after a request to a hung server was cut off, which ends an agent for good.
+    agent: Mutex<Agent>,
     url: String,
     audience: String,
     keys: Vec<SigningKey>,
@@ -71,6 +75,14 @@ pub(crate) struct Answer {
     pub(crate) body: Vec<u8>,
 }
 
+#[derive(Clone, Copy)]
+struct Timeouts {
+    connect: Duration,
+    silence: Duration,
+    /// How long the server may hold a long poll, on top of that.
+    wait: Duration,
+}
+
 impl HttpHost {
     /// Creates a connection to the host at an address. If it requires a login, the first of `keys` that signs heads for
     /// a member is used.
@@ -99,7 +111,7 @@ impl HttpHost {
     fn with_agent(url: &str, agent: Agent, uri: &ureq::http::Uri, keys: Vec<SigningKey>) -> Self {
         let authority = uri.authority().map(|it| it.as_str().to_owned());
         Self {
-            agent,
+            agent: Mutex::new(agent),
             is_peer: false,
             url: url.trim_end_matches('/').to_owned(),
             audience: authority.unwrap_or_default(),
@@ -172,17 +184,58 @@ impl HttpHost {
         body: Option<&str>,
         wait: Duration,
     ) -> Result<Answer, HostError> {
-        let url = format!("{}{path}", self.url);
-        // A host whose disk hangs still answers for its entries from memory, but signs nothing.
-        let may_be_slow = path != CHECKPOINT;
-        let timeout = match &self.breaker {
-            Some(breaker) => breaker.timeout(&self.url, self.timeout, may_be_slow, Instant::now()),
-            None => self.timeout,
+        let route = format!("{}{path}", self.url);
+        let mut silence = self.timeout;
+        if let Some(breaker) = &self.breaker {
+            // A host whose disk hangs still answers for its entries from memory, but signs nothing.
+            let may_be_slow = path != CHECKPOINT;
+            silence = breaker.timeout(&self.url, silence, may_be_slow, Instant::now());
+            silence = breaker.limit_route(&route, silence, Instant::now());
+        }
+        let mut timeouts = Timeouts {
+            connect: silence.min(CONNECT),
+            silence,
+            wait,
         };
+
+        let agent = lock(&self.agent).clone();
+        let breaker = match &self.breaker {
+            Some(breaker) if breaker.must_watch(silence) && wait.is_zero() && !self.is_peer => {
+                breaker
+            }
+            _ => return self.transfer(&agent, path, body, timeouts, || {}),
+        };
+
+        // Only a statement is safe to give up on while the host works: it stays in the outbox until the ledger shows it.
+        let liveness = Liveness::new(&self.url, path == STATEMENTS);
+        // An attempt to connect can't be cut off.
+        timeouts.connect = FIRST_REPLY;
+        let request = || self.transfer(&agent, path, body, timeouts, || liveness.note());
+        liveness.watch(&agent, request).unwrap_or_else(|Hung| {
+            breaker.note(&self.url, false, Instant::now());
+            breaker.note(&route, false, Instant::now());
+            *lock(&self.agent) = connect(&self.url)?.0;
+            Err(HostError::Unreachable {
+                url: self.url.clone(),
+                problem: "it stopped responding in the middle of a request".to_owned(),
+            })
+        })
+    }
+
+    /// Sends a request and reads the reply. `on_progress` hears of each part that arrives.
+    fn transfer(
+        &self,
+        agent: &Agent,
+        path: &str,
+        body: Option<&str>,
+        timeouts: Timeouts,
+        on_progress: impl Fn(),
+    ) -> Result<Answer, HostError> {
+        let url = format!("{}{path}", self.url);
         let attempt = || match body {
-            None => self.prepare(self.agent.get(&url), wait, timeout).call(),
+            None => self.prepare(agent.get(&url), timeouts).call(),
             Some(body) => self
-                .prepare(self.agent.post(&url), wait, timeout)
+                .prepare(agent.post(&url), timeouts)
                 .header("content-type", "application/json")
                 .send(body),
         };
@@ -209,38 +262,35 @@ impl HttpHost {
             *lock(&self.isolation) = millis.map(Duration::from_millis);
         }
 
-        let body = response
-            .body_mut()
-            .with_config()
-            .limit(if self.is_peer {
-                exchange::MAX_BYTES as u64
-            } else {
-                MAX_BYTES
-            })
-            .read_to_vec();
-        Ok(Answer {
-            status,
-            body: body.map_err(failed)?,
-        })
+        let limit = if self.is_peer {
+            exchange::MAX_BYTES as u64
+        } else {
+            MAX_BYTES
+        };
+        let mut reader = response.body_mut().with_config().limit(limit).reader();
+        let (mut body, mut part) = (Vec::new(), [0; 8 << 10]);
+        loop {
+            on_progress();
+            match reader.read(&mut part) {
+                Ok(0) => return Ok(Answer { status, body }),
+                Ok(length) => body.extend_from_slice(&part[..length]),
+                Err(error) => return Err(failed(error.into())),
+            }
+        }
     }
 
-    fn prepare<B>(
-        &self,
-        mut request: RequestBuilder<B>,
-        wait: Duration,
-        timeout: Duration,
-    ) -> RequestBuilder<B> {
+    fn prepare<B>(&self, mut request: RequestBuilder<B>, timeouts: Timeouts) -> RequestBuilder<B> {
         if let Some(token) = lock(&self.session).as_ref().or(self.read_token.as_ref()) {
             request = request.header("authorization", format!("Bearer {}", token.as_str()));
         }
-        let connect = Some(timeout.min(CONNECT));
+        let reply = timeouts.wait.saturating_add(timeouts.silence);
         request
             .config()
-            .timeout_global(self.is_peer.then(|| wait.saturating_add(timeout)))
-            .timeout_resolve(connect)
-            .timeout_connect(connect)
-            .timeout_per_write(Some(timeout))
-            .timeout_per_read(Some(wait.saturating_add(timeout)))
+            .timeout_global(self.is_peer.then_some(reply))
+            .timeout_resolve(Some(timeouts.connect))
+            .timeout_connect(Some(timeouts.connect))
+            .timeout_per_write(Some(timeouts.silence))
+            .timeout_per_read(Some(reply))
             .build()
     }
 
@@ -345,7 +395,7 @@ impl HostConnection for HttpHost {
             seq: u64,
         }
         let body = self.text(command)?;
-        let answer = self.ask("/v1/statements", Some(&body), Duration::ZERO)?;
+        let answer = self.ask(STATEMENTS, Some(&body), Duration::ZERO)?;
         let Submitted { recorded } = self.read(&answer)?;
         Ok(recorded.into_iter().map(|it| it.seq).collect())
     }
@@ -408,7 +458,7 @@ impl HostConnection for HttpHost {
     }
 
     fn shut_down(&self) {
-        self.agent.clone().shutdown();
+        lock(&self.agent).clone().shutdown();
     }
 
     fn clock_offset(&self) -> Option<i64> {

@@ -28,7 +28,7 @@ use crate::pages;
 use crate::service::{Asker, Service};
 use crate::tasks::resources::Resources;
 use althing::ledger::Moment;
-use althing_hosting::internal::{ClusterRole, EnforcementPoints};
+use althing_hosting::internal::{ClusterRole, EnforcementPoints, WRITER_BUSY_HEADER};
 use althing_views::moment::MomentViews as _;
 
 /// Answers that the process runs.
@@ -37,12 +37,15 @@ pub(crate) async fn alive() -> Json<Value> {
 }
 
 /// Answers whether the ledger can be read and written to.
-pub(crate) async fn ready(State(service): State<Arc<Service>>) -> Result<Json<Value>, HttpError> {
-    let view = service.ready().await?;
-    let (ledger, entries) = (view.state.ledger, view.head.seq);
-    Ok(Json(
-        json!({"status": "ready", "ledger": ledger, "entries": entries}),
-    ))
+pub(crate) async fn ready(State(service): State<Arc<Service>>) -> Result<Response, HttpError> {
+    let found = service.ready().await?;
+    let (ledger, entries) = (found.view.state.ledger, found.view.head.seq);
+    let mut response =
+        Json(json!({"status": "ready", "ledger": ledger, "entries": entries})).into_response();
+    if found.is_writer_busy {
+        response.headers_mut().insert(WRITER_BUSY_HEADER, 1.into());
+    }
+    Ok(response)
 }
 
 /// Answers with the description of all routes.

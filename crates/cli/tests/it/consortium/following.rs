@@ -6,12 +6,15 @@
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::mpsc::channel;
 use std::thread;
 use std::time::{Duration, Instant};
 
 use althing::authorization::{PinnedHeads, Question};
 use althing::{Context, GrantKind, KeyStore};
 use althing_hosting::{Follower, Node};
+use serde_json::{Value, json};
 
 use super::{Year, read_request};
 use crate::harness::{Place, copy_dir, ran};
@@ -148,6 +151,102 @@ fn a_proposal_and_its_approval_outlast_an_overloaded_or_full_host() {
     redirect(&group, "b", &group.url("a"));
     let before = group.json("a", "verify")["entries"].as_u64().unwrap();
     assert_eq!(group.json("b", "status")["seen"]["entries"], before + 4);
+}
+
+/// Has `b` vote through `url`, and then checks that the ledger gets that one ballot. Returns what the command printed.
+fn vote_through(group: &Year, url: &str, recover: impl FnOnce()) -> Value {
+    let proposed = group.json("a", "propose authorize-model urn:m:y --title T");
+    let id = proposed["proposal_id"].as_str().unwrap();
+    let ballots = || {
+        group
+            .ok("a", "log --json")
+            .stdout
+            .matches("vote_cast")
+            .count()
+    };
+    let before = ballots();
+
+    redirect(group, "b", url);
+    let voted = group.run("b", &format!("vote {id} approve --json"));
+    recover();
+
+    redirect(group, "b", &group.url("a"));
+    eventually(|| {
+        let status = group.json("b", "status");
+        status["trouble"].is_null() && status["kept"] == json!([]) && status["missing"] == json!([])
+    });
+    assert_eq!(ballots(), before + 1);
+    group.accused("a", &[]);
+    voted.json()
+}
+
+#[track_caller]
+fn assert_kept_after_a_hang(printed: &Value) {
+    assert_eq!(printed["error"]["code"], "host.kept", "{printed}");
+    // Waiting out the request's own timeout would give another message.
+    assert!(
+        printed.to_string().contains("stopped responding"),
+        "{printed}"
+    );
+}
+
+#[test]
+fn a_host_that_hangs_in_a_write_is_not_waited_for_and_gets_the_ballot_once() {
+    for has_recorded in [false, true] {
+        let group = group();
+        let port = group.one("a").port;
+        let (resume, resumed) = channel::<()>();
+        // It has one thread, so it answers nobody while it hangs.
+        let proxy = mock(move |request, client| {
+            if !request.starts_with("POST /v1/statements") {
+                let _ = client.write_all(&forward(port, &request));
+                return;
+            }
+            if has_recorded {
+                let reply = forward(port, &request);
+                let _ = client.write_all(&reply[..reply.len() - 1]);
+            }
+            let _ = resumed.recv();
+        });
+        assert_kept_after_a_hang(&vote_through(&group, &proxy, || drop(resume)));
+    }
+}
+
+#[test]
+fn a_host_whose_writer_is_stuck_is_not_waited_for_and_gets_the_ballot_once() {
+    let group = group();
+    let port = group.one("a").port;
+    // A writer that waits for its lock is as stuck as one whose disk hangs.
+    group.stop("a");
+    group.serve_with("a", "--wait 600");
+    let lock = fs::File::open(group.one("a").home.join("althing-ledger/LOCK")).unwrap();
+    let held = lock.try_clone().unwrap();
+    let proxy = concurrent_proxy(port, move || held.lock().unwrap());
+    assert_kept_after_a_hang(&vote_through(&group, &proxy, || lock.unlock().unwrap()));
+}
+
+#[test]
+fn a_slow_write_to_a_host_that_responds_is_waited_for() {
+    let group = group();
+    let port = group.one("a").port;
+    let proxy = concurrent_proxy(port, || thread::sleep(Duration::from_secs(4)));
+    let printed = vote_through(&group, &proxy, || {});
+    assert_eq!(printed["status"], "open", "{printed}");
+}
+
+/// A proxy that calls `before_write` ahead of each statement, and meanwhile serves other requests.
+fn concurrent_proxy(port: u16, before_write: impl Fn() + Send + Sync + 'static) -> String {
+    let before_write = Arc::new(before_write);
+    mock(move |request, client| {
+        let mut client = client.try_clone().unwrap();
+        let before_write = Arc::clone(&before_write);
+        thread::spawn(move || {
+            if request.starts_with("POST /v1/statements") {
+                before_write();
+            }
+            let _ = client.write_all(&forward(port, &request));
+        });
+    })
 }
 
 #[test]
