@@ -14,6 +14,7 @@ from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
 from ._private import NotStarted, PrivateServer
+from ._resolver import connect
 
 TIMEOUT = 2.0
 """The longest wait for the server, in seconds."""
@@ -173,6 +174,8 @@ def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str
         headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}
     # A connection for each request costs 0.1 ms here, and none is ever stale or shared after a fork.
     with closing(_connection(url.scheme, url.netloc)) as connection:
+        # The standard library has no public way to give a connection its addresses and still verify the name.
+        connection._create_connection = connect  # type: ignore[attr-defined]
         connection.request(method, url.path + target, line, headers)
         response = connection.getresponse()
         answer = None
