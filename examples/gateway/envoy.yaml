@@ -1,4 +1,7 @@
 # Envoy in front of a model server. Start it with `envoy -c envoy.yaml`.
+#
+# The server must have only one model. The gate checks the name below and never reads the request, so a server with
+# several models, such as Ollama, would still answer with a revoked one. Put such a server behind LiteLLM instead.
 static_resources:
   listeners:
     - address:

@@ -1,5 +1,8 @@
 # Traefik in front of a model server. Load this file with --providers.file.filename.
 # Don't name it traefik.yml, which Traefik would read as its static configuration.
+#
+# The server must have only one model. The gate checks the name below and never reads the request, so a server with
+# several models, such as Ollama, would still answer with a revoked one. Put such a server behind LiteLLM instead.
 http:
   routers:
     model:

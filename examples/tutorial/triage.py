@@ -21,8 +21,8 @@ DEPARTMENTS = {
 
 
 class Model:
-    def __init__(self, weights: str) -> None:
-        self.tokenizer = Tokenizer.from_file("tokenizer.json").compile()
+    def __init__(self, weights: str, tokenizer: str) -> None:
+        self.tokenizer = Tokenizer.from_file(tokenizer).compile()
         self.session = onnxruntime.InferenceSession(weights)
         self.departments = {name: self.embed(description) for name, description in DEPARTMENTS.items()}
 
@@ -66,7 +66,8 @@ def serve(model: Model, port: int) -> None:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("weights", help="all-MiniLM-L6-v2 as an ONNX file; tokenizer.json is read from this directory")
+    parser.add_argument("weights", help="all-MiniLM-L6-v2 as an ONNX file")
+    parser.add_argument("--tokenizer", default="tokenizer.json")
     parser.add_argument("--port", type=int, default=8000)
     arguments = parser.parse_args()
-    serve(Model(arguments.weights), arguments.port)
+    serve(Model(arguments.weights, arguments.tokenizer), arguments.port)
