@@ -25,7 +25,7 @@ use uuid::Uuid;
 use super::authority::{Authority, TokenArgs};
 use super::lease::TICK;
 use super::process::{Launch, Supervised, not_started};
-use super::signals::Signals;
+use super::signals::{Interrupts, Signals};
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -48,7 +48,7 @@ const GRACE: Duration = Duration::from_secs(10);
 Each tool call is checked with the context tool=NAME, and recorded. A limit such as max_amount
 applies to every argument named amount, or in a tool that has it, to the one that --map names.
 Other requests for content are checked with their method as the tool, such as tool=resources/read.
-A stop cancels the agent's calls and tasks. If one has not ended 5 seconds later, the server is ended.
+A stop cancels the agent's calls and tasks. Unless the server shows that they have ended, it is ended.
 If ALTHING_URL is set and --ledger is not given, that server is asked, with ALTHING_TOKEN."
 ))]
 pub struct McpArgs {
@@ -69,9 +69,14 @@ pub struct McpArgs {
 
 /// Runs `althing mcp`.
 pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError> {
+    let interrupts = Interrupts::listen().map_err(not_started)?;
+    let starting = interrupts.allow();
     let context = context_of(&args.context, None)?;
     let mappings = Mappings::parse(&args.map, &context)?;
     Authority::with(session, &args.token, |authority| {
+        let signals = Signals::listen().map_err(not_started)?;
+        drop(starting);
+
         let guard = Arc::new(Guard {
             authority: Arc::clone(authority),
             agent: args.agent.subject(GrantKind::Agent),
@@ -87,11 +92,11 @@ pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError>
             tools: Mutex::default(),
             examined: Mutex::default(),
         });
-        relay(args, &guard)
+        relay(args, &guard, &signals)
     })
 }
 
-fn relay(args: &McpArgs, guard: &Arc<Guard>) -> Result<ExitReason, CliError> {
+fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitReason, CliError> {
     let launch = Launch {
         command: &args.command,
         streams: Stdio::piped,
@@ -99,8 +104,7 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>) -> Result<ExitReason, CliError> {
         // No call reaches the server while this process is paused.
         limits: None,
     };
-    let signals = Signals::listen().map_err(not_started)?;
-    let mut process = Supervised::start(&launch, &signals).map_err(not_started)?;
+    let mut process = Supervised::start(&launch, signals).map_err(not_started)?;
     let no_pipes = || CliError::new(ExitReason::Failure, "run.start", "the server has no pipes");
     let (to_server, from_server) = process.take_pipes().ok_or_else(no_pipes)?;
     *lock(&guard.server) = Some(to_server);
@@ -109,10 +113,15 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>) -> Result<ExitReason, CliError> {
     let responses = thread::spawn(move || responses.relay(from_server));
     let requests = Requests::new(Arc::clone(guard), pages);
     let requests = thread::spawn(move || requests.relay());
+
     let mut closed_at = None;
+    let mut dismissal = None;
     let ending = loop {
         if let Some(code) = process.poll() {
-            break Ok(code);
+            break dismissal.map_or(Ok(code), Err);
+        }
+        if dismissal.is_none() {
+            dismissal = guard.dismiss_silent_server();
         }
         if let Some(denial) = guard.overdue() {
             break Err(denial);
@@ -123,6 +132,7 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>) -> Result<ExitReason, CliError> {
         guard.authority.tick();
         signals.wait(TICK);
     };
+
     guard.authority.flush();
     process.stop(GRACE)?;
     match &ending {
@@ -132,7 +142,7 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>) -> Result<ExitReason, CliError> {
     let _ = responses.join();
     ending.map(ExitReason::Command).map_err(|denial| {
         let message = format!(
-            "stopped the server, because it did not end a cancelled call or task. {}",
+            "stopped the server, because nothing else shows that a cancelled call or task has ended. {}",
             denial.sentence
         );
         CliError::new(ExitReason::Refused, "run.stopped", message)

@@ -8,12 +8,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use rustix::process::Signal;
 
 use super::authority::{Authority, Decision, TokenArgs};
 use super::lease::{self, Holder};
 use super::process::{Launch, Leftovers, Supervised, not_started};
-use super::signals::{Signals, Waker};
+use super::signals::{Interrupts, Signals, Waker};
 use super::warnings::warn;
 use super::watchdog::Limits;
 use crate::artifact;
@@ -132,14 +131,19 @@ impl Ending {
 
 /// Runs `althing run`.
 pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError> {
+    let interrupts = Interrupts::listen().map_err(not_started)?;
+    let starting = interrupts.allow();
     let context = context_of(&args.context, args.artifact.as_deref())?;
     Authority::with(session, &args.token, |authority| {
         let signals = Signals::listen().map_err(not_started)?;
+        drop(starting);
+
         let mut wrapper = Wrapper {
             args,
             session,
             authority,
             signals: &signals,
+            interrupts: &interrupts,
             context,
         };
         wrapper.run()
@@ -151,6 +155,7 @@ struct Wrapper<'a> {
     session: &'a CliSession,
     authority: &'a Arc<Authority>,
     signals: &'a Signals,
+    interrupts: &'a Interrupts,
     context: Context,
 }
 
@@ -159,6 +164,10 @@ impl Wrapper<'_> {
         // While the wrapper waits to resume: whether for a denial or for an outage.
         let (mut obstacle, mut next_hash) = (None, Instant::now());
         loop {
+            let checking = self.interrupts.allow();
+            if let Some(code) = self.signals.termination() {
+                return Ok(ExitReason::Command(code));
+            }
             let mut asked = self.ask();
             let is_other_artifact =
                 (asked.as_ref()).is_ok_and(|(_, decision)| decision.cause() == "out-of-scope");
@@ -175,9 +184,8 @@ impl Wrapper<'_> {
                 next_hash = Instant::now() + (started.elapsed() * 10).max(lease::TICK);
                 asked = self.ask();
             }
-            if let Some(code) = self.termination() {
-                return Ok(ExitReason::Command(code));
-            }
+            drop(checking);
+
             let error = match asked {
                 Ok((kind, decision)) if decision.allowed => {
                     obstacle = None;
@@ -208,13 +216,6 @@ impl Wrapper<'_> {
             .authority
             .decide(kind, &name.subject(kind), &self.context)?;
         Ok((kind, decision))
-    }
-
-    /// The exit code for a signal that asks the wrapper to end while no command runs.
-    fn termination(&self) -> Option<u8> {
-        let ends = |signal: &Signal| [Signal::TERM, Signal::INT, Signal::QUIT].contains(signal);
-        let signal = self.signals.take().into_iter().find(ends)?;
-        u8::try_from(128 + signal.as_raw()).ok()
     }
 
     fn refuse(&self, decision: Decision, is_attempt: bool) -> CliError {
@@ -254,7 +255,12 @@ impl Wrapper<'_> {
             }),
         };
         // A stop that was confirmed before the lease was there has not counted it, so the command must not start.
-        let (ending, is_terminated) = match holder.decide() {
+        let decision = holder.decide();
+        if let Some(code) = self.signals.termination() {
+            lease::end(self.authority, lease, "not started", false);
+            return Ok((Ok(ExitReason::Command(code)), false));
+        }
+        let (ending, is_terminated) = match decision {
             Ok(decision) if !decision.allowed => (Ending::Denied(decision), false),
             Err(error) => {
                 lease::end(self.authority, lease, "not started", false);

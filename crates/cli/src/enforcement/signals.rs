@@ -15,6 +15,41 @@ pub const FOR_GROUP: [Signal; 4] = [Signal::INT, Signal::QUIT, Signal::WINCH, Si
 /// Signals that a server handles itself and passes to its workers as it sees fit.
 const FOR_LEADER: [Signal; 4] = [Signal::TERM, Signal::USR1, Signal::USR2, Signal::ALARM];
 
+/// Signals that end the wrapper itself while no command runs.
+const ENDING: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
+
+/// Lets a signal end the wrapper in the middle of work that may take long, such as hashing a model.
+///
+/// The signals' default action won't do: the kernel does not apply it to a container's first process, and
+/// [`Signals`] replaces it.
+pub struct Interrupts(Arc<AtomicBool>);
+
+/// While this lives, a signal ends the process at once. So it must not overlap with a lease or a command.
+#[must_use]
+pub struct Interruptible<'a>(&'a AtomicBool);
+
+impl Interrupts {
+    pub fn listen() -> io::Result<Self> {
+        let is_allowed = Arc::new(AtomicBool::new(true));
+        for signal in ENDING.map(Signal::as_raw) {
+            let condition = Arc::clone(&is_allowed);
+            signal_hook::flag::register_conditional_shutdown(signal, 128 + signal, condition)?;
+        }
+        Ok(Self(is_allowed))
+    }
+
+    pub fn allow(&self) -> Interruptible<'_> {
+        self.0.store(true, Ordering::SeqCst);
+        Interruptible(&self.0)
+    }
+}
+
+impl Drop for Interruptible<'_> {
+    fn drop(&mut self) {
+        self.0.store(false, Ordering::SeqCst);
+    }
+}
+
 /// Handlers can't be removed, so a process has one of these for all the commands that it starts.
 pub struct Signals {
     received: RefCell<Vec<(Signal, Arc<AtomicBool>)>>,
@@ -74,6 +109,14 @@ impl Signals {
             .filter(|(_, flag)| flag.swap(false, Ordering::Relaxed));
         let signals = taken.map(|(signal, _)| *signal);
         signals.filter(|signal| *signal != Signal::CHILD).collect()
+    }
+
+    /// The exit code for a signal that has asked the wrapper to end. Call this only while no command runs, because
+    /// it discards the other signals.
+    pub fn termination(&self) -> Option<u8> {
+        let mut signals = self.take().into_iter();
+        let signal = signals.find(|signal| ENDING.contains(signal))?;
+        u8::try_from(128 + signal.as_raw()).ok()
     }
 
     /// Sleeps until a signal arrives, a [`Waker`] is used, or `timeout` has passed.

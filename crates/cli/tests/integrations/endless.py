@@ -54,3 +54,4 @@ async def call() -> str:
 
 
 server.run()
+note("exited")

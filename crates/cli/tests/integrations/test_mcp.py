@@ -154,7 +154,9 @@ def test_a_stop_is_confirmed_only_after_the_job_has_ended(job, clinic, tmp_path)
                 await asyncio.to_thread(wait_until, lambda: "cancelled" in events.read_text())
             clinic.propose("revoke-agent", "booker")
             await asyncio.to_thread(wait_until, has_stopped)
-            assert events.read_text().split() == ["started", "cancelled"]
+            # The SDK sends no response to a cancelled call. It is asked to exit, which needs no signal.
+            ending = [] if job == "task" else ["exited"]
+            assert events.read_text().split() == ["started", "cancelled", *ending]
             await asyncio.gather(call, return_exceptions=True)
             if job == "task":  # The server was seen to end it, so the session goes on.
                 assert (await client.list_tools()).tools

@@ -2,6 +2,8 @@
 
 mod leases;
 mod mcp;
+#[cfg(target_os = "linux")]
+mod signals;
 
 use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::process::{Child, Command, Stdio};

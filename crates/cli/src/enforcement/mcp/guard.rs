@@ -25,7 +25,7 @@ pub struct Guard {
     pub own_id: String,
     pub calls: Mutex<Calls>,
     pub jobs: Mutex<Jobs>,
-    /// The server's input; `None` once the client has closed its own.
+    /// The server's input; `None` once the client has closed its own, or the server has been asked to exit.
     pub server: Mutex<Option<ChildStdin>>,
     /// Held from the check of a request until it is among the `calls` and `jobs`.
     pub admitting: Mutex<()>,

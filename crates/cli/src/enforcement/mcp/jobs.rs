@@ -1,6 +1,8 @@
 //! The work that the server may be doing. A job is open from an allowed call until the server shows that it has ended.
 //!
-//! A client's cancellation ends nothing: the server may ignore it, and does not answer it.
+//! A cancellation shows nothing. A server that obeys it sends no response, and neither does one that ignores it and
+//! works on. So a ping follows each of ours. Once that is answered, the server has read the cancellation and kept
+//! silent, and only its exit can show that the call has ended.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -17,8 +19,8 @@ const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 
 const FINAL_STATUSES: [&str; 3] = ["completed", "failed", "cancelled"];
 
-/// The start of the ids of the requests that follow a task, after the guard's own prefix.
-pub const REQUEST_PREFIX: &str = "task-";
+/// The start of the ids of the requests that follow a job, after the guard's own prefix.
+pub const REQUEST_PREFIX: &str = "job-";
 
 struct Job {
     context: Context,
@@ -26,6 +28,16 @@ struct Job {
     meta: Map<String, Value>,
     handle: Handle,
     cancelled_at: Option<Instant>,
+    /// The id of the ping that followed the cancellation of a request, until the server answers it.
+    awaited_ping: Option<String>,
+}
+
+impl Job {
+    fn is_silent(&self) -> bool {
+        matches!(self.handle, Handle::Request(_))
+            && self.cancelled_at.is_some()
+            && self.awaited_ping.is_none()
+    }
 }
 
 /// How the server knows a job.
@@ -56,6 +68,7 @@ impl Jobs {
             meta: meta.collect(),
             handle: Handle::Request(id.to_owned()),
             cancelled_at: None,
+            awaited_ping: None,
         };
         self.requests.entry(key(id)).or_default().push(job);
     }
@@ -71,6 +84,7 @@ impl Jobs {
                 meta: call.meta.clone(),
                 handle: Handle::Task(task.clone()),
                 cancelled_at: None,
+                awaited_ping: None,
             };
             self.tasks.insert(task, job);
         }
@@ -79,6 +93,14 @@ impl Jobs {
         }
         self.take_status(result);
         self.take_status(&result.object("task").unwrap_or_default());
+    }
+
+    /// Takes the response to one of the requests that [`cancel`](Self::cancel) made. An error answers a ping too.
+    pub fn take_own_response(&mut self, id: &str, result: &Object<'_>) {
+        for job in self.requests.values_mut().flatten() {
+            job.awaited_ping.take_if(|ping| ping == id);
+        }
+        self.take_status(result);
     }
 
     /// Takes what a result or a notification says of a task.
@@ -117,6 +139,8 @@ impl Jobs {
         for job in jobs.filter(|job| job.context == *context) {
             let is_first = job.cancelled_at.is_none();
             job.cancelled_at.get_or_insert_with(Instant::now);
+            self.own_requests += 1;
+            let request_id = format!("{own_id}{REQUEST_PREFIX}{}", self.own_requests);
             match &job.handle {
                 Handle::Request(id) if is_first => {
                     let params =
@@ -124,13 +148,20 @@ impl Jobs {
                     lines += &single_line(&format!(
                         r#"{{"jsonrpc":"2.0","method":"notifications/cancelled","params":{params}}}"#
                     ));
+                    let ping = json!({
+                        "jsonrpc": "2.0",
+                        "id": request_id,
+                        "method": "ping",
+                        "params": {"_meta": job.meta},
+                    });
+                    lines += &single_line(&ping.to_string());
+                    job.awaited_ping = Some(request_id);
                 }
                 Handle::Request(_) => {}
                 Handle::Task(task) => {
-                    self.own_requests += 1;
                     let request = json!({
                         "jsonrpc": "2.0",
-                        "id": format!("{own_id}{REQUEST_PREFIX}{}", self.own_requests),
+                        "id": request_id,
                         // Since 2026-07-28, the answer to a cancellation does not say whether the task has ended.
                         "method": if is_first { "tasks/cancel" } else { "tasks/get" },
                         "params": {"taskId": task, "_meta": job.meta},
@@ -140,6 +171,11 @@ impl Jobs {
             }
         }
         lines
+    }
+
+    /// Returns whether the server has read the cancellation of a call and sent no response to that call.
+    pub fn has_silent_call(&self) -> bool {
+        self.all().any(Job::is_silent)
     }
 
     /// Returns whether a job is still open after its time to end.

@@ -101,6 +101,16 @@ impl Guard {
         true
     }
 
+    /// Asks the server to exit, by closing its input, if it will not respond to a cancelled call. Returns the reason.
+    pub fn dismiss_silent_server(&self) -> Option<Denial> {
+        if !lock(&self.jobs).has_silent_call() {
+            return None;
+        }
+        // A write to a server that no longer reads would hold the lock forever.
+        self.server.try_lock().ok()?.take();
+        lock(&self.leases).denial.clone()
+    }
+
     /// The reason to end the server, if it has not ended a cancelled job in time.
     pub fn overdue(&self) -> Option<Denial> {
         if !lock(&self.jobs).is_overdue() {

@@ -59,11 +59,12 @@ impl Responses {
     fn passes(&mut self, message: &Object<'_>) -> io::Result<bool> {
         let id = message.text("id").unwrap_or_default();
         if let Some(own) = id.strip_prefix(&self.guard.own_id) {
-            if own.starts_with(REQUEST_PREFIX) {
-                lock(&self.guard.jobs).take_status(&message.object("result").unwrap_or_default());
-            } else {
+            if !own.starts_with(REQUEST_PREFIX) {
                 let cursor = self.read_listing(message);
                 let _ = self.pages.send(cursor);
+            } else if message.exact("method").is_none() {
+                let result = message.object("result").unwrap_or_default();
+                lock(&self.guard.jobs).take_own_response(&id, &result);
             }
             return Ok(false);
         }

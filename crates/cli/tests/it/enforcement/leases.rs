@@ -9,7 +9,7 @@ use super::*;
 const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
 
 #[track_caller]
-fn eventually(mut holds: impl FnMut() -> bool) {
+pub(super) fn eventually(mut holds: impl FnMut() -> bool) {
     let deadline = Instant::now() + TIMEOUT;
     while !holds() {
         assert!(Instant::now() < deadline);
@@ -420,6 +420,54 @@ fn an_mcp_session_has_stopped_once_its_jobs_have_ended_or_its_server_has() {
             assert_eq!(session.exit_code(), Some(3));
         }
     }
+}
+
+/// Responds to a cancelled call only with `responds`. After its input has ended, it works on until it may exit.
+const CANCELLING_SERVER: &str = r#"
+import json, os, signal, sys, time
+signal.signal(signal.SIGTERM, signal.SIG_IGN)
+for line in sys.stdin:
+    request = json.loads(line)
+    if request["method"] == "ping":
+        print(json.dumps({"id": request["id"], "result": {}}), flush=True)
+    elif request["method"] == "notifications/cancelled" and sys.argv[1] == "responds":
+        print(json.dumps({"id": request["params"]["requestId"], "error": {"code": 0}}), flush=True)
+open("input-closed", "w")
+while not os.path.exists("may-exit"):
+    time.sleep(0.1)
+"#;
+
+/// Returns a session whose agent has been revoked during a call.
+fn revoked_during_a_call(group: &Group, behaviour: &str) -> Running {
+    group.0.file("server.py", CANCELLING_SERVER);
+    let mut session = group.start(&format!("mcp booker -- python3 server.py {behaviour}"));
+    session.send(r#"{"id":1,"method":"tools/call","params":{"name":"pay"}}"#);
+    assert_eq!(session.send(r#"{"id":2,"method":"ping"}"#).json()["id"], 2);
+    group.decide("revoke-agent booker");
+    session
+}
+
+#[test]
+fn a_server_that_cancels_silently_is_asked_to_exit_and_has_stopped_only_then() {
+    let group = Group::granting("authorize-agent booker");
+    let session = revoked_during_a_call(&group, "silent");
+
+    eventually(|| group.0.path("input-closed").exists());
+    assert_ne!(group.outcome()[0], "stopped");
+
+    group.0.file("may-exit", "");
+    assert_eq!(session.exit_code(), Some(3));
+    eventually(|| group.outcome() == json!(["stopped", 1, 1]));
+}
+
+#[test]
+fn a_server_that_responds_to_a_cancelled_call_keeps_its_session() {
+    let group = Group::granting("authorize-agent booker");
+    let mut session = revoked_during_a_call(&group, "responds");
+
+    assert_eq!(session.json()["id"], 1);
+    eventually(|| group.outcome() == json!(["stopped", 1, 1]));
+    assert_eq!(session.send(r#"{"id":3,"method":"ping"}"#).json()["id"], 3);
 }
 
 #[test]
