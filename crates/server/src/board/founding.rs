@@ -11,13 +11,13 @@ use hyper::server::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{sleep, timeout};
 
 use crate::auth::passkeys::SALT_PREFIX;
 use crate::board::hosted_keys;
+use crate::http::listen::bind;
 use crate::http::tls;
 use crate::pages::{LoginCookies, founders};
 use crate::{PublicUrl, ServeError, ServerConfig};
@@ -277,7 +277,7 @@ async fn listen(config: &ServerConfig, desk: &Arc<FoundingDesk>) -> Result<(), S
         return Err(ServeError::Insecure(address));
     }
     let tls = config.tls.as_ref().map(tls::watched).transpose()?;
-    let listener = TcpListener::bind(address)
+    let listener = bind(address)
         .await
         .map_err(|source| ServeError::Address { address, source })?;
     let (mut terminated, mut interrupted) = (

@@ -1,7 +1,8 @@
 //! Listening sockets, connection limits and shutdown.
 
 use std::convert::Infallible;
-use std::net::SocketAddr;
+use std::io;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpSocket, TcpStream};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -43,6 +44,9 @@ const OTHER_FILES: u64 = 192;
 /// Time that nobody is listened to after no connection could be accepted.
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// Connections that may wait to be accepted, as for [`TcpListener::bind`].
+const BACKLOG: u32 = 128;
+
 /// The socket, and everything else that can fail before the ledger is opened.
 pub(crate) struct Listener {
     listener: TcpListener,
@@ -70,7 +74,7 @@ impl Listener {
         let webhook = config.webhook.as_ref();
         Ok(Self {
             tls: config.tls.as_ref().map(tls::watched).transpose()?,
-            listener: TcpListener::bind(address).await.map_err(refused)?,
+            listener: bind(address).await.map_err(refused)?,
             terminated: signal(SignalKind::terminate())?,
             interrupted: signal(SignalKind::interrupt())?,
             connections: Connections::new(allowed(config.connections)),
@@ -104,7 +108,7 @@ impl Listener {
         let follower = service
             .node
             .follow_with(|trouble| tracing::warn!(trouble, "replication needs attention"));
-        let follower = follower.map_err(std::io::Error::other)?;
+        let follower = follower.map_err(io::Error::other)?;
         let watcher = leases::watch(Arc::clone(&service))?;
         // They end where this is dropped.
         let mut besides = JoinSet::new();
@@ -148,6 +152,24 @@ impl Listener {
         service.ledger.close();
         Ok(())
     }
+}
+
+/// Listens on `address`. `[::]` stands for every IPv4 and IPv6 address that the machine has, so that one setting works
+/// on every machine.
+pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
+    if address.ip() != Ipv6Addr::UNSPECIFIED {
+        return TcpListener::bind(address).await;
+    }
+    let Ok(socket) = TcpSocket::new_v6() else {
+        tracing::info!("IPv6 is not available, so the server listens only on IPv4");
+        return TcpListener::bind((Ipv4Addr::UNSPECIFIED, address.port())).await;
+    };
+
+    // The default depends on the system's settings.
+    rustix::net::sockopt::set_ipv6_v6only(&socket, false)?;
+    socket.set_reuseaddr(true)?;
+    socket.bind(address)?;
+    socket.listen(BACKLOG)
 }
 
 /// Raises the limit of open files as far as the system lets it, and returns how many of `wanted` connections leave
@@ -194,6 +216,8 @@ impl Front {
             };
             let _ = stream.set_nodelay(true);
             drop_the_deaf(&stream, self.service.patience);
+            // An IPv6 socket reports an IPv4 client as ::ffff:192.0.2.1.
+            let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
             let peer = PeerAddress(peer, block(peer.ip()).into());
             let seat = Arc::new(self.connections.enter(Arc::clone(&peer.1)));
             let counted = self.service.news.metrics.connection();
