@@ -31,7 +31,7 @@ use crate::replay::ReplayResult;
 use crate::rules::State;
 use crate::rules::paged::{PageRef, PageSource, read_page};
 use crate::storage::stamps::Stamps;
-use crate::storage::{LedgerFiles, files};
+use crate::storage::{LedgerFiles, files, ownership};
 use crate::values::digest::Digest;
 use crate::values::merkle::MerkleAccumulator;
 use crate::values::time::Timestamp;
@@ -114,8 +114,7 @@ impl SnapshotDir {
     pub(super) fn manifest(&self) -> Option<Manifest> {
         let file = files::open(&self.0.join(MANIFEST)).ok()?;
         let found = file.metadata().ok()?;
-        let user = rustix::process::geteuid();
-        let is_own = user.is_root() || found.uid() == user.as_raw();
+        let is_own = ownership::is_root() || ownership::is_own(found.uid(), &self.0);
         if !is_own || found.mode() & 0o002 != 0 || found.len() > MAX_MANIFEST_BYTES {
             return None;
         }

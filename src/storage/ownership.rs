@@ -2,17 +2,22 @@
 //!
 //! A private file of another user would lock the service out. Root hands what it creates to the directory's owner.
 //! Nobody else can, and is refused.
+//!
+//! Users are compared by the owner that their files get. That is not always their own id: an NFS export that squashes
+//! users, an EFS access point or an SMB mount gives every file one fixed owner.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::{MetadataExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 use rustix::process::geteuid;
+use uuid::Uuid;
 
-use super::layout::{LOCK, SEGMENTS};
+use super::layout::{LOCK, SEGMENTS, TEMPORARY};
 
 /// How far below its ledger directory a file can be.
 const DEPTH: usize = 4;
@@ -38,7 +43,34 @@ pub(super) fn check_not_protected(path: &Path) -> io::Result<()> {
     }
 }
 
-pub(super) fn is_root() -> bool {
+/// Returns whether the files of `owner` in `dir` are this process's own.
+pub(crate) fn is_own(owner: u32, dir: &Path) -> bool {
+    owner == geteuid().as_raw() || owner_of_new_files(dir).is_ok_and(|mapped| mapped == owner)
+}
+
+/// Only the file server knows how it maps users, so this creates an empty file, once for each volume.
+fn owner_of_new_files(dir: &Path) -> io::Result<u32> {
+    static BY_DEVICE: Mutex<BTreeMap<u64, u32>> = Mutex::new(BTreeMap::new());
+
+    let device = fs::metadata(dir)?.dev();
+    let mut known = BY_DEVICE.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(owner) = known.get(&device) {
+        return Ok(*owner);
+    }
+
+    let path = dir.join(format!("{}{TEMPORARY}", Uuid::new_v4()));
+    check_not_protected(&path)?;
+    let mut options = fs::File::options();
+    options.write(true).create_new(true).mode(0o600);
+    let created = options.open(&path)?.metadata();
+    super::files::remove_if_there(&path)?;
+
+    let owner = created?.uid();
+    known.insert(device, owner);
+    Ok(owner)
+}
+
+pub(crate) fn is_root() -> bool {
     geteuid().is_root()
 }
 
@@ -62,8 +94,9 @@ pub(super) fn check_readable_by_owner(path: &Path, mode: u32) -> io::Result<()> 
     check_not_protected(path)?;
     let is_private = mode & 0o004 == 0;
     let owner = (is_private && !is_root()).then(|| of_ledger_around(path));
+    let dir = super::files::parent_of(path);
     match owner.flatten() {
-        Some(owner) if owner != 0 && owner != geteuid().as_raw() => Err(io::Error::new(
+        Some(owner) if owner != 0 && !is_own(owner, dir) => Err(io::Error::new(
             io::ErrorKind::PermissionDenied,
             format!(
                 "this ledger belongs to the user with id {owner}; run the command as that user"
