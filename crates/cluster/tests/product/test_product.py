@@ -8,7 +8,7 @@ import socket
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from members import GroupTest, Member, propose, wait_for
+from members import PATIENCE, GroupTest, Member, propose, wait_for
 
 ALLOWED, UNAVAILABLE, DENIED = 0, 1, 3
 FRESH = "--max-staleness 8s"
@@ -194,6 +194,46 @@ class Product(GroupTest):
         self.addCleanup(os.kill, node, signal.SIGKILL)
         propose([b, c, d], "revoke-model triage")
         a.awaits("triage", DENIED)
+
+    def test_wrappers_ask_the_peers_while_their_own_server_is_down(self):
+        a, b, c, d = members = self.found()
+        for model in "sepsis", "other":
+            propose(members, f"authorize-model {model}")
+        self.move_into_cluster(members, announces=True)
+        wait_for("the addresses", lambda: all(peer.url in (d.ledger / "peers.json").read_text() for peer in members))
+
+        def start(model):
+            marker = d.home / model
+            wrapper = d.spawn("run", model, "--", "sh", "-c", f"touch {marker}; exec sleep 600")
+            wait_for(f"{model} to start", marker.exists)
+            return wrapper
+
+        earlier, other = start("triage"), start("other")
+        d.kill()
+        # From here on no command runs at `d`, because it would ask the peers itself.
+        propose([a, b, c], "revoke-model triage")
+        self.assertEqual(earlier.wait(PATIENCE), DENIED)
+        self.assertIsNone(other.poll())
+        other.terminate()
+        other.wait()
+
+        later = start("sepsis")
+        propose([a, b, c], "emergency-freeze sepsis")
+        self.assertEqual(later.wait(PATIENCE), DENIED)
+
+        # Nothing at `d` is listening for this one.
+        propose([a, b, c], "revoke-model other")
+        d.run("run other -- true", DENIED)
+
+        # It can confirm only once its node has the entries.
+        def outcomes():
+            stops = a.run("status")["confirmations"]
+            own = (member for stop in stops if "other" not in stop["subject"] for member in stop["members"])
+            return [member["outcome"] for member in own if member["member"] == "d"]
+
+        self.assertEqual(outcomes(), ["unconfirmed"] * 2)
+        d.serve("--url", d.url)
+        wait_for("the confirmations", lambda: outcomes() == ["stopped"] * 2)
 
     def test_members_without_nodes_vote_once_a_role_names_the_validators(self):
         members = self.found("abcdpq")
