@@ -7,7 +7,7 @@ from support import ROOT, run
 
 UP = 'up{job="althing", instance="clinic"}'
 READY = 'althing_authorization_ready{job="althing", instance="clinic"}'
-OTHER = {'up{job="althing", instance="eir"}': "1x20", 'althing_authorization_ready{job="althing", instance="eir"}': "1x20"}
+OTHER = {series.replace("clinic", "eir"): "1x20" for series in (UP, READY)}
 NO_TARGET = 'alertname="AlthingMetricsAbsent"'
 
 # Each series with one value a minute, and the labels of the one alert that fires in the end.
@@ -21,9 +21,42 @@ CASES = {
 }
 
 
+def healthy_but(gauge, values, labels=""):
+    return {UP: "1x20", READY: "1x20", f'althing_{gauge}{{job="althing", instance="clinic", {labels}}}': values}
+
+
+# A gauge with its labels and values, and the one alert that fires in the end.
+GAUGES = [
+    ("stops_to_sign_again", "", "0x14 1x5", "AlthingStopNeedsSigningAgain"),
+    ("stops_to_sign_again", "", "0x15 1x4", None),
+    ("stops_to_sign_again", "", "1x19 0", None),
+    ("tokens_expiring", "", "0x19 2", "AlthingTokenExpiresSoon"),
+    ("tokens_expiring", "", "2x19 0", None),
+    ("stop_members", 'outcome="still-running"', "0x18 1 1", "AlthingRevokedButStillRunning"),
+    ("stop_members", 'outcome="still-running"', "0x19 1", None),
+    ("stop_members", 'outcome="unconfirmed"', "0x4 1x15", "AlthingStopNotConfirmed"),
+    ("stop_members", 'outcome="unconfirmed"', "0x5 1x14", None),
+    ("stop_members", 'outcome="cannot-confirm"', "1x20", None),
+    ("stop_members_declared", "", "1x20", None),
+    ("leases_lost", "", "0x14 1x5", "AlthingLeaseLost"),
+    ("replica_state", 'state="isolated"', "0x17 1x2", "AlthingReplicaUnhealthy"),
+    ("replica_state", 'state="key-rotated"', "0x17 1x2", "AlthingReplicaUnhealthy"),
+    ("replica_state", 'state="ok"', "1x20", None),
+]
+
+
 @pytest.mark.parametrize("case", CASES)
 def test_missing_metrics_raise_exactly_one_alert(case, tmp_path):
-    series, labels = CASES[case]
+    assert_only_alert(*CASES[case], tmp_path)
+
+
+@pytest.mark.parametrize(("gauge", "labels", "values", "alert"), GAUGES)
+def test_trouble_with_a_stop_or_a_token_raises_its_alert_once_it_has_lasted(gauge, labels, values, alert, tmp_path):
+    expected = f'alertname="{alert}", instance="clinic"' if alert else None
+    assert_only_alert(healthy_but(gauge, values, labels), expected, tmp_path)
+
+
+def assert_only_alert(series, labels, tmp_path):
     firing = {
         "expr": 'count by (alertname, instance) (ALERTS{alertstate="firing"})',
         "eval_time": "20m",
