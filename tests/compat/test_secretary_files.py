@@ -48,5 +48,4 @@ def test_personal_mail_and_a_webhook_get_only_the_notices_that_they_lack(restore
         mail = wait_for(lambda: mail_to_sam(host), "the mail")
 
     assert TOLD not in notices()
-    # The release sent no notice that nothing enforces a freeze, so both subjects get that one.
-    assert (f"{UNTOLD} is frozen" in mail, f"{TOLD} is frozen" in mail) == (True, False), mail
+    assert (UNTOLD in mail, TOLD in mail) == (True, False), mail

@@ -1,5 +1,7 @@
 """Fixtures that need a running server. `crates/cli/tests/it/released.rs` covers the others."""
 
+import csv
+import io
 import json
 from urllib.parse import quote
 
@@ -22,6 +24,16 @@ def test_a_token_keeps_exactly_its_scopes(restored):
         server.token = (host.home / "token").read_text()
         assert server.ask(f"/v1/check?{tour.QUERY}")["allowed"]
         server.ask("/v1/proposals", {}, status=403)
+
+
+def test_a_subject_with_one_use_keeps_its_row_in_the_inventory(restored):
+    with restored("host").serve() as server:
+        systems, uses = (
+            list(csv.DictReader(io.StringIO(server.ask(f"/inventory.csv{query}")))) for query in ("", "?by=use")
+        )
+    assert [{column: use[column] for column in systems[0]} for use in uses] == systems
+    statuses = {row["subject"]: row["status"] for row in systems}
+    assert (statuses[tour.MODEL], statuses["did:example:open"]) == ("approved", "pending")
 
 
 def test_the_spool_is_delivered(restored):

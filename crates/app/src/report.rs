@@ -5,10 +5,12 @@ use std::path::Path;
 
 use crate::Access;
 use crate::invitations::Invitations;
+use crate::switch_off::Unenforced;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;
 use althing_hosting::Node;
 use althing_hosting::internal::EnforcementPoints;
+use althing_views::SettledState;
 use althing_views::model::integrity::Integrity;
 use althing_views::pages::report::{Period, Report};
 
@@ -38,9 +40,32 @@ pub fn assemble<'a>(
     };
 
     let stops = EnforcementPoints::of(node).stops_where(authorizer, |_, at| period.contains(at));
+    let names = Invitations::new(dir, state, authorizer.now()).names();
+
+    // A use may have been switched off after the period, and every reader may know that.
+    let mut records = UseCounts::default();
+    let is_intact = integrity.as_ref().is_none_or(|it| it.failure.is_none());
+    let is_read = is_intact && records.update(dir, authorizer.now()).is_ok();
+    let decisions = Vec::from_iter(
+        stops
+            .iter()
+            .filter_map(|stop| state.proposals.get(stop.proposal)),
+    );
+    let unenforced = Unenforced {
+        node,
+        authorizer,
+        state: &SettledState::of(authorizer),
+        names: &names,
+        records: is_read.then_some(&records),
+    };
+    let in_force = unenforced.in_force(None);
+    let of_period = unenforced.of(&decisions, None);
+
     Ok(Report {
         authorizer,
-        names: Invitations::new(dir, state, authorizer.now()).names(),
+        names,
+        unenforced: of_period,
+        unenforced_now: in_force,
         period,
         uses,
         integrity,

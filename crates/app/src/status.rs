@@ -11,7 +11,7 @@ mod token;
 
 use std::io;
 
-use crate::switch_off::{Unenforced, is_awaited};
+use crate::switch_off::Unenforced;
 use crate::{Access, blocks};
 use althing::NodeId;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
@@ -21,7 +21,6 @@ use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_hosting::{Node, NodeError, NodeReport};
 use althing_views::SettledState;
 use althing_views::evidence::EvidenceSummary;
-use althing_views::model::facts::SYSTEM;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
@@ -48,7 +47,7 @@ pub struct Inquiry<'a> {
     pub access: Access,
     /// The server owns the token file, so the caller looks them up.
     pub expiring_tokens: &'a [ExpiringToken],
-    /// The installation's records, if the reader may see them.
+    /// The installation's records. A foreign reader learns from them only which stopped uses may still be running.
     pub uses: Option<Result<&'a UseCounts, &'a io::Error>>,
     /// True if this process has not asked the host, or got no usable answer.
     pub is_out_of_touch: bool,
@@ -65,7 +64,7 @@ pub struct Status<'a> {
     refused_batches: Option<RefusedBatches>,
     pub node: NodeReport,
     pub blocks: Vec<Block>,
-    not_switched_off: Vec<StoppedUse>,
+    pub not_switched_off: Vec<StoppedUse>,
     pub confirmations: Vec<ConfirmedStop>,
     pending_stops: Vec<PendingStop>,
     health: Health,
@@ -79,12 +78,25 @@ impl<'a> Status<'a> {
     pub fn of(
         node: &Node,
         authorizer: &'a Authorizer,
-        inquiry: Inquiry<'a>,
+        mut inquiry: Inquiry<'a>,
     ) -> Result<Self, NodeError> {
         let Inquiry { state, names, .. } = inquiry;
+        let not_switched_off = match inquiry.uses {
+            Some(records) => Unenforced {
+                node,
+                authorizer,
+                state,
+                names,
+                records: records.ok(),
+            }
+            .current(),
+            None => Vec::new(),
+        };
+
         let mut report = node.report()?;
         if inquiry.access == Access::Foreign {
             report.outbox.clear();
+            inquiry.uses = None;
         }
 
         let (unauthorized, unjudged) = match inquiry.uses {
@@ -127,7 +139,7 @@ impl<'a> Status<'a> {
             timeline,
             notices,
             conflicts: open_conflicts(state, names),
-            not_switched_off: not_switched_off(node, authorizer, inquiry),
+            not_switched_off,
             unauthorized,
             unjudged,
             refused_batches: inquiry
@@ -172,31 +184,4 @@ impl<'a> Status<'a> {
             || self.node.awaits_replicas
             || self.health.role() == Role::ClusterNode
     }
-}
-
-/// The stopped uses whose owners have yet to switch them off.
-fn not_switched_off(node: &Node, authorizer: &Authorizer, inquiry: Inquiry<'_>) -> Vec<StoppedUse> {
-    let Inquiry {
-        state,
-        names,
-        uses: Some(records),
-        ..
-    } = inquiry
-    else {
-        return Vec::new();
-    };
-    if state.proposals.with_parameter(SYSTEM).next().is_none() {
-        return Vec::new();
-    }
-
-    let mut stopped = Unenforced {
-        node,
-        authorizer,
-        state,
-        names,
-        records: records.ok(),
-    }
-    .current();
-    stopped.retain(is_awaited);
-    stopped
 }

@@ -1,14 +1,18 @@
 //! The stops that nothing is known to enforce, from the ledger, the members' confirmations and the records.
+//!
+//! The status, the pages, the inventory, mail and the report all ask here, so that they agree.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use althing::Subject;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
 use althing_hosting::Node;
 use althing_hosting::internal::EnforcementPoints;
 use althing_views::SettledState;
-use althing_views::model::switch_off::{StoppedUse, recent_stops};
+use althing_views::model::facts::SYSTEM;
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::wording::names::Names;
 
 pub struct Unenforced<'a> {
@@ -16,45 +20,49 @@ pub struct Unenforced<'a> {
     pub authorizer: &'a Authorizer,
     pub state: &'a SettledState<'a>,
     pub names: &'a Names<'a>,
-    /// `None` if the records can't be read. Nothing is then known to be switched off.
+    /// The installation's records, whoever the reader is. `None` if they can't be read; nothing is then known to be off.
     pub records: Option<&'a UseCounts>,
 }
 
 impl Unenforced<'_> {
-    /// For each use, the latest recent stop that is in force.
-    pub fn current(&self) -> Vec<StoppedUse> {
-        let mut seen = BTreeSet::new();
-        let stops = recent_stops(self.state).into_iter();
-        let stopped = stops.flat_map(|stop| StoppedUse::all(self.state, self.names, stop));
-        self.among(
-            stopped
-                .filter(|one| one.is_in_force && seen.insert(one.stopped.id))
-                .collect(),
-        )
+    /// The latest stop that is in force for each use, or `only` for those of one subject.
+    pub fn in_force(&self, only: Option<&Subject>) -> Vec<StoppedUse> {
+        self.among(StoppedUse::in_force(self.state, self.names, only))
     }
 
-    /// The uses that one decision has stopped.
-    pub fn of(&self, stop: &ProposalState) -> Vec<StoppedUse> {
-        self.among(StoppedUse::all(self.state, self.names, stop))
+    /// The stops that need attention now, because nobody has recorded that the use is off.
+    ///
+    /// Only the pages can record that. A group that keeps no inventory may never serve them, and would be warned for ever.
+    pub fn current(&self) -> Vec<StoppedUse> {
+        if self.state.proposals.with_parameter(SYSTEM).next().is_none() {
+            return Vec::new();
+        }
+        let mut stopped = self.in_force(None);
+        stopped.retain(StoppedUse::needs_attention);
+        stopped
+    }
+
+    /// The uses that these decisions have stopped, whether or not they are still in force.
+    pub fn of(&self, stops: &[&ProposalState], only: Option<&Subject>) -> Vec<StoppedUse> {
+        let stopped = stops
+            .iter()
+            .flat_map(|stop| StoppedUse::all(self.state, self.names, stop, only));
+        self.among(stopped.collect())
     }
 
     fn among(&self, stopped: Vec<StoppedUse>) -> Vec<StoppedUse> {
         if stopped.is_empty() {
             return stopped;
         }
-        let ids = Vec::from_iter(stopped.iter().map(|one| one.decision));
+        let ids = BTreeSet::from_iter(stopped.iter().map(|one| one.decision));
         let confirmed = EnforcementPoints::of(self.node).known_stops(self.authorizer, &ids);
+        let outcomes =
+            BTreeMap::from_iter(confirmed.iter().map(|stop| (stop.proposal, &stop.members)));
 
         let unenforced = stopped.into_iter().filter_map(|one| {
-            let stop = confirmed.iter().find(|stop| stop.proposal == one.decision);
-            one.unless_enforced(stop.map(|stop| &stop.members), self.records)
+            let outcome = outcomes.get(&one.decision).copied();
+            one.unless_enforced(outcome, self.records)
         });
         unenforced.collect()
     }
-}
-
-/// Whether *Today* and the status ask for a switch-off. A group that keeps no facts about its uses may have no pages on
-/// which to record one, and would be warned for months.
-pub fn is_awaited(stop: &StoppedUse) -> bool {
-    stop.needs_attention() && stop.stopped.facts.stated().next().is_some()
 }

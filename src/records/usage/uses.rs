@@ -4,7 +4,7 @@
 
 mod cache;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::ops::Range;
 use std::path::Path;
@@ -20,7 +20,7 @@ use crate::records::{
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
 use crate::storage::{LedgerFiles, SegmentInfo};
-use crate::values::id::Subject;
+use crate::values::id::{GrantId, Subject};
 use crate::values::time::{Seconds, Timestamp};
 
 /// The number of days that are counted, today included.
@@ -31,6 +31,9 @@ const MOST_FILES: usize = 64;
 
 /// The models and agents that are told apart. All others are counted together.
 const MOST_NAMES: usize = 1_000;
+
+/// The subjects that are remembered as connected to Althing. Any others count as not connected.
+const MOST_CONNECTED: usize = 100_000;
 
 /// The counts are saved once this many records were added.
 const SAVE_AFTER: u64 = 5_000;
@@ -56,6 +59,9 @@ pub struct DailyUses {
 }
 
 /// All uses of the last 90 days, as far as the newest gigabyte of records goes back.
+///
+/// [`switch_offs`](Self::switch_offs) and [`is_connected`](Self::is_connected) go back further than 90 days, because a
+/// revocation lasts longer.
 #[derive(Debug, Clone, Default)]
 pub struct UseCounts {
     /// The uses of each model and agent.
@@ -68,7 +74,9 @@ pub struct UseCounts {
     enforcement: BTreeMap<Subject, Enforcement>,
     set_aside: BTreeMap<UsedName, BTreeMap<Timestamp, SetAside>>,
     retractions: Vec<Retraction>,
-    switch_offs: Vec<RecordEvent>,
+    /// By use, the oldest first.
+    switch_offs: BTreeMap<GrantId, Vec<RecordEvent>>,
+    connected: BTreeSet<Subject>,
     /// By day.
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
 }
@@ -131,13 +139,13 @@ impl UseCounts {
             *self = saved;
         }
         let newest = &segments[segments.len().saturating_sub(MOST_FILES)..];
-        self.count_from(&files, newest, first_day, &(first_day..Timestamp::MAX))?;
+        let days = first_day..Timestamp::MAX;
+        self.count_from(&files, newest, Timestamp::EARLIEST, &days)?;
         self.set_aside.retain(|_, days| {
             days.retain(|day, calls| *day >= first_day || calls.last_recorded >= Some(first_day));
             !days.is_empty()
         });
         self.refused_batches = self.refused_batches.split_off(&first_day);
-        self.switch_offs.retain(|event| event.at() >= first_day);
         for uses in self.names.values_mut() {
             uses.days = uses.days.split_off(&first_day);
         }
@@ -193,10 +201,16 @@ impl UseCounts {
         })
     }
 
-    /// Returns what people have recorded as switched off, among the records that were read.
+    /// Returns the records in which people say that a use is switched off. A use is named by its first grant.
     #[must_use]
-    pub fn switch_offs(&self) -> &[RecordEvent] {
-        &self.switch_offs
+    pub fn switch_offs(&self, grant: GrantId) -> &[RecordEvent] {
+        self.switch_offs.get(&grant).map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns whether the records show that Althing has started, stopped or denied a subject.
+    #[must_use]
+    pub fn is_connected(&self, subject: &Subject) -> bool {
+        self.connected.contains(subject)
     }
 
     /// Returns the retractions among the records that were read.
@@ -353,9 +367,21 @@ impl UseCounts {
     fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
         // A person's word is kept apart from the evidence of enforcement.
         if event.kind() == EventKind::SwitchedOff {
-            self.switch_offs.push(event.clone());
+            if let Some(grant) = event.grant() {
+                self.switch_offs
+                    .entry(grant)
+                    .or_default()
+                    .push(event.clone());
+            }
             return;
         }
+        if let (EventKind::Started | EventKind::Stopped | EventKind::Denied, Some(subject)) =
+            (event.kind(), event.subject())
+            && self.connected.len() < MOST_CONNECTED
+        {
+            self.connected.insert(subject.clone());
+        }
+
         if event.kind() == EventKind::BatchRefused {
             let day = day_before(event.at(), 0);
             let refused = RefusedBatches {

@@ -105,3 +105,32 @@ fn a_cleared_process_is_no_stop_until_it_reports_its_end_itself() {
         assert_eq!(found, expected, "{detail}");
     }
 }
+
+#[test]
+fn switch_offs_and_connections_are_known_after_the_counted_days() {
+    let dir = tempfile::tempdir().unwrap();
+    let at = |day| althing::Timestamp::parse_rfc3339(day).unwrap();
+    let [vendors, own] = ["vendors", "own"].map(althing::testing::actions::model);
+    let grant = "00000000-0000-8000-8000-000000000007".parse().unwrap();
+    let event = |kind, day| RecordEvent::new(kind, at(day));
+
+    // Each month has a file, and counting 90 days needs only the last two.
+    for event in [
+        event(EventKind::SwitchedOff, "2025-01-05")
+            .with_subject(vendors.clone())
+            .with_grant(grant),
+        event(EventKind::Denied, "2025-01-05").with_subject(own.clone()),
+        event(EventKind::BatchRefused, "2026-01-05"),
+        event(EventKind::BatchRefused, "2026-06-01"),
+    ] {
+        event
+            .record(dir.path(), althing::storage::LockTimeout::No, event.at())
+            .unwrap();
+    }
+
+    let mut counts = UseCounts::default();
+    counts.update(dir.path(), at("2026-06-01")).unwrap();
+    assert_eq!(counts.switch_offs(grant).len(), 1);
+    assert!(counts.is_connected(&own) && !counts.is_connected(&vendors));
+    assert!(counts.enforcement(&own).is_none());
+}

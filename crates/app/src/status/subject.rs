@@ -5,10 +5,13 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::{Alert, PendingStop};
+use crate::switch_off::Unenforced;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Standing};
+use althing::records::UseCounts;
 use althing::{GrantId, GrantKind, GrantTerms, Subject, Timestamp};
 use althing_hosting::{Node, NodeError};
 use althing_views::model::notices::Notice;
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::wording::names::Names;
 use althing_views::wording::standing::misfiled_grants;
@@ -30,6 +33,7 @@ pub struct SubjectStatus<'a> {
     dropped: Vec<DroppedDecision>,
     health: Health,
     awaits_replicas: bool,
+    not_switched_off: Vec<StoppedUse>,
     pub notices: Vec<Notice>,
     pub warnings: Vec<String>,
 }
@@ -43,6 +47,7 @@ impl<'a> SubjectStatus<'a> {
         node: &Node,
         authorizer: &'a Authorizer,
         names: &Names<'_>,
+        records: Option<&UseCounts>,
         kind: GrantKind,
         subject: &Subject,
     ) -> Result<Self, NodeError> {
@@ -72,6 +77,16 @@ impl<'a> SubjectStatus<'a> {
         let mut notices = timeline.notices_from(names, &timeline.of_system(subject));
         notices.retain(|notice| notice.subject.as_ref() == Some(subject));
 
+        let unenforced = Unenforced {
+            node,
+            authorizer,
+            state: &state,
+            names,
+            records,
+        };
+        let mut not_switched_off = unenforced.current();
+        not_switched_off.retain(|stop| stop.stopped.subject == *subject);
+
         Ok(Self {
             at: state.at,
             kind,
@@ -81,6 +96,7 @@ impl<'a> SubjectStatus<'a> {
             dropped,
             health: authorizer.health(),
             awaits_replicas: report.awaits_replicas,
+            not_switched_off,
             notices,
             warnings: misfiled_grants(&state, subject),
             standing,
@@ -98,6 +114,7 @@ impl<'a> SubjectStatus<'a> {
         if self.awaits_replicas {
             alerts.push(Alert::AwaitsReplicas);
         }
+        alerts.extend(self.not_switched_off.iter().map(Alert::NotSwitchedOff));
         alerts
     }
 }

@@ -99,21 +99,27 @@ def approve_both(board: Board, kitchen: Page) -> None:
     board.site.inspect(board.open("sam", "/requests"), "requests")
 
 
-def revoke(board: Board, app: str, name: str, team: str) -> None:
+def revoke(board: Board, app: str, name: str, team: str, days_unanswered: int) -> None:
     check(board.may_run("gpt-4o", app=app), f"{name} may run until it is revoked itself")
     page = board.open("asa", "/authorizations")
     page.click(f"text={name}")
     page.click("text=Propose to revoke this use")
     page.wait_for_selector("#signing")
     sign(page)
-    board.vote(["ben", "wang"], page.url)
+    board.vote(["ben"], page.url, reason=f"It makes up facts for {team}.")
+    board.vote(["wang"], page.url)
     check(not board.may_run("gpt-4o", app=app), f"{name} is revoked")
 
     warning = f"Ask its owner, {team}, to switch it off"
     says(board.phones["wang"], warning)
     board.mail.await_mail(["board", "emil"], warning)
-    board.mail.await_mail([app], f"URGENT: {name} must stop")
-    board.site.inspect(board.open("sam"), "not-switched-off")
+    board.mail.await_mail([app], f"URGENT: {name} must stop", f"It makes up facts for {team}.")
+
+    board.go_to_day(board.mail.day + days_unanswered)
+    says(board.open("ben", "/authorizations"), "may still be running", f"tr:has-text('{name}')")
+    board.site.inspect(board.phones["ben"], "inventory-not-switched-off")
+    says(board.open("sam"), warning)
+    board.site.inspect(board.phones["sam"], "not-switched-off")
     sam = board.open("sam")
     sam.click("text=Record that it is switched off")
     sam.fill("[name=note]", "The vendor closed the account")
@@ -132,8 +138,10 @@ def two_uses(board: Board) -> None:
 
     board.go_to_day(50)
     board.mail.await_mail(["menu", "scribe"], "ask the board to renew it")
-    for use in uses:
-        revoke(board, *use)
+    revoke(board, *uses[0], days_unanswered=0)
+    # Records are counted for 90 days. Neither the second warning nor the first answer may end with them.
+    revoke(board, *uses[1], days_unanswered=100)
+    check("may still be running" not in board.open("ben").inner_text("main"), "both uses stay switched off")
     kitchen.reload()
     says(kitchen, "it is revoked")
 

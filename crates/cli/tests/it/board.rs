@@ -89,7 +89,11 @@ fn a_report_shows_its_own_period_however_long_ago() {
     ] {
         assert!(old.contains(text) && !new.contains(text), "{text}");
     }
-    for text in [">revoked<", "triage may still be running"] {
+    for text in [
+        ">revoked<",
+        "no confirmation from",
+        "triage may still be running",
+    ] {
         assert!(new.contains(text) && !old.contains(text), "{text}");
     }
     place
@@ -687,4 +691,14 @@ fn an_import_lists_one_product_for_several_departments() {
             ("Copilot (Legal)", "granted")
         ]
     );
+
+    place.wait_days(200);
+    for command in ["status", "status Copilot"] {
+        let text = place.ok(command).stdout;
+        assert_eq!(text.matches("NOT ENFORCED:").count(), 1, "{text}");
+        assert!(
+            text.contains("Ask its owner, Finance, to switch it off"),
+            "{text}"
+        );
+    }
 }

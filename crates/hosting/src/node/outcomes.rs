@@ -1,5 +1,7 @@
 //! Collecting the members' confirmations, and what they say of each stop.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use super::gossip::TIMEOUT;
@@ -76,7 +78,11 @@ impl EnforcementPoints<'_> {
 
     /// These stops, with the confirmations that are here already. It never waits for another server.
     #[must_use]
-    pub fn known_stops(&self, authorizer: &Authorizer, ids: &[ProposalId]) -> Vec<ConfirmedStop> {
+    pub fn known_stops(
+        &self,
+        authorizer: &Authorizer,
+        ids: &BTreeSet<ProposalId>,
+    ) -> Vec<ConfirmedStop> {
         let stops = Stop::all(authorizer).filter(|stop| ids.contains(&stop.proposal));
         self.node.outcomes(stops.collect(), authorizer)
     }

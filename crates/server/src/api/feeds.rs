@@ -8,6 +8,7 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
 use althing_app::invitations::Invitations;
+use althing_app::switch_off::Unenforced;
 use althing_views::model::inventory;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
@@ -85,15 +86,20 @@ pub(crate) async fn inventory(
     let table = asker.read(move || {
         let uses = reader.uses().transpose()?;
         if is_by_use {
-            let state = authorizer.state();
-            let rows = inventory::by_use(
-                &authorizer,
-                &Names::of(state),
-                uses.as_deref(),
-                authorizer.now(),
-                None,
-            );
-            return Ok(inventory::csv_by_use(state, &rows, tells_lapsed));
+            let state = SettledState::of(&authorizer);
+            let names = Names::of(&state);
+            let records = reader.service.uses().ok();
+            let unenforced = Unenforced {
+                node: &reader.service.node,
+                authorizer: &authorizer,
+                state: &state,
+                names: &names,
+                records: records.as_deref(),
+            };
+
+            let mut rows = inventory::by_use(&authorizer, &names, uses.as_deref(), state.at, None);
+            inventory::mark_running(&mut rows, &unenforced.in_force(None), state.at);
+            return Ok(inventory::csv_by_use(&state, &rows, tells_lapsed));
         }
         let systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
         Ok(inventory::csv(authorizer.state(), &systems, tells_lapsed))

@@ -1,9 +1,9 @@
 //! Models & agents: the inventory, filtered, sorted and cut into pages.
 
 use super::content::{ROWS, part};
-use super::{Content, PageContent, PageSource, system};
+use super::{Content, PageContent, PageSource, switch_off, system};
 use crate::http::parameters::Parameters;
-use althing_views::model::inventory::by_use;
+use althing_views::model::inventory::{by_use, mark_running};
 use althing_views::pages::NavItem;
 use althing_views::pages::board::inventory as markup;
 use althing_views::pages::table::{self};
@@ -33,6 +33,12 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         source.state.at,
         None,
     );
+    mark_running(
+        &mut systems,
+        &switch_off::in_force(source, None),
+        source.state.at,
+    );
+
     let (all, form) = (systems.len(), selection.form(&systems));
     let has_shared_systems = systems.iter().any(|row| row.is_one_of_several);
     systems.retain(|system| selection.matches(system));

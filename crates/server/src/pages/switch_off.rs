@@ -11,15 +11,15 @@ use crate::api::proofs::stop_receipt;
 use crate::error::HttpError;
 use crate::http::parameters::{Posted, bad};
 use crate::service::Asker;
-use althing::records::{EventKind, RecordEvent, UseCounts, day_before};
+use althing::records::{EventKind, RecordEvent};
 use althing::rules::state::ProposalState;
 use althing::storage::LockTimeout;
-use althing::{GrantId, ProposalId, ProposalStatus, Seconds};
+use althing::{GrantId, ProposalId, ProposalStatus, Seconds, Subject};
 use althing_app::invitations::Invitations;
 use althing_app::switch_off::Unenforced;
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::SettledState;
-use althing_views::model::switch_off::{FREEZE_DAYS, StoppedUse, is_recent, met_running_work};
+use althing_views::model::switch_off::{StoppedUse, met_running_work};
 use althing_views::model::timeline::system_of;
 use althing_views::pages::board::switch_off::{self as markup, MAX_NOTE_CHARS};
 use althing_views::pages::{LinkStyle, Markup, parts};
@@ -28,37 +28,32 @@ use althing_views::pages::{LinkStyle, Markup, parts};
 const WATCHED_SECONDS: u64 = 15;
 
 /// Every reader learns whether a use was switched off, even one who may not see the other records.
-fn unenforced<'a>(source: &'a PageSource<'a>, records: Option<&'a UseCounts>) -> Unenforced<'a> {
-    Unenforced {
-        node: &source.asker.service.node,
+fn ask<T>(source: &PageSource<'_>, question: impl FnOnce(&Unenforced<'_>) -> T) -> T {
+    let service = &source.asker.service;
+    question(&Unenforced {
+        node: &service.node,
         authorizer: source.authorizer,
         state: &source.state,
         names: &source.names,
-        records,
-    }
+        records: service.uses().ok().as_deref(),
+    })
 }
 
-pub(super) fn current(source: &PageSource<'_>) -> Vec<StoppedUse> {
-    unenforced(source, source.asker.service.uses().ok().as_deref()).current()
+pub(super) fn in_force(source: &PageSource<'_>, only: Option<&Subject>) -> Vec<StoppedUse> {
+    ask(source, |unenforced| unenforced.in_force(only))
 }
 
-fn of_decision(source: &PageSource<'_>, stop: &ProposalState) -> Vec<StoppedUse> {
-    let service = &source.asker.service;
-    let now = source.state.at;
-    let records = match &stop.ended {
-        Some(end) if !is_recent(end.at, now) => {
-            UseCounts::between(&service.dir, day_before(end.at, FREEZE_DAYS), now).map(Arc::new)
-        }
-        _ => service.uses(),
-    };
-    unenforced(source, records.ok().as_deref()).of(stop)
-}
-
-/// Whether a stop's confirmations would only mislead: "nothing was running" reads as if a vendor's product were off.
-pub(super) fn says_nothing(source: &PageSource<'_>, stop: &ConfirmedStop) -> bool {
-    let vote = source.state.proposals.get(stop.proposal);
-    !met_running_work(&stop.members)
-        && vote.is_some_and(|vote| !of_decision(source, vote).is_empty())
+pub(super) fn of_stops(
+    source: &PageSource<'_>,
+    stops: &[ConfirmedStop],
+    only: &Subject,
+) -> Vec<StoppedUse> {
+    let votes = Vec::from_iter(
+        stops
+            .iter()
+            .filter_map(|stop| source.state.proposals.get(stop.proposal)),
+    );
+    ask(source, |unenforced| unenforced.of(&votes, Some(only)))
 }
 
 pub(super) fn notices(source: &PageSource<'_>, stops: &[StoppedUse]) -> Markup {
@@ -75,19 +70,22 @@ pub(super) fn outcome(source: &PageSource<'_>, vote: &ProposalState) -> Result<M
     if !action.is_stop() {
         return Ok(Markup::default());
     }
-    let enforcement = |stops: &[ConfirmedStop]| match system_of(action) {
-        Some(subject) => system::enforcement(source, subject, stops),
+    let enforcement = |stops: &[ConfirmedStop], by_hand: &[StoppedUse]| match system_of(action) {
+        Some(subject) => system::enforcement(source, subject, stops, by_hand),
         None => Ok(Markup::default()),
     };
     let (Some(end), ProposalStatus::Passed) = (&vote.ended, vote.status) else {
-        return enforcement(&[]);
+        return enforcement(&[], &[]);
     };
 
-    let by_hand = of_decision(source, vote);
-    let mut confirmed = EnforcementPoints::of(&source.asker.service.node)
-        .known_stops(source.authorizer, &[vote.id]);
-    confirmed.retain(|stop| by_hand.is_empty() || met_running_work(&stop.members));
-    let is_stopping = confirmed.iter().any(|stop| stop.members.needs_attention())
+    let by_hand = ask(source, |unenforced| unenforced.of(&[vote], None));
+    let confirmed = EnforcementPoints::of(&source.asker.service.node)
+        .known_stops(source.authorizer, &[vote.id].into());
+    // Reloading would clear the form for a switch-off, so it happens only while a process may be ending.
+    let is_awaited = |stop: &ConfirmedStop| {
+        stop.members.needs_attention() && (by_hand.is_empty() || met_running_work(&stop.members))
+    };
+    let is_stopping = confirmed.iter().any(is_awaited)
         && source.state.at
             < end
                 .at
@@ -104,7 +102,7 @@ pub(super) fn outcome(source: &PageSource<'_>, vote: &ProposalState) -> Result<M
 
     Ok(parts::join([
         notices(source, &by_hand),
-        enforcement(&confirmed)?,
+        enforcement(&confirmed, &by_hand)?,
         markup::proof(source.state.ledger, vote.id, has_receipts, is_stopping),
     ]))
 }
@@ -133,7 +131,7 @@ pub(super) async fn record(
         let stopped = state
             .proposals
             .get(id)
-            .map(|stop| StoppedUse::all(&state, &names, stop));
+            .map(|stop| StoppedUse::all(&state, &names, stop, None));
         let found = stopped
             .into_iter()
             .flatten()

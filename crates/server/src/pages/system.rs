@@ -7,7 +7,8 @@ use crate::http::parameters::{Parameters, bad};
 use althing::{GrantId, GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::input;
-use althing_views::model::inventory::{by_use, system_kind, systems};
+use althing_views::model::inventory::{by_use, mark_running, system_kind, systems};
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::pages::Markup;
 use althing_views::pages::board::system as markup;
 use althing_views::pages::{NavItem, links, parts};
@@ -70,9 +71,9 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let mut stops =
         EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
     stops.retain(|stop| stop.subject.covers(&subject));
-    let mut unenforced = switch_off::current(source);
-    unenforced.retain(|stop| stop.stopped.subject == subject);
-    stops.retain(|stop| !switch_off::says_nothing(source, stop));
+    let by_hand = switch_off::of_stops(source, &stops, &subject);
+    let unenforced = switch_off::in_force(source, Some(&subject));
+    mark_running(&mut rows, &unenforced, state.at);
 
     let page = markup::SystemPage {
         authorizer: source.authorizer,
@@ -92,7 +93,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             switch_off::notices(source, &unenforced),
         ]),
         stops: stop::notices(source, &subject),
-        enforcement: enforcement(source, &subject, &stops)?,
+        enforcement: enforcement(source, &subject, &stops, &by_hand)?,
     };
     let name = page.title();
 
@@ -111,7 +112,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 /// Those of the stops that a member has failed to carry out.
 pub(super) fn still_running(source: &PageSource<'_>, stops: &[ConfirmedStop]) -> Markup {
     let failed = stops.iter().filter(|stop| stop.is_still_running());
-    markup::still_running(&source.names, &Vec::from_iter(failed.map(shown)))
+    markup::still_running(
+        &source.names,
+        &Vec::from_iter(failed.map(|stop| shown(stop, &[]))),
+    )
 }
 
 /// What the members have confirmed of the subject's recent stops, and where it runs under this server.
@@ -119,24 +123,25 @@ pub(super) fn enforcement(
     source: &PageSource<'_>,
     subject: &Subject,
     stops: &[ConfirmedStop],
+    by_hand: &[StoppedUse],
 ) -> Result<Markup, HttpError> {
     let mut leases = source.asker.leases()?;
     leases.retain(|lease| lease.subject == *subject);
     Ok(markup::enforcement(
         &source.names,
-        &Vec::from_iter(stops.iter().map(shown)),
+        &Vec::from_iter(stops.iter().map(|stop| shown(stop, by_hand))),
         &leases,
     ))
 }
 
-fn shown(stop: &ConfirmedStop) -> markup::RecentStop<'_> {
+fn shown<'a>(stop: &'a ConfirmedStop, by_hand: &[StoppedUse]) -> markup::RecentStop<'a> {
     markup::RecentStop {
         proposal: stop.proposal,
         subject: &stop.subject,
         cause: stop.cause,
         decided_at: stop.decided_at,
         members: &stop.members,
-
+        is_unenforced: by_hand.iter().any(|one| one.decision == stop.proposal),
         is_allowed_now: !stop.remaining_grants.is_empty(),
     }
 }

@@ -3,7 +3,6 @@
 use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, switch_off, system};
 use crate::http::parameters::Parameters;
 use althing_app::status::{Alert, Inquiry, Status};
-use althing_app::switch_off::is_awaited;
 use althing_views::pages::agenda::{self, Today};
 use althing_views::pages::{Markup, NavItem, board, links, parts};
 use althing_views::wording::vocabulary::Vocabulary;
@@ -16,7 +15,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         ..
     } = source;
     let member = source.member.or(source.signer.map(|signer| signer.node));
-    let uses = asker.uses();
+    let uses = asker.service.uses();
     let inquiry = Inquiry {
         state,
         names,
@@ -24,13 +23,10 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         member,
         access: asker.access(),
         expiring_tokens: &asker.service.expiring_tokens(),
-        uses: uses.as_ref().map(Result::as_deref),
+        uses: Some(uses.as_deref()),
         is_out_of_touch: false,
     };
     let status = Status::of(&asker.service.node, source.authorizer, inquiry)?;
-
-    let mut unenforced = switch_off::current(source);
-    unenforced.retain(is_awaited);
 
     let today = Today {
         state,
@@ -41,10 +37,10 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         conflicts: &status.conflicts,
         unauthorized: &status.unauthorized,
         unjudged: &status.unjudged,
-        needs_attention: status.needs_attention() || !unenforced.is_empty(),
+        needs_attention: status.needs_attention(),
         local: parts::join([
             alerts(source, &status),
-            switch_off::notices(source, &unenforced),
+            switch_off::notices(source, &status.not_switched_off),
         ]),
         drafts: drafts::waiting(source),
         unrecorded: &|proposal| source.unrecorded(proposal),

@@ -138,6 +138,14 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
     );
 
     let decision = format!("/proposals/{}", group.pass(actions::freeze("gpt", 3)));
+    // This member has a server of its own, and so can't read the records here.
+    let visitor = member(&server, &group, 2);
+    assert!(
+        visitor
+            .get("/authorizations")
+            .text()
+            .contains("records are not available to you")
+    );
     let expect_running = |expected: usize| {
         for path in [
             "/",
@@ -145,13 +153,30 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
             "/authorizations?subject=gpt",
             "/report?since=2020-01-01",
         ] {
-            let page = chair.get(path).is(200).text();
+            for reader in [&chair, &visitor] {
+                let page = reader.get(path).is(200).text();
+                assert_eq!(
+                    page.matches(" team, to switch it off").count(),
+                    expected,
+                    "{path}"
+                );
+                assert!(!page.contains("nothing was running"), "{path}");
+            }
+        }
+        for (path, flag) in [
+            ("/authorizations", ">may still be running</span>"),
+            (
+                "/authorizations?subject=gpt",
+                ">may still be running</span>",
+            ),
+            ("/report?since=2020-01-01", ">may still be running</span>"),
+            ("/inventory.csv?by=use", ",may still be running,"),
+        ] {
             assert_eq!(
-                page.matches(" team, to switch it off").count(),
+                chair.get(path).text().matches(flag).count(),
                 expected,
                 "{path}"
             );
-            assert!(!page.contains("nothing was running"), "{path}");
         }
         let status = chair.get("/v1/status").json();
         assert_eq!(

@@ -7,6 +7,7 @@ use super::facts::system_name;
 use super::outcome::Outcome;
 use super::review::last_failure;
 use super::subjects::slug;
+use super::switch_off::StoppedUse;
 use crate::text::csv_line;
 use crate::uses::date;
 use crate::wording::names::Names;
@@ -83,6 +84,9 @@ impl ReviewProblem {
     }
 }
 
+/// The flag of a stopped use that nobody is known to have switched off.
+pub(crate) const MAY_BE_RUNNING: &str = "may still be running";
+
 /// A model or an agent, or one of its uses.
 #[derive(Debug, Clone)]
 pub struct System<'a> {
@@ -104,6 +108,8 @@ pub struct System<'a> {
     /// Whether other rows have the same subject.
     pub is_one_of_several: bool,
     pub review_problem: Option<ReviewProblem>,
+    /// Whether it is stopped, but nobody is known to have switched it off.
+    pub may_be_running: bool,
 }
 
 /// The name without the prefix that bare names get.
@@ -133,6 +139,7 @@ impl<'a> System<'a> {
             last_use: None,
             is_one_of_several: false,
             review_problem: None,
+            may_be_running: false,
         }
     }
 
@@ -187,6 +194,14 @@ impl<'a> System<'a> {
             .filter_map(|(id, _)| state.grants.get(*id))
     }
 
+    /// What needs attention, beyond its status.
+    pub(crate) fn flags(&self) -> impl Iterator<Item = &'static str> + use<> {
+        let running = self.may_be_running.then_some(MAY_BE_RUNNING);
+        running
+            .into_iter()
+            .chain(self.review_problem.map(ReviewProblem::name))
+    }
+
     pub(crate) fn is_overdue(&self, at: Timestamp) -> bool {
         let review = &self.approved.review_date;
         !self.grants.is_empty() && !review.is_empty() && *review < date(at)
@@ -232,28 +247,50 @@ pub fn by_use<'a>(
         row_of(state, names, vote).unwrap_or(Row::First)
     });
 
-    let open = state
-        .proposals
-        .open()
-        .filter_map(|vote| vote.content.action.grants());
-    let under_review = BTreeSet::from_iter(open.flat_map(|(_, terms)| &terms.replaces));
+    let failed = failed_reviews(state, names, &rows, at);
     for row in &mut rows {
-        let Some((grant, _)) = row.grants.last() else {
-            continue;
-        };
-        let may_have_failed = row.grants.iter().any(|(id, _)| under_review.contains(id))
-            || state.proposals.rejected_about(row.id).next().is_some();
-        if may_have_failed
-            && names
-                .use_of_grant(*grant)
-                .is_some_and(|found| last_failure(state, &found, at).is_some())
-        {
+        if row.grants.last().is_some_and(|(id, _)| failed.contains(id)) {
             row.review_problem = Some(ReviewProblem::Failed);
         } else if row.is_overdue(at) {
             row.review_problem = Some(ReviewProblem::Overdue);
         }
     }
     rows
+}
+
+/// The grants of the uses that had failed their review by `at`.
+///
+/// Judging one use reads its subject's whole history, so only those that a vote has tried to replace are judged.
+fn failed_reviews(
+    state: &State,
+    names: &Names<'_>,
+    rows: &[System<'_>],
+    at: Timestamp,
+) -> BTreeSet<GrantId> {
+    let subjects = BTreeSet::from_iter(rows.iter().map(|row| row.id));
+    let rejected = subjects
+        .iter()
+        .flat_map(|subject| state.proposals.rejected_about(subject));
+    let reviewed = rejected
+        .chain(state.proposals.open())
+        .filter_map(|vote| vote.content.action.grants())
+        .filter(|(_, terms)| subjects.contains(terms.subject.as_str()))
+        .flat_map(|(_, terms)| &terms.replaces)
+        .filter_map(|id| names.use_of_grant(*id));
+
+    let failed = reviewed.filter(|found| last_failure(state, found, at).is_some());
+    failed.flat_map(|found| found.grants).collect()
+}
+
+/// Flags the rows of the `unenforced` stops that were decided by `at`, and that nobody has carried out.
+pub fn mark_running(rows: &mut [System<'_>], unenforced: &[StoppedUse], at: Timestamp) {
+    let running = unenforced
+        .iter()
+        .filter(|stop| stop.needs_attention() && stop.decided_at <= at);
+    let grants = BTreeSet::from_iter(running.flat_map(|stop| &stop.stopped.grants));
+    for row in rows {
+        row.may_be_running = row.decision.is_some_and(|vote| grants.contains(&vote.id));
+    }
 }
 
 fn row_of(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<Row> {
@@ -399,9 +436,7 @@ pub fn csv_by_use(state: &State, uses: &[System<'_>], tells_lapsed: bool) -> Str
         let terms = [
             each(|grant| words::limits(&grant.terms.scope)),
             each(|grant| grant.expires_at.map_or("never".to_owned(), date)),
-            row.review_problem
-                .map_or("", ReviewProblem::name)
-                .to_owned(),
+            Vec::from_iter(row.flags()).join(" | "),
             row.approved.conditions.clone(),
         ];
         text += &csv_line(

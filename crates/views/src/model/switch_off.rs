@@ -8,19 +8,16 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::inventory::system_kind;
-use super::review::newest_live;
 use super::standing::KINDS;
 use super::system_uses::{Use, was_live};
 use crate::SettledState;
 use crate::wording::names::Names;
+use althing::authorization::Standings;
 use althing::receipts::confirmation::GroupOutcome;
-use althing::records::{EventKind, RecordEvent, USED_DAYS, UseCounts, day_before};
+use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, ProposalId, ProposalKind, ProposalStatus, Timestamp};
-
-/// How long before a revocation its use can have been switched off for a freeze.
-pub const FREEZE_DAYS: u32 = 3;
+use althing::{Action, GrantId, ProposalId, ProposalStatus, State, Subject, Timestamp};
 
 /// One use that a freeze or revocation applies to.
 #[derive(Debug, Clone, Serialize)]
@@ -30,7 +27,7 @@ pub struct StoppedUse {
     #[serde(rename = "use")]
     pub stopped: Use,
     pub is_freeze: bool,
-    /// False if the use may run again, or has kept another grant.
+    /// False if the use has kept another grant or got a new one, or the freeze is over.
     #[serde(skip)]
     pub is_in_force: bool,
     /// What a member or the secretary has recorded.
@@ -45,27 +42,27 @@ pub struct StoppedUse {
     follows: Vec<ProposalId>,
 }
 
-/// The stops that passed within the days for which records are counted, the latest first.
-pub fn recent_stops<'a>(state: &'a SettledState<'_>) -> Vec<&'a ProposalState> {
-    use ProposalKind::{EmergencyFreeze, RevokeAgent, RevokeDelegation, RevokeModel};
-    let mut stops =
-        state
-            .proposals
-            .of_kinds(&[EmergencyFreeze, RevokeModel, RevokeAgent, RevokeDelegation]);
-    stops.retain(|stop| {
-        stop.status == ProposalStatus::Passed
-            && stop
-                .ended
-                .as_ref()
-                .is_some_and(|end| is_recent(end.at, state.at))
-    });
+/// The freezes and revocations that have passed, or `only` those that cover one subject. The latest comes first.
+pub(crate) fn passed_stops<'a>(state: &'a State, only: Option<&Subject>) -> Vec<&'a ProposalState> {
+    let votes = &state.proposals;
+    let mut stops: Vec<_> = match only {
+        Some(subject) => votes
+            .about(subject.as_str())
+            .chain(votes.about_target(&FreezeTarget::Everything))
+            .filter(|vote| vote.status == ProposalStatus::Passed && vote.content.action.is_stop())
+            .collect(),
+        None => votes
+            .passed_stops()
+            .filter_map(|id| votes.get(id))
+            .collect(),
+    };
     stops.sort_by_key(|stop| std::cmp::Reverse(stop.ended.as_ref().map(|end| end.entry)));
     stops
 }
 
-/// Whether everything that was recorded since a stop is still counted.
-pub fn is_recent(decided_at: Timestamp, now: Timestamp) -> bool {
-    decided_at >= day_before(now, USED_DAYS - 1 - FREEZE_DAYS)
+fn is_frozen_by(state: &SettledState<'_>, stop: &ProposalState) -> bool {
+    let mut freezes = state.grants.freezes(state.at);
+    freezes.any(|(_, freeze)| freeze.by == stop.id)
 }
 
 /// Whether a member has confirmed that something was running under Althing.
@@ -74,37 +71,69 @@ pub fn met_running_work(outcome: &GroupOutcome) -> bool {
 }
 
 impl StoppedUse {
-    /// The uses that a vote has stopped. There are none unless it is a freeze or revocation that passed.
-    pub fn all(state: &SettledState<'_>, names: &Names<'_>, stop: &ProposalState) -> Vec<Self> {
+    /// The latest stop that is in force for each use, however old it is; or `only` for those of one subject.
+    pub fn in_force(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        only: Option<&Subject>,
+    ) -> Vec<Self> {
+        let mut stops = passed_stops(state, only);
+        // A past freeze of everything would otherwise derive every use.
+        stops.retain(|stop| stop.content.action.revokes().is_some() || is_frozen_by(state, stop));
+
+        let mut seen = BTreeSet::new();
+        let stopped = stops
+            .into_iter()
+            .flat_map(|stop| Self::all(state, names, stop, only));
+        stopped
+            .filter(|one| one.is_in_force && seen.insert(one.stopped.id))
+            .collect()
+    }
+
+    /// The uses that a vote has stopped. There are none unless it is a freeze or revocation that passed. `only` narrows a
+    /// freeze of everything to one subject.
+    pub fn all(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        stop: &ProposalState,
+        only: Option<&Subject>,
+    ) -> Vec<Self> {
         let (Some(end), ProposalStatus::Passed) = (&stop.ended, stop.status) else {
             return Vec::new();
         };
         let action = &stop.content.action;
-        let subjects: BTreeSet<_> = match (action, action.revokes()) {
-            (_, Some((kind, terms))) => [(kind, &terms.subject)].into(),
+        let target = match (action, action.revokes()) {
+            (_, Some((_, terms))) => Some(&terms.subject),
             (
                 Action::EmergencyFreeze {
                     target: FreezeTarget::Subject(subject),
                     ..
                 },
                 _,
-            ) => KINDS.map(|kind| (kind, subject)).into(),
-            (Action::EmergencyFreeze { .. }, _) => {
+            ) => Some(subject),
+            (Action::EmergencyFreeze { .. }, _) => None,
+            _ => return Vec::new(),
+        };
+        let subjects: BTreeSet<_> = match (action.revokes(), target.or(only)) {
+            (Some((kind, terms)), _) => [(kind, &terms.subject)].into(),
+            (None, Some(subject)) => KINDS.map(|kind| (kind, subject)).into(),
+            (None, None) => {
                 let grants = state.grants.iter();
                 grants
                     .map(|(_, grant)| (system_kind(grant.kind), &grant.terms.subject))
                     .collect()
             }
-            _ => return Vec::new(),
         };
 
         let is_freeze = action.revokes().is_none();
-        let is_frozen = is_freeze
-            && state
-                .grants
-                .freezes(state.at)
-                .any(|(_, freeze)| freeze.by == stop.id);
-        let standings = state.standings();
+        let is_frozen = is_freeze && is_frozen_by(state, stop);
+        let standings = Standings::of(state);
+        // A later grant has no standing yet at the time of the stop.
+        let had_ended = |id: &GrantId| {
+            standings
+                .grant(*id, end.at)
+                .is_some_and(|grant| grant.has_ended())
+        };
         let is_hit = |id: &GrantId| {
             was_live(state, *id, Some(stop))
                 && (is_freeze
@@ -133,7 +162,7 @@ impl StoppedUse {
                     is_in_force: if is_freeze {
                         is_frozen
                     } else {
-                        newest_live(state, stopped, state.at).is_none()
+                        stopped.grants.iter().rev().all(had_ended)
                     },
                     switched_off: None,
                     shares_subject: uses.are_several(),
@@ -142,8 +171,10 @@ impl StoppedUse {
                 });
             }
         }
-        if found.len() > 1 {
-            found.iter_mut().for_each(|one| one.shares_decision = true);
+
+        let shares_decision = found.len() > 1 || target.is_none();
+        for one in &mut found {
+            one.shares_decision = shares_decision;
         }
         found
     }
@@ -157,30 +188,24 @@ impl StoppedUse {
         outcome: Option<&GroupOutcome>,
         records: Option<&UseCounts>,
     ) -> Option<Self> {
-        let events = records.and_then(|records| records.enforcement(&self.stopped.subject));
-        let has_asked = events.is_some_and(|events| {
-            [EventKind::Started, EventKind::Stopped, EventKind::Denied]
-                .into_iter()
-                .any(|kind| events.last(kind).is_some())
-        });
-        if has_asked && !self.shares_subject
+        let is_connected =
+            records.is_some_and(|records| records.is_connected(&self.stopped.subject));
+        if is_connected && !self.shares_subject
             || outcome.is_some_and(met_running_work) && !self.shares_decision
         {
             return None;
         }
 
-        let mut recorded = records.into_iter().flat_map(UseCounts::switch_offs);
+        let recorded = records.map_or(&[][..], |records| records.switch_offs(self.stopped.id));
+        let counts = |id| id == self.decision || self.follows.contains(&id);
         self.switched_off = recorded
-            .find(|event| {
-                event
-                    .decision()
-                    .is_some_and(|id| id == self.decision || self.follows.contains(&id))
-                    && event.grant() == Some(self.stopped.id)
-            })
+            .iter()
+            .find(|event| event.decision().is_some_and(counts))
             .cloned();
         Some(self)
     }
 
+    /// Whether somebody still has to switch it off.
     pub const fn needs_attention(&self) -> bool {
         self.is_in_force && self.switched_off.is_none()
     }

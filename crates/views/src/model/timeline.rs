@@ -75,7 +75,12 @@ const fn freeze_target(action: &Action) -> Option<&FreezeTarget> {
 
 impl<'a> Timeline<'a> {
     pub fn of(state: &'a SettledState<'a>) -> Self {
-        Self::of_proposals(state, state.proposals.iter())
+        Self::of_proposals(state, state.proposals.iter(), None)
+    }
+
+    /// The timeline for [`of_system`](Self::of_system). It lacks the other systems' reviews, which take longest to find.
+    pub fn for_system(state: &'a SettledState<'a>, subject: &Subject) -> Self {
+        Self::of_proposals(state, state.proposals.iter(), Some(subject))
     }
 
     /// As much of the timeline as its [notices](Self::notices) follow from, which does not grow with the history: the
@@ -105,12 +110,13 @@ impl<'a> Timeline<'a> {
             chosen.extend(proposals.rejected_about(system.as_str()));
         }
         let in_order = BTreeMap::from_iter(chosen.into_iter().map(|it| (it.entry, it)));
-        Self::of_proposals(state, in_order.into_values())
+        Self::of_proposals(state, in_order.into_values(), None)
     }
 
     fn of_proposals(
         state: &'a SettledState<'a>,
         proposals: impl Iterator<Item = &'a ProposalState>,
+        only_reviews_of: Option<&Subject>,
     ) -> Self {
         let now = state.at;
         let standings = state.standings();
@@ -129,7 +135,10 @@ impl<'a> Timeline<'a> {
                     is_past,
                 });
             }
-            if let Some(at) = reviews.of(state, &standings, proposal.id) {
+
+            let is_wanted = only_reviews_of
+                .is_none_or(|only| system_of(&proposal.content.action) == Some(only));
+            if is_wanted && let Some(at) = reviews.of(state, &standings, proposal.id) {
                 events.push(Event {
                     at,
                     kind: EventKind::ReviewDue,
@@ -212,6 +221,13 @@ impl<'a> Timeline<'a> {
 
     /// Whether a delegation from this grant stands, or will once its vote has ended.
     pub(crate) fn has_delegations(&self, id: GrantId) -> bool {
+        // Only agents delegate, and a thousand models can be up for renewal.
+        if self
+            .grant(id)
+            .is_some_and(|grant| grant.kind == GrantKind::Model)
+        {
+            return false;
+        }
         let mut grants = self.future.grants.iter();
         grants.any(|(_, grant)| grant.parent == Some(id) && grant.ended.is_none())
     }

@@ -8,10 +8,10 @@ use super::card::Card;
 use super::table::{COLUMNS, sort, table};
 use crate::SettledState;
 use crate::model::integrity::Integrity;
-use crate::model::inventory::{System, by_use};
+use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
-use crate::model::switch_off::{StoppedUse, met_running_work};
+use crate::model::switch_off::StoppedUse;
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE};
 use crate::text::{escaped, plural, time};
@@ -74,6 +74,10 @@ pub struct Report<'a> {
     pub integrity: Option<Integrity>,
     /// What the members have confirmed of each stop in the period.
     pub outcomes: BTreeMap<ProposalId, GroupOutcome>,
+    /// The uses that the period's stops apply to, where nothing is known to enforce them.
+    pub unenforced: Vec<StoppedUse>,
+    /// The same for the stops of any period that are still in force.
+    pub unenforced_now: Vec<StoppedUse>,
 }
 
 type Decided<'a> = (Timestamp, &'a ProposalState);
@@ -119,6 +123,7 @@ impl Report<'_> {
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
         decided.sort_by_key(|(at, _)| *at);
         let mut systems = by_use(self.authorizer, &self.names, self.uses.as_ref(), last, None);
+        mark_running(&mut systems, &self.unenforced_now, last);
         sort(state, &mut systems, "name", false);
         let settled = SettledState::of(self.authorizer);
         let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
@@ -178,6 +183,7 @@ impl Report<'_> {
                 dt { (if is_shared { "Uses" } else { "Systems" }) } dd { (counted(statuses)) }
                 dt { "Decisions" } dd { (counted(outcomes)) }
                 dt { "Stops" } dd { (counted(stops)) }
+                dt { "May still be running" } dd { (systems.iter().filter(|row| row.may_be_running).count()) }
                 dt { "Reviews failed" } dd { (failed.len()) @if !failed.is_empty() { ": " (parts::said(&failed.join(", "))) } }
                 dt { "Reviews overdue" } dd { (systems.iter().filter(|row| row.is_overdue(last)).count()) }
             }
@@ -278,18 +284,14 @@ impl Report<'_> {
 
     /// What machines have confirmed of a stop, and which of its uses none of them is known to enforce.
     fn enforcement(&self, stop: &ProposalState) -> Markup {
-        let outcome = self.outcomes.get(&stop.id);
-        let stopped =
-            StoppedUse::all(&SettledState::of(self.authorizer), &self.names, stop).into_iter();
-        let by_hand = Vec::from_iter(
-            stopped.filter_map(|one| one.unless_enforced(outcome, self.uses.as_ref())),
-        );
-        let confirmed = outcome.filter(|outcome| by_hand.is_empty() || met_running_work(outcome));
+        let by_hand = Vec::from_iter(self.unenforced.iter().filter(|one| one.decision == stop.id));
+        let confirmed = self.outcomes.get(&stop.id).and_then(|outcome| {
+            members::confirmations_beside(&self.names, outcome, !by_hand.is_empty())
+        });
 
         html! {
-            @if let Some(outcome) = confirmed { (escaped(&members::confirmations(&self.names, outcome))) }
+            @if let Some(confirmed) = confirmed { (escaped(&confirmed)) }
             @for one in &by_hand { p { (escaped(&owners::unenforced(&self.names, one))) } }
-            @if !by_hand.is_empty() && self.uses.is_none() { p { "The records, which may say more, are not included." } }
         }
     }
 

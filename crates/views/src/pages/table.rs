@@ -132,7 +132,7 @@ fn row(state: &State, names: &Names<'_>, system: &System<'_>, has_links: bool) -
                 @for grant in system.live(state).take(most) {
                     small {
                         " " (text(&words::limits(&grant.terms.scope)))
-                        @match grant.expires_at { Some(end) => { ", until " (date(end)) }, None => ", no end date" }
+                        @match grant.expires_at { Some(end) => { ", until " time { (date(end)) } }, None => ", no end date" }
                     }
                 }
                 @if system.grants.len() > most { small { " and " (system.grants.len() - most) " more" } }
@@ -152,11 +152,11 @@ fn row(state: &State, names: &Names<'_>, system: &System<'_>, has_links: bool) -
     }
 }
 
-/// A row's status, and what is wrong with its review.
+/// A row's status, and what needs attention.
 pub(crate) fn statuses(system: &System<'_>) -> Markup {
     html! {
         (status(system.status))
-        @if let Some(problem) = system.review_problem { " " (badge("bad", problem.name())) }
+        @for flag in system.flags() { " " (badge("bad", flag)) }
     }
 }
 

@@ -194,6 +194,7 @@ fn the_inventory_file_calls_a_lapsed_vote_rejected_unless_asked() {
         last_use: None,
         is_one_of_several: false,
         review_problem: None,
+        may_be_running: false,
     };
     let (group, systems) = (TestGroup::default(), [system]);
     for (tells_lapsed, expected) in [(false, ",rejected,"), (true, ",lapsed,")] {

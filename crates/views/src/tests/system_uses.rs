@@ -104,6 +104,7 @@ fn revoking_one_use_leaves_the_other_and_its_review() {
         &settled(&group),
         &Names::of(&group.state),
         group.proposal(revocation),
+        None,
     );
     let [stopped] = <[_; 1]>::try_from(stopped).unwrap();
     assert_eq!(stopped.stopped.facts.owner, "MENU");
@@ -113,6 +114,71 @@ fn revoking_one_use_leaves_the_other_and_its_review() {
             .unwrap()
             .needs_attention()
     );
+}
+
+#[test]
+fn a_revocation_stays_in_force_at_any_age_until_its_use_is_approved_again() {
+    let in_force = |group: &TestGroup, only| {
+        let stopped = StoppedUse::in_force(&settled(group), &Names::of(&group.state), only);
+        Vec::from_iter(stopped.into_iter().map(|one| one.stopped.facts.name))
+    };
+    let (gpt, other) = (actions::model("gpt"), actions::model("other"));
+    let (mut group, _) = two_uses(3);
+    group.pass(&[0, 1], actions::revoke("gpt"));
+    group.wait(400 * DAY);
+    assert_eq!(in_force(&group, None), ["Scribe", "Menu"]);
+    assert_eq!(in_force(&group, Some(&gpt)), ["Scribe", "Menu"]);
+    assert_eq!(in_force(&group, Some(&other)), [""; 0]);
+
+    let again = request(&mut group, "Menu", "app=menu", None);
+    approve(&mut group, &[0, 1], again);
+    assert_eq!(in_force(&group, None), ["Scribe"]);
+    // The end of the new approval does not bring the old revocation back.
+    group.wait(400 * DAY);
+    assert_eq!(in_force(&group, None), ["Scribe"]);
+}
+
+#[test]
+fn open_votes_on_overlapping_uses_name_each_other() {
+    for (name, scope, expected) in [
+        ("Menu", "environment=prod", true),
+        ("Menu", "app=menu", false),
+        ("scribe", "environment=prod", false),
+    ] {
+        let mut group = TestGroup::of(&[1; 3]);
+        let first = request(&mut group, "Scribe", "app=scribe", None);
+        let second = request(&mut group, name, scope, None);
+        let names = |group: &TestGroup, id, other: &str| {
+            let warning = format!("also voting on {other}, whose limits overlap");
+            card(group, id).effect.contains(&warning)
+        };
+        assert_eq!(names(&group, first, name), expected, "{name} {scope}");
+        assert_eq!(names(&group, second, "Scribe"), expected, "{name} {scope}");
+
+        approve(&mut group, &[0, 1, 2], first);
+        assert!(!names(&group, first, name) && !names(&group, second, "Scribe"));
+        let effect = card(&group, second).effect;
+        assert_eq!(effect.contains("can't tell this use from Scribe"), expected);
+    }
+}
+
+#[test]
+fn an_owner_is_told_why_the_use_was_stopped() {
+    for (reason, expected) in [
+        ("It invents doses.", "The reason given: “It invents doses.”"),
+        ("", "and gives no other reason."),
+    ] {
+        let (mut group, [scribe, _]) = two_uses(3);
+        let stop = group.propose(0, actions::revoke("gpt"));
+        vote(&mut group, 2, stop, Decision::Reject, "It works well.");
+        vote(&mut group, 0, stop, Decision::Approve, "");
+        vote(&mut group, 1, stop, Decision::Approve, reason);
+
+        let (state, names) = (settled(&group), Names::of(&group.state));
+        let news = Ownership::of(&state, &names, group.proposal(scribe)).news(&[]);
+        let text = &news.iter().find(|item| item.is_stop).unwrap().text;
+        assert!(text.contains(expected), "{text}");
+    }
 }
 
 #[test]
@@ -191,7 +257,7 @@ fn an_owner_hears_of_a_coming_end_until_the_board_names_another() {
         let state = settled(group);
         let names = Names::of(&group.state);
         let notices = Timeline::for_notices(&state).notices(&names);
-        let news = Ownership::of(&state, &names, group.proposal(scribe)).news(&notices, &[]);
+        let news = Ownership::of(&state, &names, group.proposal(scribe)).news(&notices);
         String::from_iter(news.into_iter().map(|item| item.text))
     };
     group.wait(70 * DAY);

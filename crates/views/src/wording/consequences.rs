@@ -103,22 +103,30 @@ pub fn of_the_past(state: &State, names: &Names<'_>, action: &Action) -> Vec<Str
         .collect()
 }
 
-/// "The group froze triage on 3 April 2027 (3f2a91c0): …", with the reason of those who prevailed.
-pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
-    let (verb, side) = match (vote.status, vote.kind) {
-        (ProposalStatus::Rejected, _) => ("rejected a proposal for", Decision::Reject),
-        (_, ProposalKind::EmergencyFreeze) => ("froze", Decision::Approve),
-        _ => ("revoked an approval of", Decision::Approve),
+/// The reason of those who prevailed in a vote: its description if it passed, or else the first of their comments.
+pub(super) fn prevailing_reason(vote: &VoteBrief) -> Option<&str> {
+    let (side, description) = match vote.status {
+        ProposalStatus::Rejected => (Decision::Reject, None),
+        _ => (Decision::Approve, Some(vote.description.as_str())),
     };
     let comments = vote
         .comments
         .iter()
         .filter(|comment| comment.decision == side);
-    let mut reasons = Vec::from_iter(comments.map(|comment| comment.reason.as_str()));
-    if side == Decision::Approve {
-        reasons.insert(0, vote.description.as_str());
-        reasons.push(vote.title.as_str());
-    }
+    let mut reasons = description
+        .into_iter()
+        .chain(comments.map(|comment| comment.reason.as_str()));
+    reasons.find(|reason| !reason.trim().is_empty())
+}
+
+/// "The group froze triage on 3 April 2027 (3f2a91c0): …", with the reason of those who prevailed.
+pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
+    let title = Some(vote.title.as_str());
+    let (verb, fallback) = match (vote.status, vote.kind) {
+        (ProposalStatus::Rejected, _) => ("rejected a proposal for", None),
+        (_, ProposalKind::EmergencyFreeze) => ("froze", title),
+        _ => ("revoked an approval of", title),
+    };
 
     let system = match action.subject().unwrap_or_default().as_str() {
         "*" => "everything".to_owned(),
@@ -129,7 +137,7 @@ pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief
         words::day(vote.ends_at),
         vote.proposal.short()
     );
-    match reasons.into_iter().find(|reason| !reason.trim().is_empty()) {
+    match prevailing_reason(vote).or(fallback) {
         Some(reason) => format!("{decision}: \"{}\"", words::shortened(reason, REASON_CHARS)),
         None => decision + ".",
     }

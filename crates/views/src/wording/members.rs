@@ -3,7 +3,8 @@
 use super::names::{Names, PersonName};
 use crate::SettledState;
 use crate::evidence::EvidenceSummary;
-use althing::receipts::confirmation::GroupOutcome;
+use crate::model::switch_off::met_running_work;
+use althing::receipts::confirmation::{GroupOutcome, Outcome};
 use althing::rules::action::{MemberChange, NewMember};
 use althing::rules::lint::Remark;
 use althing::rules::preview::percent;
@@ -107,6 +108,23 @@ pub fn confirmations(names: &Names<'_>, outcome: &GroupOutcome) -> String {
         confirmed.member = names.person_named(&confirmed.member);
     }
     outcome.to_string()
+}
+
+/// As [`confirmations`], for a stop that may have an [unenforced](super::owners::unenforced) use.
+///
+/// "Nothing was running" would read as if a vendor's product were off. So unless a member has met a running process,
+/// this names only those who have not confirmed: a process of theirs may be what is still running.
+pub fn confirmations_beside(
+    names: &Names<'_>,
+    outcome: &GroupOutcome,
+    is_unenforced: bool,
+) -> Option<String> {
+    if !is_unenforced || met_running_work(outcome) {
+        return Some(confirmations(names, outcome));
+    }
+    let silent = outcome.with(Outcome::Unconfirmed);
+    let silent = Vec::from_iter(silent.map(|confirmed| names.person_named(&confirmed.member)));
+    (!silent.is_empty()).then(|| format!("no confirmation from {}", silent.join(", ")))
 }
 
 /// The conflicting signatures that the group has not acted on.

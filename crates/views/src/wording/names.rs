@@ -138,19 +138,19 @@ struct Systems {
 }
 
 impl Systems {
-    fn of(state: &State) -> Self {
+    fn of(names: &Names<'_>) -> Self {
         let mut systems = Self {
             names: HashMap::new(),
             namesakes: HashMap::new(),
         };
-        for proposal in state.proposals.with_parameter(SYSTEM) {
+        for proposal in names.state.proposals.with_parameter(SYSTEM) {
             if let Some((_, terms)) = proposal.content.action.grants()
                 && !systems.names.contains_key(terms.subject.as_str())
             {
                 let id = terms.subject.as_str();
                 systems.add(
                     id,
-                    given_name(state, &terms.subject).unwrap_or(short_name(id)),
+                    given_name(names, &terms.subject).unwrap_or(short_name(id)),
                 );
             }
         }
@@ -169,7 +169,8 @@ impl Systems {
 /// A system's latest name. A mere proposal can't rename a system that the group has approved.
 ///
 /// A system with several uses has no name but its identifier, so that none of them passes for the whole.
-fn given_name<'a>(state: &'a State, subject: &Subject) -> Option<&'a str> {
+fn given_name<'a>(names: &Names<'a>, subject: &Subject) -> Option<&'a str> {
+    let state = names.state;
     let mut kinds = GrantKind::ALL.iter();
     let is_approved = kinds.any(|kind| !state.grants.of(*kind, subject).is_empty());
     let described = state.proposals.described_about(subject.as_str());
@@ -177,16 +178,16 @@ fn given_name<'a>(state: &'a State, subject: &Subject) -> Option<&'a str> {
         proposal.content.action.grants().is_some()
             && (proposal.status == ProposalStatus::Passed || !is_approved)
     });
-    let names = counting.filter_map(|proposal| system_name(&proposal.content.parameters));
-    let names = Vec::from_iter(names);
-    if names.len() > 1
+    let stated = counting.filter_map(|proposal| system_name(&proposal.content.parameters));
+    let stated = Vec::from_iter(stated);
+    if stated.len() > 1
         && KINDS
             .iter()
-            .any(|kind| Uses::of(state, *kind, subject).are_several())
+            .any(|kind| names.uses(*kind, subject).are_several())
     {
         return None;
     }
-    names.last().copied()
+    stated.last().copied()
 }
 
 /// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
@@ -252,7 +253,7 @@ impl<'a> Names<'a> {
     }
 
     fn systems(&self) -> &Systems {
-        self.systems.get_or_init(|| Systems::of(self.state))
+        self.systems.get_or_init(|| Systems::of(self))
     }
 
     /// Adds names that only this installation knows, because the founding statement has no room for them.
@@ -279,7 +280,7 @@ impl<'a> Names<'a> {
     /// Adds the name of a system that is only drafted so far.
     pub fn propose(&mut self, id: &str, name: &str) {
         let systems = self.systems.take();
-        let mut systems = systems.unwrap_or_else(|| Systems::of(self.state));
+        let mut systems = systems.unwrap_or_else(|| Systems::of(self));
         let is_known =
             systems.names.contains_key(id) || self.state.proposals.has_grant_proposal(id);
         if !name.is_empty() && !is_known {

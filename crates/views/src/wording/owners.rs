@@ -2,6 +2,7 @@
 //!
 //! An owner is not a member, so nothing that goes to one names another use or links to the board's pages.
 
+use super::consequences::prevailing_reason;
 use super::names::Names;
 use super::words::{self, moment, shortened};
 use crate::SettledState;
@@ -10,7 +11,7 @@ use crate::model::inventory::Status;
 use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::review::newest_live;
-use crate::model::switch_off::StoppedUse;
+use crate::model::switch_off::{StoppedUse, passed_stops};
 use crate::model::system_uses::{Use, is_same_name};
 use althing::authorization::VoteBrief;
 use althing::rules::state::ProposalState;
@@ -162,16 +163,20 @@ impl<'a> Ownership<'a> {
         }
     }
 
-    /// Everything to tell the owner, of the group's `notices` and recent `stops`.
-    pub fn news(&self, notices: &[Notice], stops: &[StoppedUse]) -> Vec<OwnerNews> {
+    /// Everything to tell the owner: the votes and stops of the use, and those of the group's `notices` that are about it.
+    pub fn news(&self, notices: &[Notice]) -> Vec<OwnerNews> {
         let Some(owned) = &self.owned else {
             return self.of_vote(self.request);
         };
         let approved_at = self.request.ended.as_ref().map(|end| end.at);
-        let own_stops = stops
-            .iter()
-            .filter(|stop| stop.stopped.id == owned.id && Some(stop.decided_at) >= approved_at);
-        let mut news = Vec::from_iter(own_stops.map(|stop| self.of_stop(stop)));
+        let mut news = Vec::new();
+        for vote in passed_stops(self.state, Some(&owned.subject)) {
+            let stopped = StoppedUse::all(self.state, self.names, vote, Some(&owned.subject));
+            let own = stopped
+                .iter()
+                .find(|stop| stop.stopped.id == owned.id && Some(stop.decided_at) >= approved_at);
+            news.extend(own.map(|stop| self.of_stop(stop, vote)));
+        }
         news.extend(self.of_block(owned));
 
         for vote in self.state.proposals.about(owned.subject.as_str()) {
@@ -221,7 +226,7 @@ impl<'a> Ownership<'a> {
         news
     }
 
-    fn of_stop(&self, stop: &StoppedUse) -> OwnerNews {
+    fn of_stop(&self, stop: &StoppedUse, vote: &ProposalState) -> OwnerNews {
         let verb = if stop.is_freeze {
             "froze"
         } else {
@@ -232,6 +237,15 @@ impl<'a> Ownership<'a> {
             self.name,
             moment(stop.decided_at)
         );
+        let vote = VoteBrief::of(vote);
+        text += &match prevailing_reason(&vote) {
+            Some(reason) => format!(" The reason given: “{reason}”"),
+            None => format!(
+                " The decision is titled “{}”, and gives no other reason.",
+                vote.title
+            ),
+        };
+
         let mut freezes = self.state.grants.freezes(self.state.at);
         if let Some((_, freeze)) = freezes.find(|(_, freeze)| freeze.by == stop.decision) {
             text += &format!(" The freeze lasts until {}.", moment(freeze.until));

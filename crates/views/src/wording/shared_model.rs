@@ -1,13 +1,17 @@
 //! What a decision about one use means for the other uses of the same model or agent.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Map, Value};
 
 use super::names::Names;
 use super::words::{listed, shortened};
+use crate::model::facts::system_name;
+use crate::model::inventory::system_kind;
 use crate::model::standing::KINDS;
-use crate::model::system_uses::{Use, was_live};
+use crate::model::system_uses::{Use, is_same_name, was_live};
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, State, Subject};
+use althing::{Action, GrantId, GrantTerms, State, Subject};
 
 fn names_of<'a>(uses: impl Iterator<Item = &'a Use>) -> Option<String> {
     listed(uses.map(|found| shortened(&found.facts.name, 60)))
@@ -48,22 +52,74 @@ pub(super) fn overlap(
         .described_about(terms.subject.as_str())
         .next()?;
     let own = names.use_of(action, parameters, vote).map(|own| own.id);
-    let overlaps = |id: &GrantId| {
-        state
-            .grants
-            .get(*id)
-            .is_some_and(|other| other.terms.scope.overlaps(&terms.scope))
-            && !terms.replaces.contains(id)
-            && was_live(state, *id, vote)
-    };
+    let is_overlapping = |id: &GrantId| overlaps(state, terms, *id, vote);
 
     let uses = names.uses(kind, &terms.subject);
     let others = uses
         .all()
         .iter()
-        .filter(|other| Some(other.id) != own && other.grants.iter().any(overlaps));
+        .filter(|other| Some(other.id) != own && other.grants.iter().any(is_overlapping));
     Some(format!(
         " Software can't tell this use from {}, because their limits overlap: it allows both while either is approved.",
         names_of(others)?
     ))
+}
+
+/// As [`overlap`], for the uses that other open votes would approve.
+pub(super) fn overlap_with_open_votes(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    parameters: &Map<String, Value>,
+    vote: Option<&ProposalState>,
+) -> Option<String> {
+    let (kind, terms) = action.grants()?;
+    if vote.is_some_and(|vote| vote.ended.is_some()) {
+        return None;
+    }
+    let own = names.use_of(action, parameters, vote);
+    let own_name = system_name(parameters).or(own.as_ref().map(|own| own.facts.name.as_str()))?;
+
+    let mut others = BTreeSet::new();
+    for other in state.proposals.described_about(terms.subject.as_str()) {
+        let (Some((other_kind, other_terms)), None) = (other.content.action.grants(), &other.ended)
+        else {
+            continue;
+        };
+        let Some(name) = system_name(&other.content.parameters) else {
+            continue;
+        };
+        if system_kind(other_kind) != system_kind(kind)
+            || is_same_name(name, own_name)
+            || !other_terms.scope.overlaps(&terms.scope)
+        {
+            continue;
+        }
+
+        // Under another name, it may just rename this use. And `overlap` names a use whose approval overlaps already.
+        let is_told = names.use_of_vote(other).is_some_and(|found| {
+            let is_own = own.as_ref().is_some_and(|own| own.id == found.id);
+            is_own && !other_terms.replaces.is_empty()
+                || !is_own
+                    && found
+                        .grants
+                        .iter()
+                        .any(|id| overlaps(state, terms, *id, vote))
+        });
+        if !is_told {
+            others.insert(shortened(name, 60));
+        }
+    }
+    Some(format!(
+        " The group is also voting on {}, whose limits overlap these. If both pass, software can't tell the uses apart.",
+        listed(others.into_iter())?
+    ))
+}
+
+/// Whether a grant that these terms leave in place allows some of the same checks.
+fn overlaps(state: &State, terms: &GrantTerms, id: GrantId, vote: Option<&ProposalState>) -> bool {
+    let other = state.grants.get(id);
+    other.is_some_and(|other| other.terms.scope.overlaps(&terms.scope))
+        && !terms.replaces.contains(&id)
+        && was_live(state, id, vote)
 }

@@ -170,6 +170,9 @@ fn described(
         text.extend(shared_model::overlap(
             state, names, action, parameters, vote,
         ));
+        text.extend(shared_model::overlap_with_open_votes(
+            state, names, action, parameters, vote,
+        ));
         return text;
     }
     if let Some((kind, terms)) = action.revokes() {

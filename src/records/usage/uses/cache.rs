@@ -2,7 +2,7 @@
 //!
 //! The file is an optimization: it is ignored whenever it cannot be read or does not match.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ use crate::records::{Enforcement, RecordEvent, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
 use crate::storage::LedgerFiles;
 use crate::values::digest::Digest;
-use crate::values::id::Subject;
+use crate::values::id::{GrantId, Subject};
 use crate::values::time::Timestamp;
 
 const FILE: &str = "uses.json";
@@ -32,7 +32,8 @@ struct Saved {
     /// Earlier releases count these calls as violations. Their files lack this field, and so are ignored.
     set_aside: Vec<(GrantKind, String, BTreeMap<Timestamp, SetAside>)>,
     retractions: Vec<Retraction>,
-    switch_offs: Vec<RecordEvent>,
+    switch_offs: BTreeMap<GrantId, Vec<RecordEvent>>,
+    connected: BTreeSet<Subject>,
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
 }
 
@@ -59,6 +60,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
             .collect(),
         retractions: saved.retractions,
         switch_offs: saved.switch_offs,
+        connected: saved.connected,
         refused_batches: saved.refused_batches,
         next: saved.last + 1,
         saved: saved.last + 1,
@@ -78,6 +80,7 @@ pub(super) fn save(
         set_aside,
         retractions,
         switch_offs,
+        connected,
         refused_batches,
         next,
         ..
@@ -100,6 +103,7 @@ pub(super) fn save(
             .collect(),
         retractions,
         switch_offs,
+        connected,
         refused_batches,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()

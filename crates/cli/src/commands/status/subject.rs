@@ -9,6 +9,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bad, bold, dim, escaped};
 use althing::authorization::Authorizer;
+use althing::records::UseCounts;
 use althing::{GrantKind, ProposalId, State, Subject, SubjectName};
 use althing_app::invitations::Invitations;
 use althing_app::status::SubjectStatus;
@@ -33,7 +34,12 @@ pub(super) fn run(
     let names = Invitations::new(session.ledger_dir(), &state, state.at).names();
     let (kind, subject) = resolve(name, &state)?;
 
-    let status = SubjectStatus::of(node, authorizer, &names, kind, &subject)?;
+    // `althing status` reports records that can't be read.
+    let mut records = UseCounts::default();
+    let is_read = records.update(session.ledger_dir(), state.at).is_ok();
+    let records = is_read.then_some(&records);
+
+    let status = SubjectStatus::of(node, authorizer, &names, records, kind, &subject)?;
     output.show(&SubjectReport {
         status,
         state: &state,

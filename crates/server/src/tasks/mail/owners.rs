@@ -7,7 +7,6 @@ use super::{MailAddress, MailSettings};
 use crate::board::drafts::Drafts;
 use crate::error::HttpError;
 use crate::service::Service;
-use althing_views::model::switch_off::{StoppedUse, recent_stops};
 use althing_views::wording::owners::Ownership;
 
 impl MailSettings {
@@ -20,14 +19,6 @@ impl MailSettings {
         let News { state, names, .. } = *news;
         let drafts = Drafts::new(&service.dir, state, state.at);
         let requests = drafts.requests()?;
-        if requests.is_empty() {
-            return Ok(());
-        }
-        let stops = Vec::from_iter(
-            recent_stops(state)
-                .into_iter()
-                .flat_map(|stop| StoppedUse::all(state, names, stop)),
-        );
 
         let mut sent = BTreeMap::new();
         let mut outcome = Ok(());
@@ -40,7 +31,7 @@ impl MailSettings {
             let ownership = Ownership::of(state, names, vote);
             let letter = Letter::to_owner(
                 &ownership.name,
-                ownership.news(&news.notices, &stops),
+                ownership.news(&news.notices),
                 &request.sent,
             );
 

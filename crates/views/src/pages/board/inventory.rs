@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
-use crate::model::inventory::{ReviewProblem, System, system_kind};
+use crate::model::inventory::{System, system_kind};
 use crate::pages::links;
 use crate::pages::lists::ListPage;
 use crate::pages::table::{self, COLUMNS};
@@ -32,9 +32,7 @@ fn risk<'a>(system: &'a System<'_>) -> &'a str {
 }
 
 fn statuses(system: &System<'_>) -> impl Iterator<Item = &'static str> + use<> {
-    [system.status.name()]
-        .into_iter()
-        .chain(system.review_problem.map(ReviewProblem::name))
+    [system.status.name()].into_iter().chain(system.flags())
 }
 
 impl Selection {
@@ -159,8 +157,8 @@ pub fn page(
             (table::table(state, names, list.shown, &selection.headings(), true))
             p.quiet role="status" {
                 @if counts.matching < counts.all { (counts.matching) " of " } (plural(counts.all, if counts.has_shared_systems { "use" } else { "system" })) ". "
-                @if counts.includes_use { "Use comes from this server's records of the last 90 days." }
-                @else { "This server's records are not available to you, so use is not shown." }
+                @if counts.includes_use { "“Last use” comes from this server's records of the last 90 days." }
+                @else { "This server's records are not available to you, so “Last use” is empty." }
             }
         }
         (list.steps("Other systems"))

@@ -2,8 +2,9 @@
 
 use maud::{Markup, html};
 
+use crate::model::inventory::MAY_BE_RUNNING;
 use crate::model::switch_off::StoppedUse;
-use crate::pages::LinkStyle;
+use crate::pages::{LinkStyle, links};
 use crate::text::escaped;
 use crate::wording::names::Names;
 use crate::wording::owners;
@@ -25,7 +26,8 @@ pub fn notices(names: &Names<'_>, stops: &[StoppedUse], may_record: bool) -> Mar
             }
         }
         @if stops.len() > SHOWN {
-            p { "The same goes for " (stops.len() - SHOWN) " more. " a href="/report" { "The report" } " lists them all." }
+            @let inventory = links::query("/authorizations", [("status", MAY_BE_RUNNING)]);
+            p { "There are " (stops.len() - SHOWN) " more. " a href=(inventory) { "See all that may still be running" } "." }
         }
     }
 }

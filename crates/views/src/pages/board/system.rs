@@ -82,7 +82,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     // Every yes or no about the present comes from the authorizer, which also knows of blocks and pending stops.
     let why = WhyView::of(state, kind, subject, context);
 
-    let timeline = Timeline::of(state);
+    let timeline = Timeline::for_system(state, subject);
     let story = Story::new(state, names, &timeline, subject);
     let mut alarms = timeline.notices_from(names, &timeline.of_system(subject));
     alarms.retain(|notice| {
@@ -126,9 +126,9 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     html! {
         p.crumbs { a href="/authorizations" { "Models & agents" } " / " (system_kind(kind))
             @if names.system(subject.as_str()) != name { " " code.hash { (short_name(subject.as_str())) } } }
-        @if is_shared { (system_uses::list(state, names, page.rows, page.chosen)) }
+        @if is_shared { (page.still_running) (system_uses::list(state, names, page.rows, page.chosen)) }
         p #standing { (sole_use.map_or_else(|| table::status(status), table::statuses)) " " (story.lead()) }
-        (page.still_running)
+        @if !is_shared { (page.still_running) }
         @for notice in &alarms { (agenda::alarm(state, names, notice)) }
         @if let Some(report) = uses.and_then(|uses| StopReport::of(state, uses, subject)).filter(|report| report.is_current(authorizer)) { p.notice #stopped { "On this server: " (report) "." } }
         (page.stops)
@@ -194,10 +194,12 @@ pub fn enforcement(
 ) -> Markup {
     html! {
         @for stop in stops.iter().take(SHOWN) {
-            p.notice.confirmations.good[stop.members.is_complete()].bad[stop.members.needs_attention()] {
-                "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
-                (parts::utc(stop.decided_at)) ": " (escaped(&members::confirmations(names, stop.members))) "."
-                @if stop.is_allowed_now { " It is allowed now." }
+            @if let Some(confirmed) = members::confirmations_beside(names, stop.members, stop.is_unenforced) {
+                p.notice.confirmations.good[stop.members.is_complete() && !stop.is_unenforced].bad[stop.members.needs_attention()] {
+                    "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
+                    (parts::utc(stop.decided_at)) ": " (escaped(&confirmed)) "."
+                    @if stop.is_allowed_now { " It is allowed now." }
+                }
             }
         }
         @if !leases.is_empty() {
@@ -216,7 +218,8 @@ pub struct RecentStop<'a> {
     pub cause: CheckReason,
     pub decided_at: Timestamp,
     pub members: &'a GroupOutcome,
-
+    /// Whether it applies to a use that nothing is known to enforce.
+    pub is_unenforced: bool,
     pub is_allowed_now: bool,
 }
 

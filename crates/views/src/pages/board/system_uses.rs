@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use crate::SettledState;
 use crate::authorizations::GrantView;
 use crate::forms::ProposalForm;
+use crate::model::facts::SystemFacts;
 use crate::model::inventory::{System, short_name};
 use crate::model::review;
 use crate::pages::{decision, links, parts, table};
@@ -44,10 +45,20 @@ pub(super) fn list(
 
 fn card(state: &SettledState<'_>, names: &Names<'_>, row: &System<'_>) -> Markup {
     let grant = |id: GrantId| Some((id, state.grants.get(id)?));
+    let stated = if row.decision.is_some() {
+        &row.approved
+    } else {
+        &row.proposed
+    };
+    // The heading has the name.
+    let facts = SystemFacts {
+        name: String::new(),
+        ..stated.clone()
+    };
     html! {
         article {
             h3 { (parts::said(row.name())) " " (table::statuses(row)) }
-            (decision::facts(if row.decision.is_some() { &row.approved } else { &row.proposed }))
+            (decision::facts(&facts))
             @if row.grants.len() > 1 { p.notice.open { "This use has several approvals. To end it, revoke each of them." } }
             @for (id, grant) in row.grants.iter().filter_map(|(id, _)| grant(*id)) {
                 p {
