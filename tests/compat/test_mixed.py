@@ -1,7 +1,10 @@
 """Members upgrade at different times: real processes of a release beside those of this tree."""
 
+import json
 import os
 import subprocess
+import sys
+import time
 from pathlib import Path
 
 import pytest
@@ -105,6 +108,92 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
             wait_for(lambda: "frozen" in host.attempt(tour.CHECK).stdout, "the host to hear of the stop")
             wait_for(lambda: not host.run("status")["pending_stops"], "the host to record it")
             wait_for(is_confirmed_by_cid, "cid's confirmation")
+
+
+def lose_a_wrapper(machine):
+    """Kills a wrapper, and makes its lease look a minute old."""
+    with machine.background(tour.wrapped(tour.MODEL)):
+        wait_for(lambda: machine.run("leases")["leases"], "the lease")
+        machine.run("status")
+    for lease in (machine.home / "althing-ledger/leases-v1").glob("*.open"):
+        os.utime(lease, (time.time() - 60,) * 2)
+
+
+def cid_in(stop):
+    (member,) = (member for member in stop["members"] if member["member"] == "cid")
+    return member
+
+
+def read_by_the_old_host(host, replica, stop, expected):
+    """What the old host says of cid. Its status and its reading of either version's receipt have to agree."""
+
+    def outcome():
+        replica.run("status")
+        (found,) = (cid_in(found) for found in host.run("status")["confirmations"] if found["proposal"] == stop)
+        return found if expected.items() <= found.items() else None
+
+    shown = wait_for(outcome, f"the outcome {expected}")
+    ledger = host.run("verify")["ledger"]
+    for maker in (OLD, CURRENT):
+        receipt = host.home / "stop.json"
+        receipt.unlink(missing_ok=True)
+        Machine(maker, host.home).run(f"receipt create --stop {stop} --as ada --as bea --out {receipt}")
+        assert cid_in(host.run(f"receipt show {receipt} --group {ledger}")) == shown
+
+    verifier = [sys.executable, ROOT / "examples/independent/verify_checkpoint.py", receipt, "--ledger", ledger]
+    return subprocess.check_output(verifier, text=True)
+
+
+with_confirmations = pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no confirmations")
+old_host = pytest.mark.parametrize("programs", [(OLD, CURRENT)], ids=["old-host"])
+LOST = {"outcome": "still-running", "lost": 1, "stopped": 0}
+
+
+@with_confirmations
+@old_host
+@pytest.mark.parametrize("is_allowed_again", [False, True], ids=["in-time", "too-late"])
+def test_an_old_member_reads_a_lost_process_as_running_and_a_cleared_one_without_a_time(group, is_allowed_again):
+    host, replica = group
+    with host.serve("--access tokens") as upstream:
+        replica.run(f"join {upstream.url}")
+        lose_a_wrapper(replica)
+        stop = tour.decide(host, f"revoke-model {tour.MODEL}")
+        assert "cid: lost contact" in read_by_the_old_host(host, replica, stop, LOST)
+
+        if is_allowed_again:
+            tour.decide(host, f"authorize-model {tour.MODEL}")
+        assert replica.run("leases --clear lost")["cleared"] == 1
+
+        if is_allowed_again:
+            assert "cid: lost contact" in read_by_the_old_host(host, replica, stop, LOST)
+        else:
+            declared = {"outcome": "stopped", "lost": 0, "last_stopped_at": None, "within_ms": None}
+            assert "cid: an operator declared" in read_by_the_old_host(host, replica, stop, declared)
+
+
+@with_confirmations
+@old_host
+def test_an_old_member_sees_no_confirmation_while_a_replica_with_a_token_is_silent(group, tmp_path):
+    host, replica = group
+    fleet = Machine(CURRENT, tmp_path / "fleet")
+    with host.serve("--access tokens") as upstream:
+        replica.run(f"join {upstream.url}")
+        token = replica.run("token create fleet --scope read --scope record")["secret"]
+        with replica.serve("--access tokens") as local:
+            fleet.run(f"join {local.url} --token {token}")
+            fleet.run(f"run {tour.MODEL} --kind model -- /bin/true")
+            wait_for(lambda: fleet.run("status") and replica.run("leases")["machines"], "the fleet to be listed")
+
+        stop = tour.decide(host, f"revoke-model {tour.MODEL}")
+        assert "cid: no confirmation" in read_by_the_old_host(host, replica, stop, {"outcome": "unconfirmed"})
+        # The old host has cid's confirmation, and has not merely missed it.
+        confirmations = json.loads((host.home / "stop.json").read_text())["confirmations"]
+        assert any(signed["statement"].get("stop", {}).get("others") for signed in confirmations)
+
+        (machine,) = replica.run("leases")["machines"]
+        replica.run(f"leases --clear {machine['id']}")
+        declared = {"outcome": "stopped", "last_stopped_at": None, "within_ms": None}
+        assert "cid: an operator declared" in read_by_the_old_host(host, replica, stop, declared)
 
 
 @pytest.mark.skipif(not IS_0_1_0, reason="later releases report their version")
