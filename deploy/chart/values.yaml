@@ -18,7 +18,8 @@ restore: false
 
 # Required: a Secret with the files in the directory `machines` of the member's keys.
 machineKeySecret: ""
-# Required: a Secret with tls.crt and tls.key. The server picks up a renewed certificate while it runs.
+# Required: a Secret with tls.crt and tls.key, and with ca.crt for the ServiceMonitor. The server picks up a renewed
+# certificate while it runs.
 tlsSecret: ""
 # A ConfigMap with ca.crt, if the host or the peers use a private CA.
 caConfigMap: ""

@@ -3,6 +3,7 @@
 import json
 import subprocess
 import uuid
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -82,6 +83,21 @@ class Container:
 
     def is_running(self):
         return self.process.poll() is None
+
+    def processes(self):
+        """The directories in /proc of the container's processes. There are none until it has started."""
+        pids = json.loads(attempt(*self.runc, "ps", "--format=json", self.name).stdout or "[]")
+        return [Path(f"/proc/{pid}") for pid in pids or []]
+
+    def programs(self):
+        return [(process / "comm").read_text().strip() for process in self.processes()]
+
+    def open_files(self):
+        files = []
+        for process in self.processes():
+            with suppress(FileNotFoundError):
+                files += [link.readlink() for link in (process / "fd").iterdir()]
+        return files
 
     def exec_command(self, *command):
         return [*self.runc, "exec", self.name, *command]

@@ -3,7 +3,7 @@
 import base64
 import os
 import ssl
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection, HTTPSConnection
 from subprocess import DEVNULL
 
@@ -30,14 +30,14 @@ def project(volume, files, mode):
         (volume / name).symlink_to(f"..data/{name}")
 
 
-def passes(container, probe):
+def passes(container, probe, address="127.0.0.1"):
     request = container[probe]["httpGet"]
     (port,) = [port["containerPort"] for port in container["ports"] if port["name"] == request["port"]]
     if request["scheme"] == "HTTPS":
         # A kubelet sends no token, and does not verify the certificate.
-        connection = HTTPSConnection("127.0.0.1", port, timeout=30, context=ssl._create_unverified_context())
+        connection = HTTPSConnection(address, port, timeout=30, context=ssl._create_unverified_context())
     else:
-        connection = HTTPConnection("127.0.0.1", port, timeout=30)
+        connection = HTTPConnection(address, port, timeout=30)
     try:
         with closing(connection):
             connection.request("GET", request["path"])
@@ -53,7 +53,9 @@ def is_ready(pod):
 def wait_for_server(pod, container):
     wait_until(lambda: is_ready(pod) or not container.is_running())
     for probe in ("startupProbe", "livenessProbe", "readinessProbe"):
-        assert passes(pod["spec"]["containers"][0], probe)
+        # A kubelet uses the pod's first address, which may be of either family.
+        for address in ("127.0.0.1", "::1"):
+            assert passes(pod["spec"]["containers"][0], probe, address)
 
 
 class Node:
@@ -88,8 +90,12 @@ class Node:
 
     def container(self, pod, spec, volumes):
         image = self.images[spec["image"].split(":")[0]]
-        security = pod["spec"]["securityContext"]
-        mounts = [bind(volumes[it["name"]], it["mountPath"], not it.get("readOnly")) for it in spec["volumeMounts"]]
+        security = pod["spec"]["securityContext"] | spec["securityContext"]
+        assert security["readOnlyRootFilesystem"]
+        mounts = [
+            bind(volumes[mount["name"]], mount["mountPath"], not mount.get("readOnly"))
+            for mount in spec.get("volumeMounts", [])
+        ]
         resolver = self.directory / pod["metadata"]["uid"] / "resolv.conf"
         search = f"{pod['metadata']['namespace']}.svc.cluster.local svc.cluster.local cluster.local"
         resolver.write_text(f"nameserver 127.0.0.1\nsearch {search}\noptions ndots:5\n")
@@ -109,8 +115,14 @@ class Node:
         """Runs a pod's init containers, and yields its one container. `attached` is the input of `kubectl attach`."""
         assert "fsGroupChangePolicy" not in pod["spec"]["securityContext"]
         volumes = {volume["name"]: self.volume(pod, volume) for volume in pod["spec"]["volumes"]}
-        for spec in pod["spec"]["initContainers"]:
-            output(self.container(pod, spec, volumes).finish(attached if spec.get("stdin") else DEVNULL))
-        (spec,) = pod["spec"]["containers"]
-        with self.container(pod, spec, volumes) as container:
-            yield container
+        with ExitStack() as sidecars:
+            for spec in pod["spec"]["initContainers"]:
+                container = self.container(pod, spec, volumes)
+                if spec.get("restartPolicy") == "Always":
+                    sidecars.enter_context(container)
+                else:
+                    output(container.finish(attached if spec.get("stdin") else DEVNULL))
+
+            (spec,) = pod["spec"]["containers"]
+            with self.container(pod, spec, volumes) as container:
+                yield container

@@ -1,9 +1,13 @@
 """The commands of docs/guides/kubernetes.md, against the real control plane. The pods run under runc."""
 
+import base64
 import shlex
+import socket
+import ssl
 import sys
 from contextlib import ExitStack
 
+import yaml
 from node import is_ready, wait_for_server
 from support import RELEASE, ROOT, Member, released, run, wait_until
 
@@ -37,6 +41,20 @@ class Operator(Reader):
         self.stand_ins[prefix] = shlex.join(map(str, server.exec_command()))
 
 
+def verify_as_prometheus(cluster):
+    """Connects to the server with the TLS settings of the ServiceMonitor that the guide's values give."""
+    values = run("helm", "get", "values", "althing", "--namespace=althing", "--output=yaml", env=cluster.env)
+    template = ["helm", "template", "althing", ROOT / "deploy/chart", "--namespace=althing", "--values=-"]
+    monitor = run(*template, "--set=metrics.tokenSecret=t", "--show-only=templates/servicemonitor.yaml", input=values)
+    settings = yaml.safe_load(monitor)["spec"]["endpoints"][0]["tlsConfig"]
+
+    reference = settings["ca"]["secret"]
+    ca = cluster.get("althing", "secret", reference["name"])["data"][reference["key"]]
+    context = ssl.create_default_context(cadata=base64.b64decode(ca).decode())
+    with socket.create_connection(("127.0.0.1", 8460)) as connection:
+        context.wrap_socket(connection, server_hostname=settings["serverName"]).close()
+
+
 def test_the_guide_leads_to_a_model_that_a_vote_starts_and_stops(cluster, node, program, tls, tmp_path):
     aurora = Member(program, tmp_path, "aurora", tls.ca)
     with ExitStack() as processes:
@@ -65,6 +83,7 @@ def test_the_guide_leads_to_a_model_that_a_vote_starts_and_stops(cluster, node, 
             "-amd64.oci.tar": "-" + released("*.oci.tar").name.rpartition("-")[2],
         }
         clinic.follow(ROOT / "docs/guides/kubernetes.md")
+        verify_as_prometheus(cluster)
 
         pod = cluster.pod("models", "app=triage")
         tag = pod["spec"]["initContainers"][0]["image"].rpartition(":")[2]

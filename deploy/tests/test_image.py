@@ -1,7 +1,12 @@
 """The image and the static program, under runc with a read-only root."""
 
+import errno
 import json
 import os
+import socket
+import urllib.request
+from datetime import UTC, datetime
+from pathlib import Path
 
 import pytest
 from containers import Container, Image, bind
@@ -44,6 +49,73 @@ def test_an_arbitrary_user_founds_and_serves_a_group(container):
         output(althing("propose", "authorize-model", "triage", "--title", "Test", "--approve"))
         output(check())
         assert server.terminate() == 0
+
+
+# How a kernel without IPv6 answers.
+NO_IPV6 = {
+    "defaultAction": "SCMP_ACT_ALLOW",
+    "syscalls": [
+        {
+            "names": ["socket"],
+            "args": [{"index": 0, "op": "SCMP_CMP_EQ", "value": socket.AF_INET6}],
+            "action": "SCMP_ACT_ERRNO",
+            "errnoRet": errno.EAFNOSUPPORT,
+        }
+    ],
+}
+
+
+@pytest.fixture
+def ipv6_only_by_default():
+    """Some systems keep IPv4 clients off IPv6 sockets. The setting belongs to the tests' own network."""
+    setting = Path("/proc/sys/net/ipv6/bindv6only")
+    setting.write_text("1")
+    yield
+    setting.write_text("0")
+
+
+@pytest.mark.usefixtures("ipv6_only_by_default")
+@pytest.mark.parametrize("has_ipv6", [True, False])
+def test_the_charts_address_serves_every_family_that_the_machine_has(has_ipv6, container):
+    def answers(host):
+        try:
+            with urllib.request.urlopen(f"http://{host}:8460/v1/check?kind=model&subject=triage") as response:
+                return json.load(response)["reason"] == "no-grant"
+        except urllib.error.URLError as error:
+            if isinstance(error.reason, ConnectionRefusedError):
+                return False
+            raise
+
+    output(container("althing", "key", "new", "clinic").finish())
+    output(container("althing", "--no-input", "init", "--name", "Clinic", "--founder", "clinic").finish())
+    server = container("althing", "serve", "--listen=[::]:8460", "--insecure", "--access=open", "--log=debug")
+    if not has_ipv6:
+        server.spec["linux"]["seccomp"] = NO_IPV6
+    with server:
+        wait_until(lambda: not server.is_running() or answers("127.0.0.1"))
+        assert answers("127.0.0.1")
+        assert answers("[::1]") == has_ipv6
+
+        # Without a token, only a client on the loopback address may record.
+        record = urllib.request.Request(
+            "http://127.0.0.1:8460/v1/records/prediction?subject=triage",
+            json.dumps({"timestamp": datetime.now(UTC).isoformat()}).encode(),
+            {"Content-Type": "application/json"},
+        )
+        urllib.request.urlopen(record).close()
+        assert server.terminate() == 0
+    assert "127.0.0.1:" in server.log.read_text()
+    assert "::ffff:" not in server.log.read_text()
+
+
+def test_the_wrapper_obeys_sigterm_while_it_hashes_as_pid_1(container, tmp_path):
+    weights = tmp_path / "volume/weights"
+    weights.touch()
+    os.truncate(weights, 1 << 42)
+    command = ["althing", "run", "triage", "--artifact=/var/lib/althing/weights", "--", "althing", "--version"]
+    with container(*command, env={"ALTHING_URL": "http://127.0.0.1:8460"}) as wrapper:
+        wait_until(lambda: any(file.name == "weights" for file in wrapper.open_files()))
+        assert wrapper.terminate() == 143
 
 
 def test_an_arbitrary_user_runs_a_cluster_node(container):

@@ -55,6 +55,8 @@ spec:
             - {name: althing-bin, mountPath: /althing-bin, readOnly: true}
             - {name: althing-state, mountPath: /althing-state}
             - {name: althing-client, mountPath: /var/run/secrets/althing, readOnly: true}
+            # The root is read-only, and servers such as gunicorn don't start without a temporary directory.
+            - {name: tmp, mountPath: /tmp}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -66,3 +68,5 @@ spec:
           emptyDir: {}
         - name: althing-client
           secret: {secretName: althing-client, defaultMode: 0440}
+        - name: tmp
+          emptyDir: {}

@@ -6,6 +6,7 @@ metadata:
   annotations: {{- toYaml .Values.service.annotations | nindent 4 }}
 spec:
   type: {{ .Values.service.type }}
+  ipFamilyPolicy: PreferDualStack
   # A server that is not ready must still deny, take confirmations and hear from its peers.
   publishNotReadyAddresses: true
   selector: {{- include "althing.selector" . | nindent 4 }}

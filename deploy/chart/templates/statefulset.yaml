@@ -53,7 +53,7 @@ spec:
           args:
             - serve
             - --no-input
-            - --listen=0.0.0.0:8460
+            - --listen=[::]:8460
             - --tls-cert=/etc/althing/tls/tls.crt
             - --tls-key=/etc/althing/tls/tls.key
             - --access=tokens
