@@ -27,7 +27,7 @@ def mesh_node(node, tmp_path):
     run("cp", "-a", os.environ["MODEL_ROOT"], root)
     shutil.copy(Path(__file__).with_name("model_server.py"), root / "usr/bin/model-server")
     (root / "usr/bin/model-server").chmod(0o755)
-    node.images["registry.example/triage"] = Image(root, {"Env": ["PATH=/usr/bin"]})
+    node.images["registry.example/triage"] = Image(root, {"Env": ["PATH=/usr/bin", "ORT_DISABLE_TELEMETRY=1"]})
     return node
 
 
