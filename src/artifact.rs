@@ -12,7 +12,8 @@ use std::path::{Path, PathBuf};
 
 use sha2::{Digest as _, Sha256};
 
-use crate::values::artifact_scope::{ARTIFACT, LAYOUT, WITH_CACHE, layout_prefix};
+use crate::model_files::{FileList, ModelContents, ModelFiles};
+use crate::values::artifact_scope::{ARTIFACT, LAYOUT, WITH_CACHE};
 use crate::values::digest::Digest;
 use crate::values::scope::{Context, ParseScopeError, Scope};
 
@@ -46,7 +47,7 @@ pub struct Artifact {
     digest: Digest,
     layout: Option<String>,
     with_cache: Option<Digest>,
-    files: BTreeMap<String, Digest>,
+    contents: ModelContents,
 }
 
 impl From<Digest> for Artifact {
@@ -55,7 +56,7 @@ impl From<Digest> for Artifact {
             digest,
             layout: None,
             with_cache: None,
-            files: BTreeMap::new(),
+            contents: ModelContents::Unknown,
         }
     }
 }
@@ -79,8 +80,8 @@ impl Artifact {
     ) -> io::Result<Self> {
         let files = list_files(path.as_ref())?;
         let (mut done, total) = (0, files.values().map(|(_, bytes)| bytes).sum());
-        let (mut contents, mut with_cache, mut layout) = (Vec::new(), Vec::new(), Vec::new());
-        let mut hashes = BTreeMap::new();
+        let mut list = FileList::default();
+        let mut with_cache = FileList::default();
         for (name, (path, _)) in &files {
             let hash = hash_file(path, |bytes| {
                 done += bytes;
@@ -90,24 +91,25 @@ impl Artifact {
                 Err(error) if is_dispensable(name, &error) => continue,
                 hash => hash.map_err(|error| about(path, &error))?,
             };
-            with_cache.extend(hash);
+            let hash = Digest::from_bytes(hash);
+            with_cache.0.insert(name.clone(), hash);
             if !name.starts_with(DOWNLOAD_CACHE) {
-                contents.extend(hash);
-                layout.extend(name.bytes().chain([0]).chain(hash));
-                hashes.insert(name.clone(), Digest::from_bytes(hash));
+                list.0.insert(name.clone(), hash);
             }
         }
-        if contents.is_empty() {
+        if list.0.is_empty() {
             return Err(io::Error::other("the folder has no model files"));
         }
-        let digest = Digest::of(&contents);
-        let prefix = layout_prefix(&digest.to_string());
-        let is_folder = !files.contains_key("");
+
+        let single_file = list.0.get("").copied();
         Ok(Self {
-            digest,
-            layout: is_folder.then(|| format!("{prefix}{}", Digest::of(&layout))),
-            with_cache: (with_cache != contents).then(|| Digest::of(&with_cache)),
-            files: if is_folder { hashes } else { BTreeMap::new() },
+            digest: list.digest(),
+            layout: single_file.is_none().then(|| list.layout()),
+            with_cache: (with_cache != list).then(|| with_cache.digest()),
+            contents: match single_file {
+                Some(sha256) => ModelContents::File { sha256 },
+                None => ModelContents::Folder { files: list },
+            },
         })
     }
 
@@ -125,7 +127,17 @@ impl Artifact {
 
     /// The relative path and SHA-256 of each file in a folder's digest, in order.
     pub fn files(&self) -> impl Iterator<Item = (&str, Digest)> {
-        self.files.iter().map(|(name, hash)| (name.as_str(), *hash))
+        let list = match &self.contents {
+            ModelContents::Folder { files } => Some(files),
+            _ => None,
+        };
+        list.into_iter().flat_map(FileList::iter)
+    }
+
+    /// The digest with the files behind it, for a proposal or a comparison.
+    #[must_use]
+    pub fn model_files(&self) -> ModelFiles {
+        ModelFiles::new(self.digest, self.contents.clone())
     }
 
     /// Allows these files in a grant's scope.

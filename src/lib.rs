@@ -17,6 +17,7 @@ pub mod keys;
 pub mod ledger;
 #[doc(hidden)]
 pub mod log_writer;
+pub mod model_files;
 pub mod names;
 pub mod plan;
 pub mod receipts;

@@ -19,8 +19,10 @@ use serde::Serialize;
 use crate::authorization::VoteBrief;
 use crate::ledger::cluster::ClusterRisk;
 use crate::ledger::signing::ProposalDraft;
+use crate::model_files::ModelFiles;
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
+use crate::values::digest::Digest;
 use crate::values::id::{NodeId, ProposalId};
 use crate::values::label::Prose;
 use crate::values::time::Timestamp;
@@ -51,6 +53,8 @@ pub struct Plan {
     pub steps: Vec<PlanStep>,
     /// What the member also signs, so that the steps do what it means. These may fail without failing the plan.
     pub extras: Vec<ExtraStep>,
+    /// The files behind the digests that the vote would approve.
+    pub model_files: Vec<ModelFiles>,
     /// What else the member should know.
     pub cautions: Vec<Caution>,
 }
@@ -148,6 +152,10 @@ pub enum Caution {
     OpenRevocation(ProposalId),
     /// This vote would freeze or revoke the subject of the grant.
     OpenStop(ProposalId),
+    /// The proposal lists files that do not reproduce its digest.
+    WrongFileList,
+    /// This digest may be a file's plain SHA-256, which no check by path matches.
+    BareDigest(Digest),
     /// The host was unreachable at the last attempt, and only a stop takes effect without it.
     HostUnreachable,
     /// The statement is dated ahead of the clock.

@@ -11,6 +11,7 @@ use crate::authorization::Authorizer;
 use crate::builders::StatementFailure;
 use crate::guards::Hazard;
 use crate::ledger::signing::ProposalDraft;
+use crate::model_files::ProposedFiles;
 use crate::names::NameError;
 use crate::replay::UncheckedSignatures;
 use crate::rules::action::Action;
@@ -134,13 +135,34 @@ impl<'a> Planner<'a> {
             at: self.now,
             steps: Vec::new(),
             extras: Vec::new(),
+            model_files: Vec::new(),
             cautions: Vec::new(),
         };
         let mut copy = self.clone();
         let votes = copy.add_steps(&mut plan, &intent.wish)?;
         copy.add_extras(&mut plan, &votes);
+        self.add_model_files(&mut plan);
         *self = copy;
         Ok(plan)
+    }
+
+    fn add_model_files(&self, plan: &mut Plan) {
+        let (action, parameters) = match &plan.intent.wish {
+            Wish::Propose { draft, .. } => (&draft.action, &draft.parameters),
+            Wish::Vote { proposal, .. } => match self.signed.proposals.get(*proposal) {
+                Some(vote) => (&vote.content.action, &vote.content.parameters),
+                None => return,
+            },
+            _ => return,
+        };
+        let proposed = ProposedFiles::of(&self.signed, action, parameters);
+
+        plan.model_files = proposed.files;
+        if proposed.has_wrong_list {
+            plan.cautions.push(Caution::WrongFileList);
+        }
+        let bare_digests = proposed.bare_digests.into_iter();
+        plan.cautions.extend(bare_digests.map(Caution::BareDigest));
     }
 
     /// Returns the votes that the steps are about.

@@ -11,16 +11,24 @@ pub(crate) const LAYOUT: &str = "artifact.layout";
 /// The context key of the content digest that includes `.cache/huggingface`, which older grants list.
 pub(crate) const WITH_CACHE: &str = "artifact.with-cache";
 
+/// The proposal parameter that lists the files behind the digests.
+pub(crate) const MODEL_FILES: &str = "model_files";
+
 /// The start of every layout value for a content digest. The link lets one grant list folders beside bare digests.
 pub(crate) fn layout_prefix(digest: &str) -> String {
     format!("layout:{}:", digest.get(..8).unwrap_or(digest))
 }
 
+/// Whether a grant's values bind the file names for `digest`.
+pub(crate) fn has_layout(allowed: &BTreeSet<impl AsRef<str>>, digest: &str) -> bool {
+    let prefix = layout_prefix(digest);
+    allowed
+        .iter()
+        .any(|value| value.as_ref().starts_with(&prefix))
+}
+
 /// Whether a grant lists `digest` and, if both sides know the file names for it, the same names.
 pub(super) fn is_approved(allowed: &BTreeSet<String>, digest: &str, layout: Option<&str>) -> bool {
     allowed.contains(digest)
-        && layout.is_none_or(|layout| {
-            let prefix = layout_prefix(digest);
-            allowed.contains(layout) || !allowed.iter().any(|value| value.starts_with(&prefix))
-        })
+        && layout.is_none_or(|layout| allowed.contains(layout) || !has_layout(allowed, digest))
 }

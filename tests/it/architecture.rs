@@ -13,6 +13,7 @@ const PARTS: &[(&str, &[&str])] = &[
     ("receipts", &["chain", "replay", "rules", "values"]),
     ("analysis", &["chain", "replay", "rules", "values"]),
     ("guards", &["rules", "values"]),
+    ("model_files", &["rules", "values"]),
     (
         "plan",
         &[
@@ -20,6 +21,7 @@ const PARTS: &[(&str, &[&str])] = &[
             "builders",
             "guards",
             "ledger",
+            "model_files",
             "names",
             "replay",
             "rules",
@@ -95,7 +97,15 @@ const IMPURE: &[&str] = &[
 
 /// The parts that are free of all that.
 const PURE: &[&str] = &[
-    "values", "rules", "chain", "replay", "receipts", "analysis", "guards", "plan",
+    "values",
+    "rules",
+    "chain",
+    "replay",
+    "receipts",
+    "analysis",
+    "guards",
+    "model_files",
+    "plan",
 ];
 
 /// What reaches a file without looking at what stands in its place.

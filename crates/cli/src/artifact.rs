@@ -1,8 +1,8 @@
 //! `althing artifact`, and the `--artifact` option of other commands.
 
-use std::cmp::Reverse;
+mod denial;
+
 use std::collections::BTreeMap;
-use std::fs;
 use std::io::{self, IsTerminal as _, Write as _};
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -13,9 +13,10 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use crate::style::escaped;
-use althing::artifact::{Artifact, file_names};
+use althing::artifact::Artifact;
 use althing::values::digest::Digest;
+
+pub use denial::FilesDenial;
 
 /// Arguments of `artifact`.
 #[derive(Debug, Args)]
@@ -61,25 +62,6 @@ pub fn run(args: &ArtifactArgs, output: &CliOutput) -> Result<ExitReason, CliErr
         output.note(layout);
     }
     Ok(ExitReason::Ok)
-}
-
-/// Helps to find why a folder is not the approved one. A grant holds only digests, so the newest files are the best lead.
-pub fn mismatch_hint(folder: &str) -> Option<String> {
-    let mut names = file_names(folder).ok().filter(|names| !names.is_empty())?;
-    names.sort_by_cached_key(|name| {
-        let metadata = fs::metadata(Path::new(folder).join(name));
-        Reverse(metadata.and_then(|metadata| metadata.modified()).ok())
-    });
-    let newest: Vec<_> = names
-        .iter()
-        .take(3)
-        .map(|name| escaped(name).to_string())
-        .collect();
-    Some(format!(
-        "every file in the folder counts, and the most recently changed are {}; \
-         `althing artifact FOLDER --json` lists each file's SHA-256, to compare with an approved copy",
-        newest.join(", ")
-    ))
 }
 
 /// Parses a digest, or hashes a path, with progress on a terminal.

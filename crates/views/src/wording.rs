@@ -7,6 +7,7 @@ pub(crate) mod answers;
 mod changes;
 pub mod consequences;
 pub mod members;
+pub mod model_files;
 pub mod names;
 mod notices;
 pub mod owners;

@@ -9,6 +9,7 @@ use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::ProposalKind;
 use crate::rules::state::{ProposalState, ProposalStatus, VoteEnd};
 use crate::rules::statements::Proposal;
+use crate::values::artifact_scope::MODEL_FILES;
 use crate::values::digest::Digest;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::time::Timestamp;
@@ -142,10 +143,24 @@ impl Proposals {
         votes.filter(move |vote| subject_of(&vote.content.action) == subject)
     }
 
-    /// Those about a subject that have parameters, oldest first.
+    /// Those about a subject that have parameters besides a list of model files, oldest first.
     pub fn described_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let tagged = self.tagged_about("described", subject);
-        tagged.filter(|vote| !vote.content.parameters.is_empty())
+        tagged.filter(|vote| {
+            vote.content
+                .parameters
+                .keys()
+                .any(|name| name != MODEL_FILES)
+        })
+    }
+
+    /// Those about a subject that list model files, newest first.
+    pub(crate) fn with_model_files(
+        &self,
+        subject: &str,
+    ) -> impl Iterator<Item = &ProposalState> + use<'_> {
+        self.newest_about("described", subject)
+            .filter(|vote| vote.content.parameters.contains_key(MODEL_FILES))
     }
 
     /// Those about a subject that were rejected, oldest first.

@@ -8,7 +8,7 @@ use clap::Args;
 use serde::Serialize;
 
 use super::receipt::{self, trust::TrustView};
-use crate::artifact;
+use crate::artifact::{self, FilesDenial};
 use crate::enforcement::server::{server_url, token_without_server};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -17,8 +17,10 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::style::{bad, bold, dim, escaped, fields, good};
 use althing::SubjectName;
+use althing::artifact::Artifact;
 use althing::authorization::Question;
 use althing::ledger::Moment;
+use althing::model_files::{ApprovedFiles, Mismatch};
 use althing::receipts::{Caveat, NoAnswer, ReceiptQuestion};
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
@@ -99,10 +101,6 @@ impl CheckArgs {
         }
         server_url()
     }
-
-    fn context(&self) -> Result<Context, CliError> {
-        context_of(&self.context, self.artifact.as_deref())
-    }
 }
 
 /// Circumstances from pairs on the command line, and the files that run.
@@ -110,15 +108,52 @@ impl CheckArgs {
 /// # Errors
 /// `check.context` where one of them is no circumstance.
 pub fn context_of(pairs: &[String], artifact: Option<&str>) -> Result<Context, CliError> {
+    context_and_files(pairs, artifact).map(|(context, _)| context)
+}
+
+/// As [`context_of`], and also the files, which explain a denial.
+pub fn context_and_files(
+    pairs: &[String],
+    artifact: Option<&str>,
+) -> Result<(Context, Option<Artifact>), CliError> {
     let mut context = Context::default();
     each_pair("check.context", "--context", pairs, |key, value| {
         context.set(key, value)
     })?;
-    if let Some(artifact) = artifact {
-        let set = artifact::read(artifact)?.add_to_context(&mut context);
+
+    let artifact = artifact.map(artifact::read).transpose()?;
+    if let Some(artifact) = &artifact {
+        let set = artifact.add_to_context(&mut context);
         set.map_err(|error| CliError::usage("check.context", error.to_string()))?;
     }
-    Ok(context)
+    Ok((context, artifact))
+}
+
+/// An answer, and how the files differ from the approved ones.
+#[derive(Serialize)]
+struct AnswerWithFiles<R> {
+    #[serde(flatten)]
+    answer: R,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    file_mismatch: Option<Mismatch>,
+}
+
+impl<R: CommandReport> CommandReport for AnswerWithFiles<R> {
+    const SCHEMA: &'static str = R::SCHEMA;
+
+    fn text(&self) -> String {
+        self.answer.text()
+    }
+}
+
+fn report(answer: impl CommandReport, denial: FilesDenial, output: &CliOutput) {
+    output.report(&AnswerWithFiles {
+        answer,
+        file_mismatch: denial.mismatch,
+    });
+    if let Some(hint) = denial.hint {
+        output.note(&format!("hint: {hint}"));
+    }
 }
 
 impl CommandReport for CheckView {
@@ -202,14 +237,14 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let context = asked.context()?;
+    let (context, artifact) = context_and_files(&asked.context, asked.artifact.as_deref())?;
     if let Some(file) = &asked.receipt {
         let answer = ask_receipt(asked, file, &context, session)?;
         output.report(&answer);
         return Ok(exit(answer.check.allowed));
     }
     if let Some(url) = asked.server() {
-        return remote::check(asked, &url, &context, output);
+        return remote::check(asked, &url, &context, artifact.as_ref(), output);
     }
     if let Some(option) = server_url().and(remote::local_option()) {
         session.warn(&format!(
@@ -234,15 +269,19 @@ pub fn run(
         session,
     )?;
     let exit = exit(answer.allowed);
-    if answer.outside.iter().any(|key| key.as_str() == "artifact")
-        && let Some(hint) = asked.artifact.as_deref().and_then(artifact::mismatch_hint)
+
+    let mut denial = FilesDenial::default();
+    if let Some(artifact) = &artifact
+        && answer.outside.iter().any(|key| key.as_str() == "artifact")
     {
-        output.note(&format!("hint: {hint}"));
+        let approved =
+            ApprovedFiles::instead_of(&found.current, answer.kind, &subject, &context, answer.at);
+        denial = FilesDenial::of(artifact, &approved);
     }
     if asked.why {
-        output.report(&answer.why(&found.settled()));
+        report(answer.why(&found.settled()), denial, output);
     } else {
-        output.report(&answer);
+        report(answer, denial, output);
     }
     Ok(exit)
 }

@@ -1,6 +1,6 @@
 //! Plans and actions as text: what is signed is what is shown.
 
-use super::proposal::facts;
+use super::proposal::{facts, file_lines};
 use crate::style::{TextGrid, bold, escaped, escaped_lines};
 use althing::plan::{PlanStep, Prospect, StatementDraft};
 use althing::rules::preview::{Preview, PreviewedChange};
@@ -25,6 +25,7 @@ pub fn plan(worded: &WordedPlan, state: &State, has_verdict: bool) -> String {
     if steps.is_empty() {
         text += "It is stopped already.\n";
     }
+    text += &file_lines(&worded.plan.model_files, "  ");
     text += &lines("  ", &worded.background);
 
     let is_late = steps.iter().any(|step| step.consequences.is_none());

@@ -10,6 +10,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::style::{TextGrid, bold, dim, escaped, escaped_lines, fields};
+use althing::model_files::{ModelFiles, ProposedFiles};
 use althing::rules::kind::Decision;
 use althing::rules::state::ProposalStatus;
 use althing_views::model::facts::{Citation, SystemFacts, member_name};
@@ -17,6 +18,7 @@ use althing_views::model::outcome::Outcome;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalEnd, ProposalList, ProposalView};
 use althing_views::wording::consequences;
+use althing_views::wording::model_files;
 use althing_views::wording::names::{Names, spelled_out};
 use althing_views::wording::progress;
 use althing_views::{View, text};
@@ -80,33 +82,41 @@ impl CommandReport for ProposalView {
     const SCHEMA: &'static str = <Self as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let summary = &self.summary;
-        let mut text = format!(
-            "{}\n\n",
-            bold(&escaped(&spelled_out(&summary.preview.sentence)))
-        );
-        if !summary.preview.changes.is_empty() {
-            text += &format!("{}\n", changes(&summary.preview.changes));
-        }
-        text += &fields(&[
-            ("proposal", summary.proposal_id.to_string()),
-            ("kind", summary.kind.to_string()),
-            ("proposed by", escaped(&summary.proposer.name)),
-            ("title", escaped(&summary.title)),
-        ]);
-        text += &facts(&self.parameters);
-        for line in escaped_lines(&self.description) {
-            text += &format!("  {line}\n");
-        }
-        text += &format!("\n{}\n{}", fields(&standing(self)), votes(self));
-        text
+        details(self, &[])
     }
+}
+
+fn details(view: &ProposalView, files: &[ModelFiles]) -> String {
+    let summary = &view.summary;
+    let mut text = format!(
+        "{}\n\n",
+        bold(&escaped(&spelled_out(&summary.preview.sentence)))
+    );
+    if !summary.preview.changes.is_empty() {
+        text += &format!("{}\n", changes(&summary.preview.changes));
+    }
+    text += &fields(&[
+        ("proposal", summary.proposal_id.to_string()),
+        ("kind", summary.kind.to_string()),
+        ("proposed by", escaped(&summary.proposer.name)),
+        ("title", escaped(&summary.title)),
+    ]);
+    text += &facts(&view.parameters);
+    for line in escaped_lines(&view.description) {
+        text += &format!("  {line}\n");
+    }
+    // These lines are not indented, so that a description can't imitate them.
+    text += &file_lines(files, "");
+    text += &format!("\n{}\n{}", fields(&standing(view)), votes(view));
+    text
 }
 
 #[derive(Serialize)]
 struct ShownProposal {
     #[serde(flatten)]
     view: ProposalView,
+    #[serde(flatten)]
+    files: ProposedFiles,
     consequences: Vec<String>,
     /// What the vote still needs, if it is open.
     next_step: Option<String>,
@@ -124,7 +134,9 @@ impl CommandReport for ShownProposal {
             .next_step
             .iter()
             .map(|step| format!("\n{}\n", escaped(step)));
-        self.view.text() + &String::from_iter(next_step) + &String::from_iter(lines)
+        details(&self.view, &self.files.files)
+            + &String::from_iter(next_step)
+            + &String::from_iter(lines)
     }
 }
 
@@ -144,6 +156,14 @@ pub fn facts(parameters: &serde_json::Map<String, serde_json::Value>) -> String 
         .chain(member_name(parameters).map(|name| format!("Shown as: {name}")))
         .chain(cited)
         .map(|line| format!("  {}\n", escaped(&line)))
+        .collect()
+}
+
+/// The files of the folders that a vote approves.
+pub fn file_lines(files: &[ModelFiles], indent: &str) -> String {
+    let lines = model_files::lines(files).into_iter();
+    lines
+        .map(|line| format!("{indent}{}\n", escaped(&line)))
         .collect()
 }
 
@@ -248,6 +268,11 @@ pub fn run(
             output.show(&ShownProposal {
                 next_step: progress::next_step(&state, &names, proposal),
                 view: ProposalView::of(&state, proposal),
+                files: ProposedFiles::of(
+                    &state,
+                    &proposal.content.action,
+                    &proposal.content.parameters,
+                ),
                 consequences: consequences::all(&state, &names, local, proposal, state.at),
             })?;
         }

@@ -5,12 +5,14 @@ mod renewal;
 mod terms;
 
 use clap::{Args, Subcommand};
+use serde_json::{Map, Value};
 
 use super::planning::PlanArgs;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
+use althing::artifact::Artifact;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
 use althing::rules::State;
@@ -151,8 +153,9 @@ pub fn run(
         Kind::AuthorizeAgent(args) => desk.grant(args, GrantKind::Agent, Action::AuthorizeAgent),
         Kind::RevokeAgent(args) => desk.revoke(args, GrantKind::Agent, Action::RevokeAgent),
         Kind::Delegation(args) => {
-            let artifacts = args.terms.terms.artifacts()?;
-            desk.propose(args, |terms, state| terms.action(state, &artifacts))
+            desk.propose_files(args, &args.terms.terms, |state, artifacts| {
+                args.terms.action(state, artifacts)
+            })
         }
         Kind::RevokeDelegation(args) => {
             desk.revoke(args, GrantKind::Delegation, Action::RevokeDelegation)
@@ -160,7 +163,7 @@ pub fn run(
         Kind::Renew(args) => {
             let case = (&args.title, &args.description);
             desk.sign(case, args.approve, &args.signing, |state| {
-                args.action(state)
+                Ok((args.action(state)?, Map::new()))
             })
         }
         Kind::EmergencyFreeze(args) => desk.propose(args, FreezeArgs::action),
@@ -185,9 +188,24 @@ impl Desk<'_> {
         kind: GrantKind,
         action: fn(GrantTerms) -> Action,
     ) -> Result<ExitReason, CliError> {
-        let artifacts = proposed.terms.artifacts()?;
-        self.propose(proposed, |args, state| {
-            args.terms(state, kind, &artifacts).map(action)
+        self.propose_files(proposed, &proposed.terms, |state, artifacts| {
+            proposed.terms.terms(state, kind, artifacts).map(action)
+        })
+    }
+
+    /// Proposes a grant, with the files that `grant` names.
+    fn propose_files<T: Args>(
+        &self,
+        proposed: &Proposed<T>,
+        grant: &GrantArgs,
+        action: impl Fn(&State, &[Artifact]) -> Result<Action, CliError>,
+    ) -> Result<ExitReason, CliError> {
+        let artifacts = grant.artifacts()?;
+        let case = (&proposed.title, &proposed.description);
+        self.sign(case, proposed.approve, &proposed.signing, |state| {
+            let action = action(state, &artifacts)?;
+            let parameters = grant.parameters(&action, &artifacts, self.session);
+            Ok((action, parameters))
         })
     }
 
@@ -207,7 +225,7 @@ impl Desk<'_> {
     ) -> Result<ExitReason, CliError> {
         let case = (&proposed.title, &proposed.description);
         self.sign(case, proposed.approve, &proposed.signing, |state| {
-            action(&proposed.terms, state)
+            Ok((action(&proposed.terms, state)?, Map::new()))
         })
     }
 
@@ -216,14 +234,15 @@ impl Desk<'_> {
         (title, description): (&Title, &Prose),
         approve: bool,
         signing: &PlanArgs,
-        action: impl Fn(&State) -> Result<Action, CliError>,
+        content: impl Fn(&State) -> Result<(Action, Map<String, Value>), CliError>,
     ) -> Result<ExitReason, CliError> {
         signing.run(self.session, self.output, |state| {
+            let (action, parameters) = content(state)?;
             let draft = ProposalDraft {
-                action: action(state)?,
+                action,
                 title: title.clone(),
                 description: description.clone(),
-                parameters: serde_json::Map::new(),
+                parameters,
             };
             Ok(match approve {
                 true => Intent::propose_and_approve(draft, Prose::default()),

@@ -11,11 +11,14 @@ use serde_json::{Value, json};
 use super::denied_starts;
 use super::server::{Server, is_given, server_url, token_without_server};
 use super::warnings::warn;
+use crate::artifact::FilesDenial;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
+use althing::artifact::Artifact;
 use althing::authorization::Question;
 use althing::ledger::clock::system_time;
+use althing::model_files::ApprovedFiles;
 use althing::records::{EventKind, LogForm, RecordEvent, RecordKind};
 use althing::rules::grants::CheckReason;
 use althing::{Context, DenialLog, Digest, GrantId, GrantKind, Records, Subject, Timestamp};
@@ -170,6 +173,32 @@ impl Authority {
             Ok(delegated) if delegated.allowed || delegated.reason > own.reason => Ok(delegated),
             Err(error) if own.reason == CheckReason::NoGrant => Err(error),
             _ => Ok(own),
+        }
+    }
+
+    /// Compares the files that `decision` has denied with the approved ones.
+    pub fn compare_files(
+        &self,
+        artifact: &Artifact,
+        decision: &Decision,
+        context: &Context,
+    ) -> FilesDenial {
+        let Decision {
+            kind, subject, at, ..
+        } = decision;
+        match self {
+            Self::Local { node, .. } => {
+                // The denial stands without an explanation.
+                let Ok(authorizer) = node.authorizer() else {
+                    return FilesDenial::default();
+                };
+                let approved =
+                    ApprovedFiles::instead_of(authorizer.state(), *kind, subject, context, *at);
+                FilesDenial::of(artifact, &approved)
+            }
+            Self::Remote(server) => {
+                FilesDenial::from_server(artifact, server, &query(Some(*kind), subject, context))
+            }
         }
     }
 

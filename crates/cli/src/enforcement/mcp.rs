@@ -101,6 +101,7 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
         command: &args.command,
         streams: Stdio::piped,
         hides_token: args.token.token_file.is_some(),
+        forbids_bytecode: false,
         // No call reaches the server while this process is paused.
         limits: None,
     };

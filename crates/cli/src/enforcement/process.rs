@@ -34,6 +34,8 @@ pub struct Launch<'a> {
     pub streams: fn() -> Stdio,
     /// True if it must not see `ALTHING_TOKEN`.
     pub hides_token: bool,
+    /// True if Python must not write `__pycache__`, which would change the digest of the model's folder.
+    pub forbids_bytecode: bool,
     /// With these, [`Supervised::poll`] has to be called regularly.
     pub limits: Option<Limits>,
 }
@@ -72,6 +74,9 @@ impl<'a> Supervised<'a> {
         let mut launcher = launcher(launch.command)?;
         if launch.hides_token {
             launcher.env_remove("ALTHING_TOKEN");
+        }
+        if launch.forbids_bytecode {
+            launcher.env("PYTHONDONTWRITEBYTECODE", "1");
         }
         launcher
             .stdin((launch.streams)())

@@ -15,11 +15,11 @@ use super::process::{Launch, Leftovers, Supervised, not_started};
 use super::signals::{Interrupts, Signals, Waker};
 use super::warnings::warn;
 use super::watchdog::Limits;
-use crate::artifact;
-use crate::commands::check::context_of;
+use crate::commands::check::context_and_files;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::session::CliSession;
+use althing::artifact::Artifact;
 use althing::{Context, GrantKind, SubjectName};
 use althing_hosting::internal::{Point, RENEWAL};
 
@@ -133,7 +133,7 @@ impl Ending {
 pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError> {
     let interrupts = Interrupts::listen().map_err(not_started)?;
     let starting = interrupts.allow();
-    let context = context_of(&args.context, args.artifact.as_deref())?;
+    let (context, artifact) = context_and_files(&args.context, args.artifact.as_deref())?;
     Authority::with(session, &args.token, |authority| {
         let signals = Signals::listen().map_err(not_started)?;
         drop(starting);
@@ -145,6 +145,8 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
             signals: &signals,
             interrupts: &interrupts,
             context,
+            artifact,
+            compared: None,
         };
         wrapper.run()
     })
@@ -157,12 +159,16 @@ struct Wrapper<'a> {
     signals: &'a Signals,
     interrupts: &'a Interrupts,
     context: Context,
+    artifact: Option<Artifact>,
+    /// The context and the ledger entry for which denied files were last compared with the approved ones.
+    compared: Option<(Context, u64)>,
 }
 
 impl Wrapper<'_> {
     fn run(&mut self) -> Result<ExitReason, CliError> {
         // While the wrapper waits to resume: whether for a denial or for an outage.
         let (mut obstacle, mut next_hash) = (None, Instant::now());
+        let mut last_hint = None;
         loop {
             let checking = self.interrupts.allow();
             if let Some(code) = self.signals.termination() {
@@ -175,8 +181,11 @@ impl Wrapper<'_> {
             if obstacle.is_some() && self.args.artifact.is_some() && needs_hash {
                 // The files may have been replaced meanwhile. Hashing them must not take over the machine.
                 let started = Instant::now();
-                match context_of(&self.args.context, self.args.artifact.as_deref()) {
-                    Ok(context) => self.context = context,
+                match context_and_files(&self.args.context, self.args.artifact.as_deref()) {
+                    Ok((context, artifact)) => {
+                        self.context = context;
+                        self.artifact = artifact;
+                    }
                     Err(error) if is_allowed(&asked) => return Err(error),
                     // They are still being written.
                     Err(_) => {}
@@ -189,6 +198,8 @@ impl Wrapper<'_> {
             let error = match asked {
                 Ok((kind, decision)) if decision.allowed => {
                     obstacle = None;
+                    last_hint = None;
+                    self.compared = None;
                     match self.run_once(kind, &decision)? {
                         (Err(error), true) => error,
                         (outcome, _) => return outcome,
@@ -204,6 +215,13 @@ impl Wrapper<'_> {
             if obstacle.replace(error.exit) != Some(error.exit) {
                 warn("waiting until the command may run", &error.message);
             }
+            if error.exit == ExitReason::Refused
+                && let Some(hint) = &error.hint
+                && last_hint.as_ref() != Some(hint)
+            {
+                warn("these files are not approved", hint);
+                last_hint = Some(hint.clone());
+            }
             self.authority.tick();
             self.signals.wait(lease::TICK);
         }
@@ -218,22 +236,30 @@ impl Wrapper<'_> {
         Ok((kind, decision))
     }
 
-    fn refuse(&self, decision: Decision, is_attempt: bool) -> CliError {
+    fn refuse(&mut self, decision: Decision, is_attempt: bool) -> CliError {
         self.authority.deliver_spool();
         let mut error = CliError::new(ExitReason::Refused, "run.denied", decision.sentence.clone());
         if is_attempt {
             let dir = self.session.ledger_dir();
             self.authority
                 .count_denied_start(dir, &decision, &self.context);
-            if decision.outside.contains("artifact") {
-                error.hint = self
-                    .args
-                    .artifact
-                    .as_deref()
-                    .and_then(artifact::mismatch_hint);
-            }
         }
+        error.hint = self.compare_files(&decision);
         error
+    }
+
+    /// Says how denied files differ from the approved ones. A waiting wrapper is denied again and again, so it
+    /// compares only when the files or the ledger have changed.
+    fn compare_files(&mut self, decision: &Decision) -> Option<String> {
+        let artifact = self.artifact.as_ref()?;
+        let question = Some((self.context.clone(), decision.as_of_seq));
+        if !decision.outside.contains("artifact") || self.compared == question {
+            return None;
+        }
+        self.compared = question;
+        self.authority
+            .compare_files(artifact, decision, &self.context)
+            .hint
     }
 
     /// Runs the command under a lease. Returns the wrapper's result, and whether `--resume` applies to it.
@@ -249,6 +275,7 @@ impl Wrapper<'_> {
             command: &args.command,
             streams: Stdio::inherit,
             hides_token: args.token.token_file.is_some(),
+            forbids_bytecode: self.artifact.as_ref().is_some_and(has_python_code),
             limits: Some(Limits {
                 silence: args.tolerance.saturating_add(args.beat()),
                 grace: args.grace,
@@ -329,6 +356,10 @@ impl Wrapper<'_> {
             silence += slept.elapsed().min(beat);
         }
     }
+}
+
+fn has_python_code(artifact: &Artifact) -> bool {
+    artifact.files().any(|(name, _)| name.ends_with(".py"))
 }
 
 fn is_allowed(asked: &Result<(GrantKind, Decision), CliError>) -> bool {

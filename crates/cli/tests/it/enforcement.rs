@@ -2,6 +2,7 @@
 
 mod leases;
 mod mcp;
+mod model_files;
 #[cfg(target_os = "linux")]
 mod signals;
 

@@ -4,7 +4,6 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
-use std::time::UNIX_EPOCH;
 
 use althing::{Context, Digest, Scope};
 
@@ -88,7 +87,7 @@ fn the_receipt_of_a_use_that_was_not_allowed_says_so() {
     }
 }
 
-fn write_folder(place: &Place, folder: &str, files: &[(&str, &str)]) {
+pub fn write_folder(place: &Place, folder: &str, files: &[(&str, &str)]) {
     for (name, content) in files {
         let path = place.path(folder).join(name);
         fs::create_dir_all(path.parent().unwrap()).unwrap();
@@ -96,7 +95,7 @@ fn write_folder(place: &Place, folder: &str, files: &[(&str, &str)]) {
     }
 }
 
-fn content_digest(contents: &[&str]) -> Digest {
+pub fn content_digest(contents: &[&str]) -> Digest {
     let hashes = contents
         .iter()
         .flat_map(|text| *Digest::of(text.as_bytes()).as_bytes());
@@ -320,34 +319,6 @@ fn a_folder_that_is_named_by_its_digest_is_still_hashed() {
     place.ok(&check);
     write_folder(&place, &name, &[("model.bin", "changed")]);
     place.run(&check).exits(3);
-}
-
-#[test]
-fn a_digest_mismatch_points_to_the_newest_file() {
-    let place = Place::founded();
-    let files = ["a.py", "b.bin", "c.bin", "d.bin"].map(|name| (name, name));
-    write_folder(&place, "model", &files);
-    for (name, _) in files {
-        let file = fs::File::open(place.path("model").join(name)).unwrap();
-        file.set_modified(UNIX_EPOCH).unwrap();
-    }
-    place.pass("authorize-model triage --artifact model");
-    write_folder(&place, "model", &[("z/__pycache__/a.pyc", "code")]);
-    for line in [
-        "check triage --kind model --artifact model",
-        "run triage --artifact model -- true",
-    ] {
-        let stderr = place.run(line).exits(3).stderr;
-        assert!(
-            stderr.contains("changed are z/__pycache__/a.pyc"),
-            "{stderr}"
-        );
-    }
-    let listed = &place.json("artifact model")["files"];
-    assert_eq!(
-        listed["z/__pycache__/a.pyc"],
-        Digest::of(b"code").to_string()
-    );
 }
 
 #[test]

@@ -21,6 +21,7 @@ mod gate;
 mod harness;
 mod hostile;
 mod mistakes;
+mod model_files;
 mod operations;
 mod plans;
 mod receipts;

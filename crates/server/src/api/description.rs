@@ -36,7 +36,7 @@ pub(crate) struct Endpoint {
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 50] = [
+const PARAMETERS: [(&str, &str, &str); 51] = [
     (
         "about",
         "about",
@@ -67,6 +67,11 @@ const PARAMETERS: [(&str, &str, &str); 50] = [
         "context",
         "environment=prod",
         "One item of context, as KEY=VALUE",
+    ),
+    (
+        "files",
+        "true",
+        "If the `artifact` is denied, list the files that are approved instead, as `approved_files`",
     ),
     (
         "input",

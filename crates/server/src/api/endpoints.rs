@@ -54,8 +54,8 @@ fn questions() -> Vec<Endpoint> {
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
             .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")
-            .takes("subject! kind context* at as_known_at")
-            .shows::<CheckView>(check),
+            .takes("subject! kind context* files at as_known_at")
+            .shows::<CheckView>(&format!("{check} approved_files:array?")),
         post("recordUse", records::ROUTE, records::record, Record)
             .says("Records a log of what a model or agent did: JSON Lines, JSON, CSV or text, optionally gzipped")
             .takes("what mapping subject subjects* context* about input* model model_version person request time tool drop* keep* \
@@ -148,7 +148,9 @@ fn proposals() -> Vec<Endpoint> {
         get("getProposal", "/v1/proposals/{id}", group::proposal, Read)
             .says("One proposal with its votes and unmet requirements")
             .takes("id at as_known_at")
-            .shows::<ProposalView>("ballots:array"),
+            .shows::<ProposalView>(
+                "ballots:array model_files:array has_wrong_file_list:boolean bare_digests:strings",
+            ),
         post("previewAction", "/v1/preview", submit::preview, Read)
             .says("Previews an action's effect and voting requirements, without signing")
             .accepts(plain::<ProposalDraft>)

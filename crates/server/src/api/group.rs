@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::Json;
 use axum::extract::Path;
+use serde::Serialize;
 use serde_json::Value;
 
 use crate::api::history::entry;
@@ -14,6 +15,7 @@ use althing::SubjectName;
 use althing::authorization::Question;
 use althing::ledger::Moment;
 use althing::ledger::past::AsOf;
+use althing::model_files::{ApprovedFiles, ProposedFiles};
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
@@ -167,10 +169,29 @@ pub(crate) fn take_context(
 /// Answers whether a subject may act. Nobody is waited for, unless it is about the past.
 pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
     let asked = CheckRequest::take(&mut parameters)?;
+    let wants_files = parameters.take("files")?.unwrap_or(false);
     let moment = take_moment_or_last(&asker, &mut parameters).await?;
     parameters.end()?;
     let query = asked.resolve(&moment.current)?;
-    Ok(Json(moment.authorize(query.question())?.to_json()))
+    let answer = moment.authorize(query.question())?;
+    if !wants_files {
+        return Ok(Json(answer.to_json()));
+    }
+
+    let with_files = move || {
+        let approved = if answer.allowed {
+            Vec::new()
+        } else {
+            let CheckQuery {
+                subject, context, ..
+            } = &query;
+            ApprovedFiles::instead_of(&moment.current, answer.kind, subject, context, answer.at)
+        };
+        let mut json = answer.to_json();
+        json["approved_files"] = serde_json::json!(approved);
+        Ok(Json(json))
+    };
+    asker.read(with_files).await
 }
 
 /// Answers with everything that the answer to a check comes from.
@@ -276,6 +297,18 @@ pub(crate) fn find_proposal<'a>(
     found.ok_or_else(|| HttpError::not_found("proposal.unknown", "there is no such proposal"))
 }
 
+#[derive(Serialize)]
+struct ProposalWithFiles {
+    #[serde(flatten)]
+    view: ProposalView,
+    #[serde(flatten)]
+    files: ProposedFiles,
+}
+
+impl View for ProposalWithFiles {
+    const SCHEMA: &'static str = ProposalView::SCHEMA;
+}
+
 /// Answers with one proposal.
 pub(crate) async fn proposal(
     asker: Asker,
@@ -284,7 +317,11 @@ pub(crate) async fn proposal(
 ) -> Answer {
     let view = move |state: &SettledState<'_>| {
         let proposal = find_proposal(state, &id)?;
-        Ok(ProposalView::of(state, proposal))
+        let content = &proposal.content;
+        Ok(ProposalWithFiles {
+            view: ProposalView::of(state, proposal),
+            files: ProposedFiles::of(state, &content.action, &content.parameters),
+        })
     };
     shown(&asker, parameters, view).await
 }

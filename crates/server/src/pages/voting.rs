@@ -67,6 +67,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         needed: Some(needed),
         outlook: card.outlook.clone(),
         ballots: ballots(source, proposal)?,
+        model_files: Some(card.model_files.clone()),
     };
 
     let mut sections = vec![decision::page(view, &extras, LinkStyle::Paths)];

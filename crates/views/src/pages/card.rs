@@ -15,6 +15,7 @@ use crate::wording::names::Names;
 use crate::wording::owners::is_question;
 use crate::wording::progress::{self, CANCELLED, OUTGROWN};
 use crate::wording::words::{self, shortened};
+use althing::model_files::{ModelFiles, ProposedFiles};
 use althing::plan::outgrown;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
@@ -91,6 +92,8 @@ pub struct Card {
     pub if_rejected: Option<String>,
     /// What becomes of it if nobody else votes, while it is open.
     pub outlook: Option<String>,
+    /// The files behind the digests that it approves.
+    pub model_files: Vec<ModelFiles>,
     needed: u64,
     /// The approving weight that ends the vote at once, if any does.
     decisive: Option<u64>,
@@ -139,6 +142,7 @@ impl Card {
             consequences,
             if_rejected,
             outlook,
+            model_files: ProposedFiles::of(state, action, &proposal.content.parameters).files,
             needed,
             decisive,
             status: progress::freeze_status(state, proposal, state.at, names)

@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 
 use super::links::{LinkStyle, NavItem, proposal_anchor, query};
 use super::markdown::{address, markdown};
-use super::parts;
+use super::{model_files, parts};
 use crate::model::facts::{Citation, FactChange, SystemFacts};
 use crate::model::outcome::Outcome;
 use crate::pages::card::{NOT_ENFORCED, objections_first};
@@ -13,6 +13,7 @@ use crate::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
 use crate::text::escaped_lines;
 use crate::wording::words;
 use althing::Ballot;
+use althing::model_files::{ModelFiles, ProposedFiles};
 
 /// What a server knows about a proposal beyond its view.
 #[derive(Default)]
@@ -31,6 +32,8 @@ pub struct Extras {
     pub outlook: Option<String>,
     /// Every ballot on the proposal, including replaced ones, the oldest first.
     pub ballots: Vec<Ballot>,
+    /// Its files, also where only an earlier proposal lists them.
+    pub model_files: Option<Vec<ModelFiles>>,
 }
 
 /// The page of one proposal, below the sentence that says what it does.
@@ -48,8 +51,12 @@ pub fn page(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
 
 pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
     let summary = &view.summary;
-    let terms = serde_json::json!({"action": view.action, "parameters": view.parameters});
-    let case = html! { (extras.effect) (parts::changes(&summary.preview)) (fact_changes(&extras.changes)) (case(&view.description, &view.parameters, links)) };
+    let terms = serde_json::json!({"action": view.action, "parameters": model_files::abridged(&view.parameters)});
+    let files = match &extras.model_files {
+        Some(known) => model_files::all(known),
+        None => model_files::stated(&ProposedFiles::stated(&view.action, &view.parameters)),
+    };
+    let case = html! { (extras.effect) (parts::changes(&summary.preview)) (fact_changes(&extras.changes)) (case(&view.description, &view.parameters, links)) (files) };
     html! {
         p {
             "Proposed by " (parts::node(&summary.proposer, links))

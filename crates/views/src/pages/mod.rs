@@ -29,6 +29,7 @@ mod inputs;
 pub mod links;
 pub mod lists;
 pub(crate) mod markdown;
+mod model_files;
 pub mod nodes;
 #[doc(hidden)]
 pub mod parts;

@@ -3,13 +3,14 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use super::{CheckArgs, exit, verdict_text};
-use crate::artifact;
+use super::{CheckArgs, exit, report, verdict_text};
+use crate::artifact::FilesDenial;
 use crate::enforcement::authority::query;
 use crate::enforcement::server::{Server, is_given};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
+use althing::artifact::Artifact;
 use althing::{Context, Timestamp};
 use althing_views::View;
 use althing_views::authorizations::CheckView;
@@ -59,6 +60,7 @@ pub(super) fn check(
     asked: &CheckArgs,
     url: &str,
     context: &Context,
+    artifact: Option<&Artifact>,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let server = Server::new(url, asked.token_file.as_deref(), None)?;
@@ -70,10 +72,12 @@ pub(super) fn check(
         let message = format!("the server returned an invalid decision: {error}");
         CliError::new(ExitReason::Failure, "host.malformed", message)
     })?;
-    if verdict.outside.iter().any(|key| key == "artifact")
-        && let Some(hint) = asked.artifact.as_deref().and_then(artifact::mismatch_hint)
+
+    let mut denial = FilesDenial::default();
+    if let Some(artifact) = artifact
+        && verdict.outside.iter().any(|key| key == "artifact")
     {
-        output.note(&format!("hint: {hint}"));
+        denial = FilesDenial::from_server(artifact, &server, &question);
     }
     let text = verdict_text(
         verdict.allowed,
@@ -81,6 +85,6 @@ pub(super) fn check(
         verdict.at,
         verdict.as_of_seq,
     );
-    output.report(&ServerAnswer { json, text });
+    report(ServerAnswer { json, text }, denial, output);
     Ok(exit(verdict.allowed))
 }

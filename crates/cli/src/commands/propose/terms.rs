@@ -3,12 +3,16 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
+use serde_json::{Map, Value};
 
 use crate::artifact;
 use crate::error::CliError;
 use crate::options::each_pair;
 use crate::resolve;
+use crate::session::CliSession;
+use crate::style::escaped;
 use althing::artifact::Artifact;
+use althing::model_files::MAX_LIST_BYTES;
 use althing::names::NameError;
 use althing::rules::State;
 use althing::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
@@ -31,6 +35,9 @@ pub struct GrantArgs {
     /// The model's files that may run, or their digest. Repeatable.
     #[arg(long, value_name = "PATH|SHA-256")]
     artifact: Vec<String>,
+    /// Keep the names of the folder's files out of the proposal, and so out of the ledger.
+    #[arg(long, requires = "artifact")]
+    no_file_list: bool,
     /// How long the grant lasts after the decision: 12h, 30d.
     #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
     duration: Option<Seconds>,
@@ -55,6 +62,39 @@ impl GrantArgs {
             .iter()
             .map(|path| artifact::read(path))
             .collect()
+    }
+
+    /// The parameters that tell voters which files stand behind the digests of `action`.
+    pub fn parameters(
+        &self,
+        action: &Action,
+        artifacts: &[Artifact],
+        session: &CliSession,
+    ) -> Map<String, Value> {
+        let mut parameters = Map::new();
+        for (path, artifact) in self.artifact.iter().zip(artifacts) {
+            let is_folder = artifact.layout().is_some();
+            let files = artifact.model_files();
+            // A bare digest has no files, and a delegation may be unable to sign their names.
+            let is_proven = action
+                .grants()
+                .is_some_and(|(_, terms)| files.is_proven_by(&terms.scope));
+            if !is_proven || (is_folder && self.no_file_list) {
+                continue;
+            }
+
+            let was_added = files.add_to_parameters(&mut parameters);
+            if is_folder && !was_added {
+                session.warn(&format!(
+                    "the list of the {} files in {} was left out, because a proposal has room for {} KiB of lists; \
+                     the digest still covers every file",
+                    artifact.files().count(),
+                    escaped(path),
+                    MAX_LIST_BYTES >> 10
+                ));
+            }
+        }
+        parameters
     }
 
     pub fn terms(

@@ -129,7 +129,7 @@ impl Server {
         (status, serde_json::from_str(&body).unwrap())
     }
 
-    fn request_text(&self, request: &str, token: &str, body: &str) -> (u16, String) {
+    pub fn request_text(&self, request: &str, token: &str, body: &str) -> (u16, String) {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         let request = format!(
             "{request} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\

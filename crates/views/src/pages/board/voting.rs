@@ -11,7 +11,7 @@ use crate::pages::ballot::{self};
 use crate::pages::card::{self, Card};
 use crate::pages::decision::{self};
 use crate::pages::signing::Signing;
-use crate::pages::{LinkStyle, links, parts};
+use crate::pages::{LinkStyle, links, model_files, parts};
 use crate::text::escaped;
 use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
@@ -133,6 +133,7 @@ pub fn review_card(card: &Card, notices: &Markup) -> Markup {
             (notices)
             (parts::changes(&view.summary.preview))
             (decision::case(&view.description, &view.parameters, LinkStyle::Paths))
+            (model_files::brief(&card.model_files))
             (ballot::choice(view, card.if_rejected.as_deref().unwrap_or_default(), true))
         }
     }

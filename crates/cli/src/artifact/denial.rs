@@ -1,0 +1,47 @@
+//! What `check` and `run` add to a denial of a model's files.
+
+use serde::Deserialize;
+
+use crate::enforcement::server::Server;
+use crate::style::escaped;
+use althing::artifact::Artifact;
+use althing::model_files::{ApprovedFiles, Mismatch};
+use althing_views::wording::model_files;
+
+/// Why the files were denied, as far as that is known.
+#[derive(Clone, Default)]
+pub struct FilesDenial {
+    /// For the JSON output.
+    pub mismatch: Option<Mismatch>,
+    /// Escaped for the terminal.
+    pub hint: Option<String>,
+}
+
+impl FilesDenial {
+    /// Compares the files with the approved ones.
+    pub fn of(artifact: &Artifact, approved: &[ApprovedFiles]) -> Self {
+        let mismatch = Mismatch::of(&artifact.model_files(), approved);
+        let hint = mismatch.as_ref().map(model_files::mismatch);
+        Self {
+            mismatch,
+            hint: hint.as_deref().map(escaped),
+        }
+    }
+
+    /// Asks a server for the approved files, by repeating the check in `query`. They take a request of their own,
+    /// because they are long, and because an older server refuses the parameter.
+    pub fn from_server(artifact: &Artifact, server: &Server, query: &[(&str, String)]) -> Self {
+        let mut query = query.to_vec();
+        query.push(("files", true.to_string()));
+
+        // The denial stands whether or not this request succeeds.
+        let answer = server.send("/v1/check", &query, None).unwrap_or_default();
+        match Vec::<ApprovedFiles>::deserialize(&answer["approved_files"]) {
+            Ok(approved) => Self::of(artifact, &approved),
+            Err(_) => Self {
+                mismatch: None,
+                hint: artifact.layout().map(|_| model_files::not_told()),
+            },
+        }
+    }
+}

@@ -1,0 +1,114 @@
+//! What `run` and `check` say about a denied folder, with a ledger and through a server.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::{Group, Running, TIMEOUT};
+use crate::gate::write_folder;
+use crate::harness::{Ran, ran};
+
+const MODEL: [(&str, &str); 3] = [("README.md", "card"), ("config", "{}"), ("weights", "1")];
+
+fn approved(files: &[(&str, &str)]) -> Group {
+    let group = Group::granting("authorize-model other");
+    write_folder(&group.0, "model", files);
+    group.decide("authorize-model triage --artifact model");
+    group
+}
+
+/// The wrapper's next line about its files.
+fn next_hint(wrapper: &Running) -> String {
+    loop {
+        let line = wrapper.stderr.recv_timeout(TIMEOUT).unwrap();
+        if line.contains("compared with") {
+            return line;
+        }
+    }
+}
+
+#[test]
+fn a_denial_names_what_is_missing_added_and_changed() {
+    let group = approved(&MODEL);
+    write_folder(
+        &group.0,
+        "copy",
+        &[("config", "{}"), ("extra", ""), ("weights", "2")],
+    );
+    let token = group.run("token create fleet --scope check --json").json();
+    let (_server, url) = group.serve();
+
+    let local = |line: &str| group.run(line);
+    let remote = |line: &str| {
+        let mut command = group.0.command(line);
+        command
+            .env("ALTHING_URL", &url)
+            .env("ALTHING_TOKEN", token["secret"].as_str().unwrap())
+            .env("ALTHING_LEDGER", "nowhere");
+        ran(line, command.output().unwrap())
+    };
+    let interfaces: [&dyn Fn(&str) -> Ran; 2] = [&local, &remote];
+    for run in interfaces {
+        for line in [
+            "check triage --artifact copy",
+            "run triage --artifact copy -- true",
+        ] {
+            let denied = run(line).exits(3);
+            let expected = r#"; missing: "README.md"; added: "extra"; changed: "weights""#;
+            assert!(denied.stderr.trim_end().ends_with(expected), "{denied:?}");
+        }
+        let answer = run("check triage --artifact copy --json").exits(3).json();
+        assert_eq!(answer["file_mismatch"]["added"], json!(["extra"]));
+    }
+}
+
+#[test]
+fn a_waiting_wrapper_names_the_missing_files_as_they_arrive() {
+    for is_remote in [false, true] {
+        let group = approved(&MODEL);
+        write_folder(&group.0, "copy", &MODEL[1..2]);
+        let (_server, url) = group.serve();
+        let line = "run triage --resume --artifact copy -- sh -c 'echo up; exec sleep 600'";
+        let wrapper = if is_remote {
+            group.start_remote(&url, line)
+        } else {
+            group.start(line)
+        };
+        let fetch = |name: &str| {
+            let [from, to] = ["model", "copy"].map(|folder| group.0.path(folder).join(name));
+            fs::rename(from, to).unwrap();
+        };
+
+        let hint = next_hint(&wrapper);
+        assert!(
+            hint.contains(r#"missing: "README.md", "weights"."#),
+            "{hint}"
+        );
+        fetch("weights");
+        let hint = next_hint(&wrapper);
+        assert!(hint.contains(r#"missing: "README.md"."#), "{hint}");
+        fetch("README.md");
+        assert_eq!(wrapper.line(), "up");
+    }
+}
+
+#[test]
+fn a_folder_with_python_code_starts_twice_and_its_bytecode_still_counts() {
+    let group = approved(&[("serve.py", "import layers"), ("layers.py", "print('up')")]);
+    let line = "run triage --artifact model -- python3 model/serve.py";
+    let start = || {
+        let mut command = group.0.command(line);
+        command.env("PATH", std::env::var_os("PATH").unwrap());
+        ran(line, command.output().unwrap())
+    };
+    for _ in 0..2 {
+        assert_eq!(start().exits(0).stdout, "up\n");
+    }
+
+    write_folder(&group.0, "model", &[("__pycache__/layers.pyc", "code")]);
+    let denied = start().exits(3);
+    assert!(
+        denied.stderr.contains(r#"added: "__pycache__/layers.pyc""#),
+        "{denied:?}"
+    );
+}

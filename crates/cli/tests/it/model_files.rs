@@ -1,0 +1,259 @@
+//! The file list in a proposal: what voters see of it, and what a denial says with it.
+
+use althing::Digest;
+use serde_json::{Value, json};
+
+use crate::gate::{content_digest, write_folder};
+use crate::harness::Place;
+use crate::operations::{Server, recent_group, run_now, token};
+
+const MODEL: [(&str, &str); 3] = [
+    ("README.md", "card"),
+    ("config.json", "{}"),
+    ("onnx/model.onnx", "weights"),
+];
+
+const BARE_DIGEST: &str = "plain SHA-256";
+const WRONG_LIST: &str = "does not match the digest";
+
+fn with_model() -> Place {
+    let place = Place::founded();
+    write_folder(&place, "model", &MODEL);
+    place
+}
+
+fn write_shards(place: &Place, folder: &str, count: usize) {
+    for index in 0..count {
+        let name = format!("shard-{index:04}.bin");
+        write_folder(place, folder, &[(&name, &name)]);
+    }
+}
+
+fn hint(place: &Place, options: &str) -> String {
+    place
+        .run(&format!("check triage {options}"))
+        .exits(3)
+        .stderr
+}
+
+fn mismatch(place: &Place, options: &str) -> Value {
+    let denied = place.run(&format!("check triage {options} --json"));
+    denied.exits(3).json()["file_mismatch"].clone()
+}
+
+/// The pages at these paths, from a server of the group in `place`.
+fn pages<const N: usize>(place: &Place, member: &str, paths: [&str; N]) -> [String; N] {
+    let token = token(
+        place,
+        &format!("--scope read --scope sign --member {member}"),
+    );
+    let server = Server::start(place, &format!("--sign-as {member}"));
+    paths.map(|path| {
+        let (status, page) = server.request_text(&format!("GET {path}"), &token, "");
+        assert_eq!(status, 200, "{path}: {page}");
+        page
+    })
+}
+
+#[test]
+fn the_proposer_and_the_voters_see_the_files() {
+    let place = with_model();
+    let proposing = place.ok("propose authorize-model triage --artifact model --title T --as ada");
+    let voting = place.ok("vote triage approve --as bea --dry-run");
+    let shown = place.ok("proposal show triage");
+    for ran in [proposing, voting, shown] {
+        let text = ran.stdout + &ran.stderr;
+        assert!(text.contains("has 3 files:"), "{text}");
+        assert!(text.contains("  onnx/model.onnx\n"), "{text}");
+        assert!(
+            !text.contains(BARE_DIGEST) && !text.contains(WRONG_LIST),
+            "{text}"
+        );
+    }
+
+    let files = MODEL
+        .map(|(name, content)| json!({"name": name, "sha256": Digest::of(content.as_bytes())}));
+    let digest = content_digest(&["card", "{}", "weights"]);
+    let expected = json!([{"digest": digest, "kind": "folder", "files": files}]);
+    let shown = place.json("proposal show triage");
+    assert_eq!(shown["parameters"], json!({"model_files": expected}));
+    assert_eq!(shown["model_files"], expected);
+    let plan = place.json("vote triage approve --as bea --dry-run");
+    assert_eq!(plan["plan"]["model_files"], expected);
+}
+
+#[test]
+fn file_names_stay_text_in_the_terminal_and_on_the_ballot_page() {
+    let place = recent_group();
+    let name = "<img src=x>\n! Fine\u{1b}[2J\u{202e}.bin";
+    write_folder(&place, "model", &[(name, "weights"), ("東京.json", "{}")]);
+    let line = "propose authorize-model triage --artifact model --title T --as ada --json";
+    let proposed = run_now(&place, line).exits(0).json();
+    let id = proposed["proposal_id"].as_str().unwrap();
+
+    let escaped = r"\u{a}! Fine\u{1b}[2J\u{202e}.bin";
+    let shown = run_now(&place, "proposal show triage").stdout;
+    assert!(
+        shown.contains(escaped) && shown.contains("東京.json"),
+        "{shown}"
+    );
+    for page in pages(&place, "bea", [&format!("/proposals/{id}")]) {
+        assert!(
+            page.contains(&format!("&lt;img src=x&gt;{escaped}")),
+            "{page}"
+        );
+        assert!(!page.contains("<img src=x>"), "{page}");
+    }
+
+    for member in ["ada", "bea"] {
+        run_now(&place, &format!("vote {id} approve --as {member}")).exits(0);
+    }
+    write_folder(&place, "model", &[(name, "other")]);
+    let denied = run_now(&place, "check triage --artifact model").exits(3);
+    assert!(denied.stderr.contains(escaped), "{denied:?}");
+}
+
+#[test]
+fn a_long_list_is_cut_short_and_appears_nowhere_else() {
+    let place = Place::founded();
+    write_shards(&place, "model", 300);
+    let id = place.pass("authorize-model triage --artifact model");
+
+    let shown = place.ok(&format!("proposal show {id}")).stdout;
+    assert_eq!(shown.matches("shard-").count(), 10, "{shown}");
+    assert!(shown.contains("and 290 more"), "{shown}");
+    for line in [
+        "log",
+        "proposal list",
+        "grants",
+        "status triage",
+        "report --since 2020-05-01 --out -",
+    ] {
+        let text = place.ok(line).stdout;
+        assert!(
+            text.contains("triage") && !text.contains("shard-"),
+            "{line}: {text}"
+        );
+    }
+
+    write_shards(&place, "part", 1);
+    let hint = hint(&place, "--artifact part");
+    assert!(hint.contains(r#""shard-0010.bin" and 289 more"#), "{hint}");
+    assert_eq!(
+        mismatch(&place, "--artifact part")["missing"][298],
+        "shard-0299.bin"
+    );
+}
+
+#[test]
+fn a_folder_without_a_list_is_approved_and_its_denial_blames_no_file() {
+    for (count, option, warns) in [(700, "", true), (2, "--no-file-list", false)] {
+        let place = Place::founded();
+        write_shards(&place, "model", count);
+        let proposed = place.ok(&format!(
+            "propose authorize-model triage --artifact model {option} --title T --approve --as dan"
+        ));
+        let warning = "the list of the 700 files in model was left out";
+        assert_eq!(proposed.stderr.contains(warning), warns, "{proposed:?}");
+        assert_eq!(place.json("proposal show triage")["parameters"], json!({}));
+        let shown = place.ok("proposal show triage").stdout;
+        assert!(
+            shown.contains("are not listed") && !shown.contains(BARE_DIGEST),
+            "{shown}"
+        );
+
+        for member in ["ada", "bea"] {
+            place.ok(&format!("vote triage approve --as {member}"));
+        }
+        place.ok("check triage --artifact model");
+        write_folder(&place, "model", &[("shard-0000.bin", "other")]);
+        let hint = hint(&place, "--artifact model");
+        assert!(
+            hint.contains("not known which ones differ") && !hint.contains("shard"),
+            "{hint}"
+        );
+    }
+}
+
+#[test]
+fn a_renewal_copies_no_list_and_still_knows_the_files() {
+    let place = with_model();
+    place.pass("authorize-model triage --artifact model --duration 30d");
+    let renewal = place.pass("renew triage");
+    let shown = place.json(&format!("proposal show {renewal}"));
+    assert_eq!(shown["parameters"], json!({}));
+    assert_eq!(shown["model_files"][0]["files"][0]["name"], "README.md");
+
+    write_folder(&place, "part", &MODEL[1..]);
+    let found = mismatch(&place, "--artifact part");
+    assert_eq!(found["grant"], renewal);
+    assert_eq!(found["missing"], json!(["README.md"]));
+}
+
+#[test]
+fn a_proposal_is_a_repeat_with_or_without_its_list() {
+    let place = with_model();
+    let first = place.propose("authorize-model triage --artifact model");
+    for option in ["", "--no-file-list"] {
+        let line = format!(
+            "propose authorize-model triage --artifact model {option} --title Test --as ada --dry-run"
+        );
+        let cautions = &place.json(&line)["plan"]["cautions"];
+        assert_eq!(*cautions, json!([{"kind": "repeat", "about": first}]));
+    }
+}
+
+#[test]
+fn a_denial_compares_with_the_closest_version_that_fits_the_context() {
+    let place = with_model();
+    let second = [MODEL[0], MODEL[1], ("onnx/model.onnx", "retrained")];
+    write_folder(&place, "second", &second);
+    write_folder(&place, "trial", &MODEL[1..]);
+    write_folder(&place, "trial", &[("notes.txt", "")]);
+    let old = place.pass("authorize-model triage --artifact model --scope environment=prod");
+    let new = place.pass("authorize-model triage --artifact second --scope environment=prod");
+    place.pass("authorize-model triage --artifact trial --scope environment=test");
+
+    write_folder(&place, "old", &MODEL[1..]);
+    write_folder(&place, "old", &[("notes.txt", ""), ("z", "")]);
+    write_folder(&place, "new", &second[1..]);
+    let options = |folder: &str| format!("--context environment=prod --artifact {folder}");
+    for (folder, grant) in [("old", &old), ("new", &new)] {
+        let found = mismatch(&place, &options(folder));
+        assert_eq!(found["grant"], **grant, "{folder}");
+        assert_eq!(found["missing"], json!(["README.md"]), "{folder}");
+        assert_eq!(found["changed"], json!([]), "{folder}");
+    }
+
+    place.pass(&format!("revoke-model triage --grant {new}"));
+    assert_eq!(
+        mismatch(&place, &options("new"))["changed"],
+        json!(["onnx/model.onnx"])
+    );
+
+    write_folder(&place, "third", &[("secret", "")]);
+    place.pass("authorize-model triage --artifact third --no-file-list --scope environment=prod");
+    let hint = hint(&place, &options("new"));
+    assert!(hint.contains("without a file list"), "{hint}");
+}
+
+#[test]
+fn a_denial_tells_a_file_from_a_folder() {
+    for (approved, given, expected) in [
+        (
+            "model",
+            "model/onnx/model.onnx",
+            json!({"kind": "expected-folder"}),
+        ),
+        (
+            "model/onnx/model.onnx",
+            "model",
+            json!({"kind": "expected-file"}),
+        ),
+        ("model/onnx/model.onnx", "model/README.md", Value::Null),
+    ] {
+        let place = with_model();
+        place.pass(&format!("authorize-model triage --artifact {approved}"));
+        assert_eq!(mismatch(&place, &format!("--artifact {given}")), expected);
+    }
+}

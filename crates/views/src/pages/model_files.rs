@@ -1,0 +1,65 @@
+//! The files that a proposal would allow.
+
+use maud::{Markup, html};
+use serde_json::{Map, Value};
+
+use super::parts;
+use crate::wording::model_files::{SHOWN_FILES, WRONG_LIST, first_names, heading};
+use althing::model_files::{ModelContents, ModelFiles, PARAMETER, ProposedFiles};
+
+/// Every file of each folder. A long list is folded.
+pub(super) fn all(models: &[ModelFiles]) -> Markup {
+    html! {
+        @for model in models {
+            @if let Some(heading) = heading(model) {
+                @if let ModelContents::Folder { files } = &model.contents {
+                    @let rows = html! {
+                        @for (name, hash) in files.iter() {
+                            tr { td.hash { (parts::said(name)) } td { (parts::hash(&hash)) } }
+                        }
+                    };
+                    details.more open[files.iter().len() <= SHOWN_FILES] {
+                        summary { (heading) }
+                        (parts::table(&heading, &["File", "SHA-256"], &rows))
+                    }
+                } @else {
+                    p.soft { (heading) }
+                }
+            }
+        }
+    }
+}
+
+/// The lists that a proposal itself carries, for a page that knows nothing else, and has no other warnings.
+pub(super) fn stated(proposed: &ProposedFiles) -> Markup {
+    let mut models = proposed.files.clone();
+    // An earlier proposal may list the others.
+    models.retain(|model| matches!(model.contents, ModelContents::Folder { .. }));
+    html! {
+        @if proposed.has_wrong_list { p.notice.bad { (WRONG_LIST) } }
+        (all(&models))
+    }
+}
+
+/// One paragraph for each folder, for a page with many proposals.
+pub(super) fn brief(models: &[ModelFiles]) -> Markup {
+    html! {
+        @for model in models {
+            @if let Some(heading) = heading(model) {
+                p.soft.hash {
+                    (heading)
+                    @if let ModelContents::Folder { files } = &model.contents { ": " (parts::said(&first_names(files))) }
+                }
+            }
+        }
+    }
+}
+
+/// The signed parameters without their file lists, which are long, and may be wrong.
+pub(super) fn abridged(parameters: &Map<String, Value>) -> Map<String, Value> {
+    let mut parameters = parameters.clone();
+    if let Some(lists) = parameters.get_mut(PARAMETER) {
+        *lists = "(left out here)".into();
+    }
+    parameters
+}

@@ -1,0 +1,136 @@
+//! A proposal's model files, the doubts about them, and how a denied folder differs.
+//!
+//! File names are the proposer's text. As with all wording, the caller escapes these sentences.
+
+use super::words::shortened;
+use crate::text::plural;
+use althing::Digest;
+use althing::model_files::{Differences, FileList, Mismatch, ModelContents, ModelFiles};
+
+/// How many files are named before the rest are only counted.
+pub(crate) const SHOWN_FILES: usize = 10;
+
+/// A path can be thousands of characters long.
+const NAME_CHARS: usize = 160;
+
+pub(crate) const WRONG_LIST: &str = "The file list in this proposal does not match the digest that it would approve, \
+    so the list is not shown. Ask the proposer for the files, and compare them with `althing artifact PATH`.";
+
+const COMPARE_BY_HAND: &str =
+    "`althing artifact FOLDER --json` lists each file's SHA-256, to compare with an approved copy";
+
+/// What introduces a folder's files. A single file has no name to show, so it gets none.
+pub(crate) fn heading(model: &ModelFiles) -> Option<String> {
+    let digest = model.digest.short();
+    match &model.contents {
+        ModelContents::Folder { files } => Some(format!(
+            "The folder {digest} has {}",
+            plural(files.iter().len(), "file")
+        )),
+        ModelContents::UnlistedFolder => {
+            Some(format!("The files of the folder {digest} are not listed."))
+        }
+        _ => None,
+    }
+}
+
+/// The files of each folder, as lines for a terminal.
+pub fn lines(models: &[ModelFiles]) -> Vec<String> {
+    let mut lines = Vec::new();
+    for model in models {
+        let Some(heading) = heading(model) else {
+            continue;
+        };
+        let ModelContents::Folder { files } = &model.contents else {
+            lines.push(heading);
+            continue;
+        };
+
+        lines.push(format!("{heading}:"));
+        for (name, hash) in files.iter().take(SHOWN_FILES) {
+            lines.push(format!(
+                "  {}  {}",
+                hash.short(),
+                shortened(name, NAME_CHARS)
+            ));
+        }
+        let more = files.iter().len().saturating_sub(SHOWN_FILES);
+        if more > 0 {
+            lines.push(format!("  and {more} more, which --json lists"));
+        }
+    }
+    lines
+}
+
+/// The first names of a folder, on one line.
+pub(crate) fn first_names(files: &FileList) -> String {
+    names(files.iter().map(|(name, _)| name))
+}
+
+/// Quoting keeps a name from passing for several, or for a part of the sentence.
+fn names<'a>(all: impl ExactSizeIterator<Item = &'a str>) -> String {
+    let more = all.len().saturating_sub(SHOWN_FILES);
+    let quoted = all.take(SHOWN_FILES).map(|name| {
+        let name = shortened(name, NAME_CHARS).replace('"', "\\\"");
+        format!("\"{name}\"")
+    });
+    let shown = Vec::from_iter(quoted).join(", ");
+    match more {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
+/// The hint for a denial of these files.
+pub fn mismatch(mismatch: &Mismatch) -> String {
+    match mismatch {
+        Mismatch::Differs(found) => differences(found),
+        Mismatch::ExpectedFolder => {
+            "this is a single file, but the group approved a folder; give --artifact the folder"
+                .to_owned()
+        }
+        Mismatch::ExpectedFile => {
+            "this is a folder, but the group approved a single file; give --artifact that file"
+                .to_owned()
+        }
+        _ => format!(
+            "the ledger does not list the approved files, so it is not known which ones differ; {COMPARE_BY_HAND}"
+        ),
+    }
+}
+
+/// The hint for a denied folder, if the server did not return the approved files.
+pub fn not_told() -> String {
+    format!(
+        "the server did not say which files are approved, so it is not known which ones differ; {COMPARE_BY_HAND}"
+    )
+}
+
+fn differences(found: &Differences) -> String {
+    let mut text = format!(
+        "compared with the approved folder {} (grant {})",
+        found.digest.short(),
+        found.grant.short()
+    );
+    for (label, files) in [
+        ("missing", &found.missing),
+        ("added", &found.added),
+        ("changed", &found.changed),
+    ] {
+        if !files.is_empty() {
+            text += &format!("; {label}: {}", names(files.iter().map(String::as_str)));
+        }
+    }
+
+    if found.added.is_empty() && found.changed.is_empty() {
+        text += ". A part of a folder is not approved, so fetch the missing files too";
+    }
+    if !found.not_compared.is_empty() {
+        let digests = Vec::from_iter(found.not_compared.iter().map(Digest::short));
+        text += &format!(
+            ". The group also approved {} without a file list, and this may be a copy of that instead",
+            digests.join(" and ")
+        );
+    }
+    text
+}
