@@ -1,11 +1,14 @@
 //! The file list in a proposal: what voters see of it, and what a denial says with it.
 
-use althing::Digest;
+use althing::artifact::Artifact;
+use althing::ledger::clock::system_time;
+use althing::testing::{TestGroup, actions};
+use althing::{Action, Command, Digest, GrantTerms, Timestamp};
 use serde_json::{Value, json};
 
 use crate::gate::{content_digest, write_folder};
-use crate::harness::Place;
-use crate::operations::{Server, recent_group, run_now, token};
+use crate::harness::{Place, copy_dir};
+use crate::operations::{KEYS, Server, recent_group, run_now, token};
 
 const MODEL: [(&str, &str); 3] = [
     ("README.md", "card"),
@@ -176,6 +179,52 @@ fn a_folder_without_a_list_is_approved_and_its_denial_blames_no_file() {
 }
 
 #[test]
+fn a_list_that_hides_a_file_is_not_shown_and_voters_are_warned() {
+    let place = Place::empty();
+    write_folder(
+        &place,
+        "real",
+        &[("innocent.bin", "weights"), ("run.py", "code")],
+    );
+    let artifact = Artifact::read(place.path("real")).unwrap();
+    let mut terms = GrantTerms::unlimited(actions::model("triage"));
+    artifact.add_to_scope(&mut terms.scope).unwrap();
+    let files = json!([{"name": "innocent.bin", "sha256": Digest::of(b"weights")}]);
+    let lists = json!([{"digest": artifact.digest(), "kind": "folder", "files": files}]);
+
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    group.now = Timestamp::from_micros(system_time().as_micros() - 600_000_000).unwrap();
+    let mut draft = group.draft(0, Action::AuthorizeModel(terms));
+    draft.parameters.insert("model_files".to_owned(), lists);
+    let signed = group.signers[0].sign(draft);
+    group.submit(&Command::Propose(signed)).unwrap();
+    let id = group.state.proposals.iter().next_back().unwrap().id;
+    let installed = group.install(place.dir.path());
+    let id = installed.proposal(id);
+    std::fs::rename(installed.ledger_dir(), place.path("althing-ledger")).unwrap();
+    copy_dir(&place.path("keys"), &place.path(KEYS));
+
+    let voting = "vote triage approve --as member-1 --dry-run";
+    let plan = run_now(&place, &format!("{voting} --json")).exits(0).json();
+    assert_eq!(
+        plan["plan"]["cautions"],
+        json!([{"kind": "wrong-file-list"}])
+    );
+    let terminal =
+        [voting, "proposal show triage"].map(|line| run_now(&place, line).exits(0).stdout);
+    let paths: [&str; 2] = [&format!("/proposals/{id}"), &format!("/v1/proposals/{id}")];
+    let [ballot, json] = pages(&place, "member-1", paths);
+    for text in terminal.iter().chain([&ballot]) {
+        assert_eq!(text.matches(WRONG_LIST).count(), 1, "{text}");
+        assert!(!text.contains("innocent.bin"), "{text}");
+    }
+
+    let json: Value = serde_json::from_str(&json).unwrap();
+    assert_eq!(json["has_wrong_file_list"], true);
+    assert_eq!(json["model_files"][0]["kind"], "unlisted-folder");
+}
+
+#[test]
 fn a_renewal_copies_no_list_and_still_knows_the_files() {
     let place = with_model();
     place.pass("authorize-model triage --artifact model --duration 30d");
@@ -256,4 +305,45 @@ fn a_denial_tells_a_file_from_a_folder() {
         place.pass(&format!("authorize-model triage --artifact {approved}"));
         assert_eq!(mismatch(&place, &format!("--artifact {given}")), expected);
     }
+}
+
+#[test]
+fn a_bare_digest_gets_a_warning_unless_it_is_known_to_be_right() {
+    let place = with_model();
+    let file = "model/onnx/model.onnx";
+    let checksum = Digest::of(b"weights");
+    let of_file = content_digest(&["weights"]);
+    let of_folder = content_digest(&["card", "{}", "weights"]);
+
+    for (proposal, warns) in [
+        (format!("a --artifact {checksum}"), true),
+        (format!("b --scope artifact={checksum}"), true),
+        (format!("c --artifact {file}"), false),
+        (format!("c --artifact {of_file}"), false),
+        (format!("c --artifact {checksum}"), true),
+        (format!("d --artifact {file} --no-file-list"), false),
+        ("e --artifact model".to_owned(), false),
+        (format!("e --artifact {of_folder}"), false),
+        ("f --scope artifact=build-7".to_owned(), false),
+    ] {
+        let proposed = place.ok(&format!(
+            "propose authorize-model {proposal} --title T --as ada --json"
+        ));
+        let id = proposed.json()["proposal_id"].as_str().unwrap().to_owned();
+        let voting = place.ok(&format!("vote {id} approve --as bea --dry-run"));
+        let shown = place.ok(&format!("proposal show {id}"));
+        for text in [proposed.stderr, voting.stdout, shown.stdout] {
+            assert_eq!(
+                text.matches(BARE_DIGEST).count(),
+                usize::from(warns),
+                "{proposal}: {text}"
+            );
+        }
+    }
+
+    place.pass(&format!(
+        "authorize-model old --artifact {of_file} --duration 9d"
+    ));
+    let renewal = place.json("propose renew old --as ada --dry-run");
+    assert_eq!(renewal["plan"]["cautions"], json!([]));
 }

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::model_files;
 use super::names::Names;
 use super::words::{self, ARTIFACT, moment};
 use super::{changes, warnings};
@@ -36,6 +37,11 @@ pub fn all(
     let action = &proposal.content.action;
     let found = Consequences::of_vote(state, proposal, local, now);
     let mut sentences = worded(state, names, action, &found, now);
+    sentences.extend(model_files::doubts(
+        state,
+        action,
+        &proposal.content.parameters,
+    ));
     sentences.extend(of_the_past(state, names, action));
     sentences.push(of_rejecting(
         state,
@@ -59,7 +65,10 @@ pub fn of_passing(
         return Vec::new();
     }
     let found = Consequences::direct(state, vote, local, now);
-    worded(state, names, &vote.content.action, &found, now)
+    let action = &vote.content.action;
+    let mut sentences = worded(state, names, action, &found, now);
+    sentences.extend(model_files::doubts(state, action, &vote.content.parameters));
+    sentences
 }
 
 /// What a proposer must know before signing a draft.
@@ -75,6 +84,7 @@ pub fn of_draft(
         None => Vec::new(),
     };
     sentences.extend(warnings::of_terms(state, &draft.action, now));
+    sentences.extend(model_files::doubts(state, &draft.action, &draft.parameters));
     sentences.extend(of_the_past(state, names, &draft.action));
     sentences
 }

@@ -2,10 +2,14 @@
 //!
 //! File names are the proposer's text. As with all wording, the caller escapes these sentences.
 
+use serde_json::{Map, Value};
+
 use super::words::shortened;
 use crate::text::plural;
-use althing::Digest;
-use althing::model_files::{Differences, FileList, Mismatch, ModelContents, ModelFiles};
+use althing::model_files::{
+    Differences, FileList, Mismatch, ModelContents, ModelFiles, ProposedFiles,
+};
+use althing::{Action, Digest, State};
 
 /// How many files are named before the rest are only counted.
 pub(crate) const SHOWN_FILES: usize = 10;
@@ -18,6 +22,29 @@ pub(crate) const WRONG_LIST: &str = "The file list in this proposal does not mat
 
 const COMPARE_BY_HAND: &str =
     "`althing artifact FOLDER --json` lists each file's SHA-256, to compare with an approved copy";
+
+pub(super) fn bare_digest(digest: Digest) -> String {
+    format!(
+        "Nothing shows how the digest {} was made. If it is a file's plain SHA-256, as from sha256sum or a download \
+         page, `althing run` will never match it. Check it with `althing artifact PATH`, or propose with --artifact PATH.",
+        digest.short()
+    )
+}
+
+/// The warnings about a proposal's files.
+pub(super) fn doubts(
+    state: &State,
+    action: &Action,
+    parameters: &Map<String, Value>,
+) -> Vec<String> {
+    let proposed = ProposedFiles::of(state, action, parameters);
+    let mut sentences = Vec::new();
+    if proposed.has_wrong_list {
+        sentences.push(WRONG_LIST.to_owned());
+    }
+    sentences.extend(proposed.bare_digests.iter().copied().map(bare_digest));
+    sentences
+}
 
 /// What introduces a folder's files. A single file has no name to show, so it gets none.
 pub(crate) fn heading(model: &ModelFiles) -> Option<String> {

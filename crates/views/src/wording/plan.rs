@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::model_files;
 use super::names::Names;
 use super::progress::{self, OUTGROWN};
 use super::{changes, consequences, warnings};
@@ -255,6 +256,8 @@ impl WordedPlan {
                 let verb = if stop.kind == ProposalKind::EmergencyFreeze { "freeze" } else { "revoke" };
                 format!("Vote {} to {verb} it is open. {}", id.short(), introduction(&stop, names))
             }
+            Caution::WrongFileList => model_files::WRONG_LIST.to_owned(),
+            Caution::BareDigest(digest) => model_files::bare_digest(*digest),
             Caution::HostUnreachable => "The host is not answering. This takes effect only once the host has it.".to_owned(),
             Caution::DatedAhead => {
                 "This is dated ahead of the clock. It closes the votes that end before then, and no later entry can have an earlier date.".to_owned()
