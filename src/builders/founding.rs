@@ -163,15 +163,17 @@ impl FoundingBuilder {
         keys: impl IntoIterator<Item = &'k JournaledKey>,
     ) -> Result<Genesis, StatementFailure> {
         let statement = self.build()?;
-        let keys: Vec<_> = keys.into_iter().map(|signer| &signer.key).collect();
-        let (message, mut signatures) = (statement.message(), Vec::new());
+        let keys: Vec<_> = keys.into_iter().collect();
+        let mut signatures = Vec::new();
         for Founder {
             name, voting_key, ..
         } in &statement.content().founders
         {
-            let key = keys.iter().find(|key| key.public_key() == voting_key);
+            let key = keys
+                .iter()
+                .find(|signer| signer.key.public_key() == voting_key);
             let key = key.ok_or_else(|| invalid("keys", format_args!("{name} must sign too")))?;
-            signatures.push(key.sign_message(&message).map_err(SignError::from)?);
+            signatures.push(key.sign_founding(&statement)?);
         }
         let genesis = Genesis {
             signatures,

@@ -1,5 +1,7 @@
 //! The directory that holds a user's keys.
 
+mod signers;
+
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
 
@@ -11,7 +13,7 @@ use crate::values::key::{KeyAlgorithm, PublicKey};
 use super::export::{ExportError, PublicKeyExport};
 use super::pem::{self, PemError, PrivateKeyPem};
 use super::private_files::{self, NewFiles, PrivateFileError};
-use super::{JournalError, SigningJournal, SigningKey, SigningKeyError};
+use super::{JournalError, SigningJournal, SigningKey, SigningKeyError, signer};
 
 /// The ending of private key files.
 const SECRET_SUFFIX: &str = ".pem";
@@ -23,7 +25,8 @@ const MAX_NAME_BYTES: usize = 64;
 const MAX_SECRET_BYTES: usize = 16 * 1024;
 
 /// A private directory with two files for each key: `NAME.pem`, the private key (PKCS#8, optionally
-/// encrypted), and `NAME.pub.json`, the [public key export](PublicKeyExport) (KEY-4).
+/// encrypted), and `NAME.pub.json`, the [public key export](PublicKeyExport) (KEY-4). A key that
+/// [signs through a program](Self::import_with_signer) has `NAME.signer.json` instead of the private key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyStore {
     dir: PathBuf,
@@ -48,7 +51,7 @@ pub enum StoredSecret {
     Plain,
     /// In a file that needs a passphrase.
     Encrypted,
-    /// There is no file, or it holds no private key.
+    /// There is no file, or it holds no private key. A [signer program](KeyStore::signer_program) may have the key.
     Missing,
 }
 
@@ -98,10 +101,10 @@ pub enum KeyStoreError {
     /// The key can't be made, written or used.
     #[error("{0}")]
     Crypto(String),
-    /// The system refused to read or write.
+    /// The system refused to read or write, or a signer program failed.
     #[error("{}: {source}", path.display())]
     Io {
-        /// The file or directory.
+        /// The file, directory or program.
         path: PathBuf,
         /// The underlying error.
         source: io::Error,
@@ -123,7 +126,7 @@ impl KeyStoreError {
             Self::Malformed { .. } => "key.malformed",
             Self::Mismatch(_) => "key.mismatch",
             Self::Crypto(_) => "key.crypto",
-            Self::Io { source, .. } => files::code_or("key.io", source),
+            Self::Io { source, .. } => signer::code_or("key.io", source),
         }
     }
 }
@@ -223,7 +226,14 @@ impl KeyStore {
         check_name(name)?;
         let key = SigningKey::generate(algorithm)?;
         let machine_key = SigningKey::generate(KeyAlgorithm::MlDsa44)?;
-        self.store(name, &key, Some(&machine_key), passphrase)
+        let secret = encode(&key, passphrase)?;
+        self.store(
+            name,
+            key.public_key(),
+            Some(&machine_key),
+            SECRET_SUFFIX,
+            &secret,
+        )
     }
 
     /// Stores a key under a new name, encrypted if there is a passphrase.
@@ -240,7 +250,9 @@ impl KeyStore {
         key: &SigningKey,
         passphrase: Option<&str>,
     ) -> Result<PublicKeyExport, KeyStoreError> {
-        self.store(name, key, None, passphrase)
+        check_name(name)?;
+        let secret = encode(key, passphrase)?;
+        self.store(name, key.public_key(), None, SECRET_SUFFIX, &secret)
     }
 
     /// Reads a PEM private key for [`import`](Self::import), whatever the file's mode. OpenSSL's default forms are
@@ -254,34 +266,32 @@ impl KeyStore {
     ) -> Result<SigningKey, KeyStoreError> {
         let file = files::open(&files::resolve(path)).map_err(private_files::io_error(path))?;
         let text = read_secret(file, path)?;
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&text);
-        let pem = PrivateKeyPem::parse_foreign(text.trim_ascii());
+        let pem = PrivateKeyPem::parse_foreign(without_byte_order_mark(&text).trim_ascii());
         decode(&path.to_string_lossy(), path, pem, passphrase)
     }
 
+    /// Stores a new key. Its private file has the ending `suffix` and the content `private`.
     fn store(
         &self,
         name: &str,
-        key: &SigningKey,
+        key: &PublicKey,
         machine_key: Option<&SigningKey>,
-        passphrase: Option<&str>,
+        suffix: &str,
+        private: &str,
     ) -> Result<PublicKeyExport, KeyStoreError> {
-        check_name(name)?;
-        if passphrase.map(pem::without_mark) == Some("") {
-            return Err(KeyStoreError::EmptyPassphrase);
-        }
         private_files::ensure_dir(&self.dir)?;
         let export = PublicKeyExport {
             machine_key: machine_key.map(|it| it.public_key().clone()),
-            ..PublicKeyExport::new(key.public_key(), name)
+            ..PublicKeyExport::new(key, name)
         };
         let mut files = NewFiles::default();
-        self.write(&export, key, passphrase, &mut files)?;
+        self.write(&export, suffix, private, &mut files)?;
+
         if let Some(key) = machine_key {
             let machines = self.machine_keys();
             private_files::ensure_dir(&machines.dir)?;
             let export = PublicKeyExport::new(key.public_key(), name);
-            machines.write(&export, key, None, &mut files)?;
+            machines.write(&export, SECRET_SUFFIX, &encode(key, None)?, &mut files)?;
         }
         files.keep()?;
         Ok(export)
@@ -291,16 +301,14 @@ impl KeyStore {
     fn write(
         &self,
         export: &PublicKeyExport,
-        key: &SigningKey,
-        passphrase: Option<&str>,
+        suffix: &str,
+        private: &str,
         files: &mut NewFiles,
     ) -> Result<(), KeyStoreError> {
-        let secret = pem::encode(key, passphrase)
-            .map_err(|error| KeyStoreError::Crypto(error.to_string()))?;
         let (public, name) = (export.to_line(), export.name.as_str());
         for (path, content) in [
             (self.public_path(name)?, public.as_bytes()),
-            (self.secret_path(name)?, secret.as_bytes()),
+            (self.path(name, suffix)?, private.as_bytes()),
         ] {
             let written = files.write(&path, content);
             written.map_err(|error| exists_error(name, error))?;
@@ -339,6 +347,7 @@ impl KeyStore {
     }
 
     /// Loads a private key. `passphrase` is called only if the key is encrypted, and returns `None` if there is none.
+    /// A signer program does not run until the key signs.
     ///
     /// # Errors
     /// `key.name`, `key.not-found`, `key.permissions`, `key.passphrase`, `key.malformed`,
@@ -349,6 +358,10 @@ impl KeyStore {
         passphrase: impl FnOnce() -> io::Result<Option<Zeroizing<String>>>,
     ) -> Result<SigningKey, KeyStoreError> {
         let export = self.public(name)?;
+        if let Some(program) = self.read_signer(name)? {
+            return Ok(SigningKey::of_program(program, export.key));
+        }
+
         let path = self.secret_path(name)?;
         let file = private_files::open_key(&path).map_err(|error| not_found_error(name, error))?;
         let text = read_secret(file, &path)?;
@@ -362,21 +375,23 @@ impl KeyStore {
     /// Atomically rewrites a [loaded](Self::load) key's file with a new passphrase, or with none.
     ///
     /// # Errors
-    /// As [`public`](Self::public); `key.passphrase` for an empty one; `key.mismatch` if `name` is another key.
+    /// As [`public`](Self::public); `key.passphrase` for an empty one; `key.mismatch` if `name` is another key;
+    /// `key.crypto` if a signer program has the key.
     pub fn set_passphrase(
         &self,
         name: &str,
         key: &SigningKey,
         passphrase: Option<&str>,
     ) -> Result<(), KeyStoreError> {
-        if passphrase.map(pem::without_mark) == Some("") {
-            return Err(KeyStoreError::EmptyPassphrase);
+        if self.read_signer(name)?.is_some() {
+            return Err(KeyStoreError::Crypto(format!(
+                "a signer program has the key {name}, so there is no file to protect with a passphrase"
+            )));
         }
+        let secret = encode(key, passphrase)?;
         if self.public(name)?.key != *key.public_key() {
             return Err(KeyStoreError::Mismatch(name.to_owned()));
         }
-        let secret = pem::encode(key, passphrase)
-            .map_err(|error| KeyStoreError::Crypto(error.to_string()))?;
         let path = files::resolve(&self.secret_path(name)?);
         let replace = || {
             // Two changes at once would share a temporary file and could destroy the key.
@@ -493,6 +508,17 @@ fn secret_status(path: &Path) -> Result<StoredSecret, KeyStoreError> {
         Some(false) => StoredSecret::Plain,
         None => StoredSecret::Missing,
     })
+}
+
+fn without_byte_order_mark(text: &[u8]) -> &[u8] {
+    text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text)
+}
+
+fn encode(key: &SigningKey, passphrase: Option<&str>) -> Result<Zeroizing<String>, KeyStoreError> {
+    if passphrase.map(pem::without_mark) == Some("") {
+        return Err(KeyStoreError::EmptyPassphrase);
+    }
+    pem::encode(key, passphrase).map_err(|error| KeyStoreError::Crypto(error.to_string()))
 }
 
 fn decode(

@@ -19,6 +19,7 @@ pub(crate) mod private_files;
 pub mod secret;
 #[cfg(feature = "seeded-keys")]
 pub mod seeded;
+mod signer;
 mod signing_key;
 mod verifier;
 

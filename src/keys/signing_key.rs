@@ -9,6 +9,8 @@ use aws_lc_rs::signature::{
 use pkcs8::{ObjectIdentifier, PrivateKeyInfoRef};
 use zeroize::Zeroizing;
 
+use super::JournalError;
+use super::signer::SignerProgram;
 use crate::rules::statement::{Signed, Statement, StatementContent};
 use crate::values::id::NodeId;
 use crate::values::key::{KeyAlgorithm, ParseKeyError, PublicKey, Signature};
@@ -16,13 +18,19 @@ use crate::values::key::{KeyAlgorithm, ParseKeyError, PublicKey, Signature};
 /// The length of the seed that a key pair is derived from (FIPS 204, algorithm 6), in bytes.
 pub const SEED_BYTES: usize = 32;
 
-/// A secret key and its public key. The secret is wiped when the value is dropped.
+/// A public key and the means to sign for it: a secret, which is wiped when the value is dropped, or a
+/// [signer program](super::KeyStore::import_with_signer).
 pub struct SigningKey {
-    pair: PqdsaKeyPair,
+    source: SignatureSource,
     public_key: PublicKey,
     /// The well-known seed of a simulated member, whose signatures must repeat.
     #[cfg(feature = "seeded-keys")]
     pub(super) public_seed: Option<[u8; SEED_BYTES]>,
+}
+
+enum SignatureSource {
+    Secret(PqdsaKeyPair),
+    Program(SignerProgram),
 }
 
 /// The cryptographic library refused.
@@ -100,23 +108,31 @@ impl SigningKey {
     /// Writes the key as PKCS#8 DER in seed form (RFC 9881, section 6), which OpenSSL 3.5 reads.
     ///
     /// # Errors
-    /// [`SigningKeyError::Encode`] if the library can't.
+    /// [`SigningKeyError::Encode`] if the library can't, or a signer program has the secret.
     pub fn to_pkcs8_der(&self) -> Result<Zeroizing<Vec<u8>>, SigningKeyError> {
-        let document = self
-            .pair
-            .to_pkcs8v1()
-            .map_err(|_| SigningKeyError::Encode)?;
+        let SignatureSource::Secret(pair) = &self.source else {
+            return Err(SigningKeyError::Encode);
+        };
+        let document = pair.to_pkcs8v1().map_err(|_| SigningKeyError::Encode)?;
         Ok(Zeroizing::new(document.as_ref().to_vec()))
     }
 
     fn of_pair(algorithm: KeyAlgorithm, pair: PqdsaKeyPair) -> Result<Self, SigningKeyError> {
         let public_key = PublicKey::new(algorithm, pair.public_key().as_ref())?;
-        Ok(Self {
-            pair,
+        Ok(Self::new(SignatureSource::Secret(pair), public_key))
+    }
+
+    pub(super) const fn of_program(program: SignerProgram, public_key: PublicKey) -> Self {
+        Self::new(SignatureSource::Program(program), public_key)
+    }
+
+    const fn new(source: SignatureSource, public_key: PublicKey) -> Self {
+        Self {
+            source,
             public_key,
             #[cfg(feature = "seeded-keys")]
             public_seed: None,
-        })
+        }
     }
 
     /// The public key.
@@ -138,8 +154,35 @@ impl SigningKey {
     /// For a ledger, sign a [`Statement`] instead, which binds the signature to its purpose.
     ///
     /// # Errors
-    /// [`SigningKeyError::Sign`] if the library can't.
+    /// [`SigningKeyError::Sign`] if the library can't, or a signer program fails.
+    /// [`JournaledKey`](crate::ledger::signing::JournaledKey)'s methods also say why the program failed.
     pub fn sign_message(&self, message: &[u8]) -> Result<Signature, SigningKeyError> {
+        self.try_sign_message(message).map_err(|error| match error {
+            JournalError::Key(error) => error,
+            _ => SigningKeyError::Sign,
+        })
+    }
+
+    /// As [`sign_message`](Self::sign_message), with an error that has room for a signer program's failure.
+    pub(crate) fn try_sign_message(&self, message: &[u8]) -> Result<Signature, JournalError> {
+        match &self.source {
+            SignatureSource::Secret(pair) => Ok(self.sign_with_secret(pair, message)?),
+            SignatureSource::Program(program) => {
+                program
+                    .sign(&self.public_key, message)
+                    .map_err(|source| JournalError::Io {
+                        path: program.path.clone(),
+                        source,
+                    })
+            }
+        }
+    }
+
+    fn sign_with_secret(
+        &self,
+        pair: &PqdsaKeyPair,
+        message: &[u8],
+    ) -> Result<Signature, SigningKeyError> {
         #[cfg(feature = "testing")]
         if super::seeded::stands_in_everywhere() {
             let digest = super::seeded::stand_in(&self.public_key, message);
@@ -151,8 +194,7 @@ impl SigningKey {
             return Ok(Signature::new(&bytes)?);
         }
         let mut bytes = vec![0; self.public_key.algorithm().signature_bytes()];
-        let written = self
-            .pair
+        let written = pair
             .sign(message, &mut bytes)
             .map_err(|_| SigningKeyError::Sign)?;
         bytes.truncate(written);
@@ -162,15 +204,24 @@ impl SigningKey {
     /// Signs a statement, bound to its kind's domain.
     ///
     /// Ballots, checkpoints and consensus votes go through the [signing
-    /// journal](super::SigningJournal) instead, which calls this.
+    /// journal](super::SigningJournal) instead.
     ///
     /// # Errors
-    /// [`SigningKeyError::Sign`] if the library can't.
+    /// [`SigningKeyError::Sign`] if the library can't, or a signer program fails.
     pub fn sign<T: StatementContent>(
         &self,
         statement: Statement<T>,
     ) -> Result<Signed<T>, SigningKeyError> {
         let signature = self.sign_message(&statement.message())?;
+        Ok(statement.with_signature(signature))
+    }
+
+    /// As [`sign`](Self::sign), with an error that has room for a signer program's failure.
+    pub(crate) fn try_sign<T: StatementContent>(
+        &self,
+        statement: Statement<T>,
+    ) -> Result<Signed<T>, JournalError> {
+        let signature = self.try_sign_message(&statement.message())?;
         Ok(statement.with_signature(signature))
     }
 }
@@ -276,7 +327,8 @@ mod tests {
     fn one_key_has_one_file() {
         let seed = [1; SEED_BYTES];
         let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, &seed).unwrap();
-        let expanded = key.pair.private_key().as_raw_bytes().unwrap();
+        let pair = PqdsaKeyPair::from_seed(&ML_DSA_44_SIGNING, &seed).unwrap();
+        let expanded = pair.private_key().as_raw_bytes().unwrap();
         // The three forms of RFC 9881, section 6; the library reads all of them.
         let seed = [&[0x80, 32], seed.as_slice()].concat();
         let expanded = [&[0x04, 0x82, 0x0a, 0x00], expanded.as_ref()].concat();

@@ -50,8 +50,16 @@ const fn verification(algorithm: KeyAlgorithm) -> &'static PqdsaVerificationAlgo
 /// Given raw bytes it first tries them as DER and overlooks what follows. The first 32 bytes of a
 /// raw key are its owner's choice, so they can be made to look like DER of a smaller key; such a
 /// key would be good for every other implementation and bad for this one.
-fn subject_public_key_info(key: &PublicKey) -> Vec<u8> {
+pub(super) fn subject_public_key_info(key: &PublicKey) -> Vec<u8> {
     [spki_prefix(key.algorithm()).as_slice(), key.as_bytes()].concat()
+}
+
+/// The key whose DER form this is.
+pub(super) fn key_of_subject_public_key_info(der: &[u8]) -> Option<PublicKey> {
+    KeyAlgorithm::ALL.into_iter().find_map(|algorithm| {
+        let raw = der.strip_prefix(&spki_prefix(algorithm))?;
+        PublicKey::new(algorithm, raw).ok()
+    })
 }
 
 /// Everything before the raw key: `SEQUENCE { SEQUENCE { OID id-ml-dsa-NN }, BIT STRING }`.

@@ -13,13 +13,13 @@ use crate::rules::kind::Decision;
 use crate::rules::state::ProposalState;
 use crate::rules::statement::{Signed, Statement, StatementError};
 use crate::rules::statements::{
-    Ballot, KeyClaim, KeyRotation, MemberKeys, Proposal, RecordsAnchor, Withdrawal,
+    Ballot, Founding, KeyClaim, KeyRotation, MemberKeys, Proposal, RecordsAnchor, Withdrawal,
 };
 use crate::rules::tree_head::{Cosignature, TreeHead};
 use crate::rules::{Refusal, State};
 use crate::storage::LedgerFiles;
 use crate::values::id::{LedgerId, NodeId};
-use crate::values::key::PublicKey;
+use crate::values::key::{PublicKey, Signature};
 use crate::values::label::{Prose, Title};
 use crate::values::merkle::TreeRoot;
 use crate::values::slug::Slug;
@@ -185,6 +185,14 @@ impl JournaledKey {
         Ok(journal.sign_tree_head(&self.key, node, head, seconds, proof)?)
     }
 
+    /// Signs a group's founding.
+    ///
+    /// # Errors
+    /// [`SignError`].
+    pub fn sign_founding(&self, founding: &Statement<Founding>) -> Result<Signature, SignError> {
+        Ok(self.key.try_sign_message(&founding.message())?)
+    }
+
     /// Signs a proposal.
     ///
     /// # Errors
@@ -196,7 +204,7 @@ impl JournaledKey {
         now: Timestamp,
     ) -> Result<Signed<Proposal>, SignError> {
         let proposal = draft.into_proposal(self.member(state)?, state.ledger, now);
-        Ok(self.key.sign(Statement::new(proposal)?)?)
+        Ok(self.key.try_sign(Statement::new(proposal)?)?)
     }
 
     /// Signs a ballot, dated after the member's earlier ballots in the ledger and in this key's journal. An honest
@@ -250,7 +258,7 @@ impl JournaledKey {
             proposer: self.member(state)?,
             withdrawn_at: now,
         };
-        Ok(self.key.sign(Statement::new(withdrawal)?)?)
+        Ok(self.key.try_sign(Statement::new(withdrawal)?)?)
     }
 
     /// Signs the head of a record log, so that any later change to those records, or omission, is detectable.
@@ -272,7 +280,7 @@ impl JournaledKey {
             root: tree.root,
             size: tree.size,
         };
-        Ok(self.key.sign(Statement::new(anchor)?)?)
+        Ok(self.key.try_sign(Statement::new(anchor)?)?)
     }
 
     /// Signs a rotation from this key to newly claimed keys.
@@ -290,7 +298,7 @@ impl JournaledKey {
             ledger: state.ledger,
             rotated_at: now,
         };
-        Ok(self.key.sign(Statement::new(rotation)?)?)
+        Ok(self.key.try_sign(Statement::new(rotation)?)?)
     }
 }
 
@@ -323,7 +331,7 @@ pub fn claim(
     Ok(MemberKeys {
         machine_key,
         node,
-        proof: voting_key.sign(claim)?.signature,
+        proof: voting_key.try_sign(claim)?.signature,
         voting_key: voting_key.public_key().clone(),
     })
 }

@@ -354,6 +354,12 @@ impl From<KeyStoreError> for CliError {
                 Some("use it as it is, or choose another name: no key is ever overwritten"),
             ),
             "key.name" => (ExitReason::Usage, None),
+            "key.signer" => (
+                ExitReason::Failure,
+                Some(
+                    "nothing was stored; `althing key import --help` says what the program has to do",
+                ),
+            ),
             "key.passphrase" => (
                 ExitReason::NoAuthority,
                 Some("type it on a terminal, or pass --passphrase-file FILE"),
@@ -377,6 +383,9 @@ impl From<JournalError> for CliError {
         };
         let failure = Self::caused(exit, error.code(), &error);
         match &error {
+            JournalError::Io { .. } if error.code() == "key.signer" => failure.hint(
+                "run the command again once the program works; its path and timeout are in the key's .signer.json file",
+            ),
             JournalError::Io { .. } => failure.hint(
                 "if the keys are read-only, name a writable, persistent directory with --journal DIR or ALTHING_JOURNAL",
             ),

@@ -135,6 +135,8 @@ impl From<SignError> for HttpError {
             SignError::NoMember { .. } | SignError::HasLeft { .. } => {
                 Self::conflict(code, detail).hint("start the server with the member's current key")
             }
+            SignError::Journal(_) if code == "key.signer" => Self::busy(code, detail)
+                .hint("send the request again once the signer program works"),
             SignError::Journal(_) | SignError::Key(_) | SignError::Checkpoint(_) => {
                 Self::internal(code, detail)
             }

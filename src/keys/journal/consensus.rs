@@ -128,7 +128,7 @@ impl ConsensusJournal {
             height: slot.height,
             intent: intent.to_owned(),
             round: slot.round,
-            signature: key.sign_message(message)?,
+            signature: key.try_sign_message(message)?,
             step: slot.step,
         };
         let signature = record.signature.clone();

@@ -3,10 +3,9 @@
 use std::io;
 use std::path::PathBuf;
 
-use crate::keys::SigningKeyError;
 use crate::keys::private_files::PrivateFileError;
+use crate::keys::{SigningKeyError, signer};
 use crate::rules::statement::StatementError;
-use crate::storage::files;
 use crate::values::merkle::TreeRoot;
 
 /// Why nothing was signed.
@@ -90,10 +89,10 @@ pub enum JournalError {
     /// Signing failed.
     #[error(transparent)]
     Key(#[from] SigningKeyError),
-    /// The system refused to read or write; nothing was signed.
+    /// The system refused to read or write, or a signer program failed; nothing was signed.
     #[error("{}: {source}", path.display())]
     Io {
-        /// The file or directory.
+        /// The file, directory or program.
         path: PathBuf,
         /// The underlying error.
         source: io::Error,
@@ -114,7 +113,7 @@ impl JournalError {
             Self::Permissions { .. } => "journal.permissions",
             Self::Statement(_) => "statement.malformed",
             Self::Key(_) => "key.crypto",
-            Self::Io { source, .. } => files::code_or("journal.io", source),
+            Self::Io { source, .. } => signer::code_or("journal.io", source),
         }
     }
 }

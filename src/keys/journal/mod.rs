@@ -89,7 +89,7 @@ impl SigningJournal {
     /// The signature is on disk before this returns.
     ///
     /// # Errors
-    /// `journal.wrong-key`, `journal.malformed`, `journal.replaced`, `journal.io`, `key.crypto`, and
+    /// `journal.wrong-key`, `journal.malformed`, `journal.replaced`, `journal.io`, `key.crypto`, `key.signer`, and
     /// `statement.malformed` if the statement can't be written.
     pub fn sign_next<T: StatementContent>(
         &mut self,
@@ -105,7 +105,8 @@ impl SigningJournal {
                 statement.map_err(|error| journal.file.malformed(line, error))
             });
             let last = last.transpose()?;
-            let signed = key.sign(Statement::new(next(last.as_ref().map(Statement::content)))?)?;
+            let signed =
+                key.try_sign(Statement::new(next(last.as_ref().map(Statement::content)))?)?;
             journal
                 .file
                 .append(scope, T::DOMAIN, &signed.signature, &signed.statement)?;

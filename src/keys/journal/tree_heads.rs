@@ -64,7 +64,7 @@ impl SigningJournal {
                     return Ok(cosignature.clone());
                 }
             }
-            let signature = key.sign_message(&head.message(signer, posix_seconds))?;
+            let signature = key.try_sign_message(&head.message(signer, posix_seconds))?;
             if last.is_some_and(|(signed, _)| signed == head.tree) {
                 // Nothing new is said of the ledger.
                 return Ok(Cosignature {
@@ -138,7 +138,7 @@ impl SigningJournal {
                     check_continues(required, requested, consistency)?;
                 }
             }
-            let signed = key.sign(Statement::new(change.clone())?)?;
+            let signed = key.try_sign(Statement::new(change.clone())?)?;
             let scope = host_scope(change.ledger);
             let (kind, statement) = (HostChange::DOMAIN, &signed.statement);
             journal

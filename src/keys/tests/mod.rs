@@ -4,4 +4,5 @@ mod consensus;
 mod differential;
 mod journal;
 mod keystore;
+mod signer;
 mod wycheproof;

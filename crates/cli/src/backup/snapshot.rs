@@ -99,7 +99,7 @@ impl Snapshot {
             for name in list(&files::resolve(store.dir()))? {
                 // A secret mount consists of links.
                 let path = files::resolve(&store.dir().join(&name));
-                let is_key = [".pem", ".pub.json", ".key"]
+                let is_key = [".pem", ".pub.json", ".signer.json", ".key"]
                     .iter()
                     .any(|ending| name.ends_with(ending));
                 if is_key && path.is_file() {

@@ -13,7 +13,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file::{read_text, write_text};
 use crate::style::{TextGrid, bold, escaped, fields, plural};
-use althing::keys::SigningKey;
+use althing::ledger::signing::JournaledKey;
 use althing::rules::policy::Policy;
 use althing::rules::preview::fingerprint;
 use althing::rules::statement::Statement;
@@ -113,22 +113,22 @@ impl FoundingFile {
         crate::first_release::check_founding(file.statement.content(), session, output)?;
         let signer = session.signer(name)?;
         session.confirm(&file.report().terms())?;
-        file.sign(name, &signer.key)?;
+        file.sign(name, &signer)?;
         file.write(path, output)?;
         Ok(file)
     }
 
     /// Adds a founder's signature.
-    pub fn sign(&mut self, name: &str, key: &SigningKey) -> Result<(), CliError> {
+    pub fn sign(&mut self, name: &str, signer: &JournaledKey) -> Result<(), CliError> {
         let founders = &self.statement.content().founders;
         let founder = founders
             .iter()
-            .find(|it| it.voting_key == *key.public_key());
+            .find(|it| it.voting_key == *signer.key.public_key());
         let founder = founder.ok_or_else(|| {
             let message = format!("the key {name} does not belong to a founder");
             CliError::new(ExitReason::NoAuthority, "founding.not-a-founder", message)
         })?;
-        let signature = key.sign_message(&self.statement.message())?;
+        let signature = signer.sign_founding(&self.statement)?;
         self.signatures.insert(founder.node(), signature);
         Ok(())
     }

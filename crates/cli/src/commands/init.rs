@@ -254,7 +254,7 @@ fn sign_what_we_can(file: &mut FoundingFile, session: &CliSession) -> Result<(),
     let founders = file.statement.content().founders.clone();
     for founder in founders {
         if let Some(name) = session.keys().find_by_key(&founder.voting_key)? {
-            file.sign(&name, &session.signer(&name)?.key)?;
+            file.sign(&name, &session.signer(&name)?)?;
         }
     }
     Ok(())

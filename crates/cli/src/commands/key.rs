@@ -45,8 +45,11 @@ pub enum KeyCommand {
   althing key claim clinic-2 --for clinic > clinic-2.claim.json"
     ))]
     Claim(ClaimArgs),
-    /// Add a private key from a PEM file, such as a passkey's recovery file.
-    #[command(after_long_help = help!("  althing key import clinic recovery.pem --passphrase"))]
+    /// Add a private key from a PEM file, such as a passkey's recovery file, or a key that stays in an HSM or KMS.
+    #[command(after_long_help = help!(
+        "  althing key import clinic recovery.pem --passphrase
+  althing key import clinic public.pem --signer /usr/local/bin/kms-signer"
+    ))]
     Import(ImportKeyArgs),
     /// Set, change or remove a key's passphrase.
     #[command(after_long_help = help!(
@@ -74,11 +77,17 @@ pub struct NewKeyArgs {
 pub struct ImportKeyArgs {
     /// The name to store the key under.
     name: Slug,
-    /// An ML-DSA private key: PKCS#8 in PEM form, as `openssl genpkey` writes it.
+    /// An ML-DSA private key: PKCS#8 in PEM form, as `openssl genpkey` writes it. With --signer, the public key.
     file: PathBuf,
     /// Encrypt the stored key with a passphrase. [default: the file's passphrase, if it has one]
     #[arg(long)]
     passphrase: bool,
+    /// Have this program make the key's signatures.
+    ///
+    /// It runs as `PROGRAM NAME MU`, with the message on standard input. MU is the message's 64-byte ML-DSA μ in
+    /// Base64. The program signs one of the two, and prints the signature, raw or in Base64.
+    #[arg(long, value_name = "PROGRAM", conflicts_with = "passphrase")]
+    signer: Option<PathBuf>,
 }
 
 /// Arguments of `key show`.
@@ -115,6 +124,9 @@ struct KeyReport {
     algorithm: KeyAlgorithm,
     encrypted: bool,
     directory: PathBuf,
+    /// The program that signs, if the private key is not here.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    signer: Option<PathBuf>,
 }
 
 impl KeyReport {
@@ -126,7 +138,12 @@ impl KeyReport {
             algorithm: export.key.algorithm(),
             encrypted,
             directory: session.keys().dir().to_owned(),
+            signer: None,
         }
+    }
+
+    fn shown_signer(&self) -> Option<String> {
+        Some(escaped(&self.signer.as_ref()?.to_string_lossy()))
     }
 }
 
@@ -138,12 +155,16 @@ impl CommandReport for KeyReport {
     const SCHEMA: &'static str = "althing.key/1";
 
     fn text(&self) -> String {
+        let protection = match self.shown_signer() {
+            Some(program) => ("signer", program),
+            None => ("passphrase", yes_or_no(self.encrypted).to_owned()),
+        };
         fields(&[
             ("key", bold(&self.name)),
             ("id", self.node.to_string()),
             ("fingerprint", self.fingerprint.clone()),
             ("algorithm", self.algorithm.to_string()),
-            ("passphrase", yes_or_no(self.encrypted).to_owned()),
+            protection,
             ("directory", escaped(&self.directory.to_string_lossy())),
         ])
     }
@@ -171,7 +192,14 @@ impl CommandReport for KeyList {
                 key.node.to_string(),
             ]);
         }
-        grid.text()
+
+        let mut text = grid.text();
+        for key in &self.keys {
+            if let Some(program) = key.shown_signer() {
+                text += &format!("{} signs through {program}\n", key.name);
+            }
+        }
+        text
     }
 }
 
@@ -184,7 +212,10 @@ pub fn run(
     match command {
         KeyCommand::New(new) => create(new, session, output)?,
         KeyCommand::Passphrase(args) => passphrase::run(args, session, output)?,
-        KeyCommand::Import(args) => import(args, session, output)?,
+        KeyCommand::Import(args) => match &args.signer {
+            Some(program) => import_with_signer(args, program, session, output)?,
+            None => import(args, session, output)?,
+        },
         KeyCommand::List => output.show(&list(session)?)?,
         KeyCommand::Show(show) => {
             let line = session.keys().public(&show.name)?.to_line();
@@ -239,6 +270,23 @@ fn import(args: &ImportKeyArgs, session: &CliSession, output: &CliOutput) -> Res
     Ok(())
 }
 
+fn import_with_signer(
+    args: &ImportKeyArgs,
+    program: &Path,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<(), CliError> {
+    let name = args.name.as_str();
+    let export = session
+        .keys()
+        .import_with_signer(name, &args.file, program)?;
+    output.report(&KeyReport {
+        signer: session.keys().signer_program(name)?,
+        ..KeyReport::new(name, &export, false, session)
+    });
+    Ok(())
+}
+
 fn create(new: &NewKeyArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
     let passphrase = new
         .passphrase
@@ -252,14 +300,15 @@ fn create(new: &NewKeyArgs, session: &CliSession, output: &CliOutput) -> Result<
 }
 
 fn list(session: &CliSession) -> Result<KeyList, CliError> {
-    let keys = session.keys().list()?;
-    let reports = keys.iter().map(|key| {
+    let mut keys = Vec::new();
+    for key in session.keys().list()? {
         let encrypted = key.secret == StoredSecret::Encrypted;
-        KeyReport::new(&key.name, &key.export, encrypted, session)
-    });
-    Ok(KeyList {
-        keys: reports.collect(),
-    })
+        keys.push(KeyReport {
+            signer: session.keys().signer_program(&key.name)?,
+            ..KeyReport::new(&key.name, &key.export, encrypted, session)
+        });
+    }
+    Ok(KeyList { keys })
 }
 
 fn write_claim(

@@ -10,6 +10,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, dim, escaped};
 use althing::SubjectName;
+use althing::keys::StoredSecret;
 use althing::ledger::signing::JournaledKey;
 use althing::values::label::Prose;
 use althing_hosting::internal::{Plans, SyncOptions};
@@ -119,11 +120,13 @@ pub fn run(
 }
 
 /// Extends the approval of a stop to identical ones, for every member whose voting key is here and needs no passphrase.
+/// A signer program is not run unasked, because it may wait for a PIN.
 pub fn approve_identical_unasked(session: &CliSession) -> Result<(), CliError> {
     let (node, keys, state) = (session.node()?, session.keys(), session.view()?.state);
     for stored in keys.list().unwrap_or_default() {
         let member = state.members.with_key(&stored.export.key);
-        if member.is_some_and(|(member, _)| !Plans::of(node).unsigned_stops(member).is_empty())
+        if stored.secret == StoredSecret::Plain
+            && member.is_some_and(|(member, _)| !Plans::of(node).unsigned_stops(member).is_empty())
             && let Ok(key) = keys.load(&stored.name, || Ok(None))
             && let Ok(journal) = keys.open_journal(key.public_key())
         {

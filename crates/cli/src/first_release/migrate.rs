@@ -285,7 +285,7 @@ fn found(
         new.confirm(&file.report().terms())?;
     }
     for name in names {
-        file.sign(&name, &new.signer(&name)?.key)?;
+        file.sign(&name, &new.signer(&name)?)?;
         archive::write(&dir.join(FOUNDING), 0o644, &file)?;
     }
     if !file.missing().is_empty() {

@@ -8,6 +8,7 @@ mod kept_ballots;
 mod keys;
 mod restores;
 mod service;
+mod signers;
 mod status;
 mod tokens;
 mod witnesses;
