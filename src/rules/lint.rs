@@ -152,6 +152,13 @@ impl State {
                 format!("The group never granted anything to {subject}. Check the spelling.");
             return vec![warning];
         }
+        let new = self.lint_after(action).into_iter();
+        new.map(|it| format!("If this passes: {it}")).collect()
+    }
+
+    /// Returns the remarks of [`lint`](Self::lint) that carrying out an action would add.
+    #[must_use]
+    pub fn lint_after(&self, action: &Action) -> Vec<String> {
         // Remarks depend only on the members and the policy.
         if action.matter() != Matter::Order {
             return Vec::new();
@@ -159,11 +166,13 @@ impl State {
         let Ok(event) = effect(self, ProposalId::from_uuid(Uuid::nil()), action, self.now) else {
             return Vec::new();
         };
+
         let mut after = self.clone();
         after.carry_out(&event);
         let known = self.lint();
-        let new = after.lint().into_iter().filter(|it| !known.contains(it));
-        new.map(|it| format!("If this passes: {it}")).collect()
+        let mut new = after.lint();
+        new.retain(|it| !known.contains(it));
+        new
     }
 
     fn never_heard_of(&self, subject: &Subject) -> bool {

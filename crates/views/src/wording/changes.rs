@@ -118,7 +118,7 @@ pub(super) fn warnings(
 ) -> Vec<String> {
     if let Some(code) = &found.failure {
         return vec![format!(
-            "Even if this passes, it can no longer be carried out ({code})."
+            "This can no longer be carried out, whatever the votes ({code})."
         )];
     }
 
@@ -160,9 +160,7 @@ pub(super) fn warnings(
     if let Some(votes) =
         listed(superseded.map(|vote| format!("\"{}\" ({})", vote.content.title, vote.id.short())))
     {
-        sentences.push(format!(
-            "If this passes, it also ends the voting on {votes}."
-        ));
+        sentences.push(format!("Passing this also ends the voting on {votes}."));
     }
     sentences.dedup();
     sentences

@@ -126,7 +126,18 @@ impl WordedPlan {
         let is_proposed = action
             .subject()
             .is_some_and(|subject| state.proposals.has_grant_proposal(&subject));
-        if !(action.is_stop() && is_proposed) {
+        let remarks = match step.prospect {
+            Prospect::DecidesNow => state.lint_after(action),
+            _ => Vec::new(),
+        };
+        if !remarks.is_empty() {
+            // The preview has the same remarks, but takes the outcome to be open.
+            self.warnings.extend(
+                remarks
+                    .iter()
+                    .map(|remark| format!("From now on: {remark}")),
+            );
+        } else if !(action.is_stop() && is_proposed) {
             self.warnings.extend(state.preview(action).warnings);
         }
         self.warnings

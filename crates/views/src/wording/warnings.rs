@@ -95,7 +95,7 @@ pub(crate) fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
     };
     let short = terms.replaces.iter().find(has_ended)?.short();
     Some(format!(
-        "The approval {short} has already been revoked or replaced. If this passes, it brings back what that allowed."
+        "The approval {short} has already been revoked or replaced. Passing this brings back what that allowed."
     ))
 }
 
@@ -110,7 +110,7 @@ fn escaped_revocation(state: &State, terms: &GrantTerms) -> Option<String> {
     })?;
     let short = revocation.id.short();
     Some(format!(
-        "Vote {short} revokes the approval that this replaces. If this passes first, that vote stops nothing."
+        "Vote {short} revokes the approval that this replaces. Once this has passed, that vote stops nothing."
     ))
 }
 

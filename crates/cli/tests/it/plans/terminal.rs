@@ -152,6 +152,30 @@ fn a_plan_knows_that_an_identical_stop_completes_the_revocation() {
 }
 
 #[test]
+fn a_deciding_vote_is_warned_without_an_if() {
+    let place = Place::founded();
+    let id = place.propose("change-node ada --weight 3 --approve");
+    let veto = "ada alone can veto every grant";
+    let early = place
+        .ok(&format!("vote {id} approve --as bea --dry-run"))
+        .stdout;
+    assert!(
+        early.contains(&format!("If this passes: {veto}")),
+        "{early}"
+    );
+
+    place.ok(&format!("vote {id} approve --as bea"));
+    let deciding = place
+        .ok(&format!("vote {id} approve --as dan --dry-run"))
+        .stdout;
+    assert!(deciding.contains("Your vote decides it."), "{deciding}");
+    assert!(
+        deciding.contains(&format!("From now on: {veto}")) && !deciding.contains("If this passes"),
+        "{deciding}"
+    );
+}
+
+#[test]
 fn nobody_is_asked_for_an_approval_that_would_be_refused() {
     let place = Place::founded();
     place.pass("authorize-model fraud");
