@@ -22,6 +22,7 @@ use althing::authorization::Question;
 use althing::ledger::Moment;
 use althing::model_files::{ApprovedFiles, Mismatch};
 use althing::receipts::{Caveat, NoAnswer, ReceiptQuestion};
+use althing::rules::grants::CheckReason;
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
 use althing::values::scope::Context;
@@ -179,7 +180,13 @@ impl CommandReport for WhyView {
     const SCHEMA: &'static str = <Self as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let grants = self.grants.iter().map(origin);
+        let (ended, live): (Vec<_>, Vec<_>) = self.grants.iter().partition(|origin| {
+            matches!(
+                origin.grant.status,
+                CheckReason::Revoked | CheckReason::Expired
+            ) || origin.grant.ended_by.is_some()
+        });
+        let grants = live.into_iter().chain(ended).map(origin);
         CommandReport::text(&self.check) + &grants.collect::<String>()
     }
 }
