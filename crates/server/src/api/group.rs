@@ -217,7 +217,7 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
     let reader = asker.clone();
     let view = move || {
         let state = moment.settled();
-        let uses = reader.uses();
+        let uses = reader.service.uses();
         let inquiry = Inquiry {
             state: &state,
             names: &Invitations::new(&reader.service.dir, &state, state.at).names(),
@@ -225,7 +225,7 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
             member: node.map(|node| member(&state, &node)).transpose()?,
             access: reader.access(),
             expiring_tokens: &reader.service.expiring_tokens(),
-            uses: uses.as_ref().map(Result::as_deref),
+            uses: Some(uses.as_deref()),
             is_out_of_touch: false,
         };
         let status = Status::of(&reader.service.node, &authorizer, inquiry)?;
