@@ -1,5 +1,7 @@
 """Members upgrade at different times: real processes of a release beside those of this tree."""
 
+import csv
+import io
 import json
 import os
 import subprocess
@@ -9,7 +11,7 @@ from pathlib import Path
 
 import pytest
 import tour
-from machine import CURRENT, ROOT, TIMEOUT, Machine, free_port, wait_for
+from machine import CURRENT, RELEASES, RESUMED, ROOT, TIMEOUT, Machine, clock_at, free_port, restore, wait_for
 from stop_files import STOP, found_four
 
 RELEASED = Path(os.environ["ALTHING_RELEASED"])
@@ -233,3 +235,24 @@ except althing.NotAllowed:
         source = RELEASED / "source" if client.program == OLD else ROOT
         client.python(source, script, ALTHING_URL=server.url, ALTHING_TOKEN=token)
     assert len(host.lines("records find --request mixed")) == 1
+
+
+@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no inventory")
+def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp_path):
+    home = restore(RELEASES / RELEASED.name / "host", tmp_path / "host")
+    old, new = (Machine(program, home, clock_at(RESUMED)) for program in (OLD, CURRENT))
+    # The frozen ledgers state no facts, so the release adds some, and then changes them.
+    for owner in "Ward", "Theatre":
+        (home / "systems.csv").write_text(f"name,owner,purpose,risk\nSepsis,{owner},Warning,high\n")
+        old.run("inventory import systems.csv --as ada --approve")
+        if owner == "Ward":
+            old.run("vote urn:model:Sepsis approve --as bea")
+
+    def rows(host, query=""):
+        with host.serve() as server:
+            return list(csv.reader(io.StringIO(server.ask(f"/inventory.csv{query}"))))
+
+    released = rows(old)
+    assert len(released) > 4 and any({"Ward", "Theatre", "approved"} <= set(row) for row in released)
+    assert rows(new) == released
+    assert [row[: len(released[0])] for row in rows(new, "?by=use")] == released
