@@ -21,9 +21,29 @@ struct Contact {
     at: Instant,
 }
 
+/// The last reply or timeout of each server.
+#[derive(Debug, Default)]
+struct Contacts(Mutex<BTreeMap<String, Contact>>);
+
+impl Contacts {
+    /// A shortened timeout proves nothing, so it does not keep the breaker open.
+    fn note(&self, url: &str, has_replied: bool, at: Instant) {
+        if has_replied || self.has_replied(url, at) != Some(false) {
+            lock(&self.0).insert(url.to_owned(), Contact { has_replied, at });
+        }
+    }
+
+    fn has_replied(&self, url: &str, now: Instant) -> Option<bool> {
+        let last = *lock(&self.0).get(url)?;
+        (now < last.at + MEMORY).then_some(last.has_replied)
+    }
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct Breaker {
-    servers: Mutex<BTreeMap<String, Contact>>,
+    requests: Contacts,
+    /// A host whose disk hangs still replies to reads, so writes are also counted apart.
+    writes: Contacts,
     followers: AtomicUsize,
 }
 
@@ -40,18 +60,21 @@ impl Breaker {
         if usual > FIRST_REPLY && self.followers.load(SeqCst) > 0 {
             return usual;
         }
-        match self.has_replied(url, now) {
+        match self.requests.has_replied(url, now) {
             Some(true) if may_be_slow => usual,
             Some(false) => usual.min(AFTER_TIMEOUT),
             _ => usual.min(FIRST_REPLY),
         }
     }
 
-    /// Notes a reply or a timeout. A shortened timeout proves nothing, so it does not keep the breaker open.
+    /// Notes a reply or a timeout.
     pub(crate) fn note(&self, url: &str, has_replied: bool, at: Instant) {
-        if has_replied || self.has_replied(url, at) != Some(false) {
-            lock(&self.servers).insert(url.to_owned(), Contact { has_replied, at });
-        }
+        self.requests.note(url, has_replied, at);
+    }
+
+    /// Notes that for a write as well.
+    pub(crate) fn note_write(&self, url: &str, has_replied: bool, at: Instant) {
+        self.writes.note(url, has_replied, at);
     }
 
     /// Returns whether somebody waits for a request with this timeout, and so should not wait it out if the server hangs.
@@ -59,9 +82,9 @@ impl Breaker {
         timeout > FIRST_REPLY && self.followers.load(SeqCst) == 0
     }
 
-    /// Shortens a timeout if the same route has just hung. A host whose disk hangs still replies to everything else.
-    pub(crate) fn limit_route(&self, route: &str, timeout: Duration, now: Instant) -> Duration {
-        if self.followers.load(SeqCst) == 0 && self.has_replied(route, now) == Some(false) {
+    /// Shortens the timeout of a write if the last one has hung.
+    pub(crate) fn limit_write(&self, url: &str, timeout: Duration, now: Instant) -> Duration {
+        if self.followers.load(SeqCst) == 0 && self.writes.has_replied(url, now) == Some(false) {
             return timeout.min(AFTER_TIMEOUT);
         }
         timeout
@@ -72,11 +95,6 @@ impl Breaker {
         self.followers.fetch_add(1, SeqCst);
         follow();
         self.followers.fetch_sub(1, SeqCst);
-    }
-
-    fn has_replied(&self, url: &str, now: Instant) -> Option<bool> {
-        let last = *lock(&self.servers).get(url)?;
-        (now < last.at + MEMORY).then_some(last.has_replied)
     }
 }
 
@@ -108,19 +126,20 @@ mod tests {
     }
 
     #[test]
-    fn a_route_that_has_hung_is_not_waited_for_again_although_its_server_replies() {
+    fn after_a_hung_write_the_next_is_not_waited_for_although_the_server_replies() {
         let breaker = Breaker::default();
         let usual = Duration::from_secs(20);
         let now = Instant::now();
-        breaker.note("host/write", false, now);
+        breaker.note_write("host", false, now);
         breaker.note("host", true, now);
+        assert_eq!(breaker.timeout("host", usual, true, now), usual);
 
-        for (route, at, expected) in [
-            ("host/write", now, AFTER_TIMEOUT),
-            ("host/read", now, usual),
-            ("host/write", now + MEMORY, usual),
+        for (url, at, expected) in [
+            ("host", now, AFTER_TIMEOUT),
+            ("peer", now, usual),
+            ("host", now + MEMORY, usual),
         ] {
-            assert_eq!(breaker.limit_route(route, usual, at), expected, "{route}");
+            assert_eq!(breaker.limit_write(url, usual, at), expected, "{url}");
         }
     }
 }

@@ -184,13 +184,14 @@ impl HttpHost {
         body: Option<&str>,
         wait: Duration,
     ) -> Result<Answer, HostError> {
-        let route = format!("{}{path}", self.url);
         let mut silence = self.timeout;
         if let Some(breaker) = &self.breaker {
             // A host whose disk hangs still answers for its entries from memory, but signs nothing.
             let may_be_slow = path != CHECKPOINT;
             silence = breaker.timeout(&self.url, silence, may_be_slow, Instant::now());
-            silence = breaker.limit_route(&route, silence, Instant::now());
+            if path == STATEMENTS {
+                silence = breaker.limit_write(&self.url, silence, Instant::now());
+            }
         }
         let mut timeouts = Timeouts {
             connect: silence.min(CONNECT),
@@ -199,12 +200,13 @@ impl HttpHost {
         };
 
         let agent = lock(&self.agent).clone();
-        let breaker = match &self.breaker {
-            Some(breaker) if breaker.must_watch(silence) && wait.is_zero() && !self.is_peer => {
-                breaker
-            }
-            _ => return self.transfer(&agent, path, body, timeouts, || {}),
+        let is_watched = match &self.breaker {
+            Some(breaker) => breaker.must_watch(silence) && wait.is_zero() && !self.is_peer,
+            None => false,
         };
+        if !is_watched {
+            return self.transfer(&agent, path, body, timeouts, || {});
+        }
 
         // Only a statement is safe to give up on while the host works: it stays in the outbox until the ledger shows it.
         let liveness = Liveness::new(&self.url, path == STATEMENTS);
@@ -212,14 +214,23 @@ impl HttpHost {
         timeouts.connect = FIRST_REPLY;
         let request = || self.transfer(&agent, path, body, timeouts, || liveness.note());
         liveness.watch(&agent, request).unwrap_or_else(|Hung| {
-            breaker.note(&self.url, false, Instant::now());
-            breaker.note(&route, false, Instant::now());
+            self.note_outcome(path, false);
             *lock(&self.agent) = connect(&self.url)?.0;
             Err(HostError::Unreachable {
                 url: self.url.clone(),
                 problem: "it stopped responding in the middle of a request".to_owned(),
             })
         })
+    }
+
+    fn note_outcome(&self, path: &str, has_replied: bool) {
+        let Some(breaker) = &self.breaker else {
+            return;
+        };
+        breaker.note(&self.url, has_replied, Instant::now());
+        if path == STATEMENTS {
+            breaker.note_write(&self.url, has_replied, Instant::now());
+        }
     }
 
     /// Sends a request and reads the reply. `on_progress` hears of each part that arrives.
@@ -244,8 +255,8 @@ impl HttpHost {
             Err(error) if transport::was_closed(&error) => attempt(),
             sent => sent,
         };
-        if let (Some(breaker), Ok(_) | Err(ureq::Error::Timeout(_))) = (&self.breaker, &sent) {
-            breaker.note(&self.url, sent.is_ok(), Instant::now());
+        if matches!(sent, Ok(_) | Err(ureq::Error::Timeout(_))) {
+            self.note_outcome(path, sent.is_ok());
         }
 
         let failed = |error: ureq::Error| HostError::Unreachable {
