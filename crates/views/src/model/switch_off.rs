@@ -70,6 +70,12 @@ pub fn met_running_work(outcome: &GroupOutcome) -> bool {
     outcome.0.iter().any(|member| member.running > 0)
 }
 
+/// An operator's word is no such evidence, because a retired machine counts as running even if it ran nothing.
+fn shows_enforcement(outcome: &GroupOutcome) -> bool {
+    let mut members = outcome.0.iter();
+    members.any(|member| member.running > 0 && !member.declared)
+}
+
 impl StoppedUse {
     /// The latest stop that is in force for each use, however old it is; or `only` for those of one subject.
     pub fn in_force(
@@ -191,7 +197,7 @@ impl StoppedUse {
         let is_connected =
             records.is_some_and(|records| records.is_connected(&self.stopped.subject));
         if is_connected && !self.shares_subject
-            || outcome.is_some_and(met_running_work) && !self.shares_decision
+            || outcome.is_some_and(shows_enforcement) && !self.shares_decision
         {
             return None;
         }
