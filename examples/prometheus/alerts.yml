@@ -78,6 +78,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} tokens that are in use at {{ $labels.instance }} expire soon. See `althing token list`."
+      - alert: AlthingMailNotSent
+        expr: althing_mail_failures > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} can't deliver mail to {{ $value }} addresses. `althing status` says why."
       - alert: AlthingLeaseLost
         expr: althing_leases_lost > 0
         for: 5m

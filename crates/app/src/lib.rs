@@ -9,6 +9,8 @@ pub mod blocks;
 #[doc(hidden)]
 pub mod invitations;
 #[doc(hidden)]
+pub mod mail;
+#[doc(hidden)]
 pub mod report;
 #[doc(hidden)]
 pub mod side_file;

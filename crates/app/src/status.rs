@@ -11,13 +11,14 @@ mod token;
 
 use std::io;
 
+use crate::mail::{MailFailure, MailLog};
 use crate::switch_off::Unenforced;
 use crate::{Access, blocks};
 use althing::NodeId;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
 use althing::plan::outgrown::is_outgrown;
 use althing::records::{RefusedBatches, UseCounts};
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, ledger_dir};
 use althing_hosting::{Node, NodeError, NodeReport};
 use althing_views::SettledState;
 use althing_views::evidence::EvidenceSummary;
@@ -71,6 +72,7 @@ pub struct Status<'a> {
     has_lost_lease: bool,
     has_silent_machine: bool,
     expiring_tokens: &'a [ExpiringToken],
+    mail_failures: Vec<MailFailure>,
     dropped: Vec<DroppedDecision>,
 }
 
@@ -130,10 +132,17 @@ impl<'a> Status<'a> {
                     .any(|machine| !machine.unreported.is_empty())
             });
 
+        // The server logs a file that it can't read.
+        let mail_failures = match MailLog::read(ledger_dir(node)) {
+            Ok(log) if is_own => log.failures,
+            _ => Vec::new(),
+        };
+
         Ok(Self {
             inquiry,
             has_lost_lease,
             has_silent_machine,
+            mail_failures,
             expiring_tokens: if is_own { inquiry.expiring_tokens } else { &[] },
             authorizer,
             timeline,

@@ -73,7 +73,7 @@ pub mod internal {
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{
         ClusterRole, Election, Elections, EnforcementPoints, JoinOptions, Plans, Replication,
-        Serving, SyncOptions, check_address,
+        Serving, SyncOptions, check_address, ledger_dir,
     };
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
     pub use crate::node::{Original, OtherMachine, set_original};
@@ -95,6 +95,7 @@ pub mod internal {
     pub use crate::transport::connection::{ClusterStart, Connection, Connector};
     pub use crate::transport::http::ISOLATION_HEADER;
     pub use crate::transport::liveness::WRITER_BUSY_HEADER;
+    pub use crate::transport::roots::trusted_authorities;
 }
 
 /// A panic can't leave these values inconsistent: they are caches of what is on disk.

@@ -62,7 +62,7 @@ pub use heartbeats::FindVotingKey;
 pub use leasing::OpenLease;
 pub use mesh::Mesh;
 pub use outcomes::ConfirmedStop;
-pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication};
+pub use parts::{ClusterRole, Elections, EnforcementPoints, Replication, ledger_dir};
 pub use receipts::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
 pub use report::{NodeReport, Reach};
 pub use snapshot::BackgroundReplay;

@@ -11,7 +11,7 @@ pub(crate) mod liveness;
 mod private;
 mod proxy;
 pub(crate) mod resolver;
-mod roots;
+pub(crate) mod roots;
 
 use std::io::ErrorKind;
 use std::time::Duration;

@@ -50,7 +50,7 @@ pub use auth::tokens;
 pub use board::founding;
 pub use http::public_url::PublicUrl;
 pub use options::ServerOptions;
-pub use tasks::mail::{MailAddress, MailSettings};
+pub use tasks::mail::{MailAddress, MailSettings, SmtpRelay};
 
 /// A server's settings.
 #[derive(Debug)]

@@ -1,6 +1,6 @@
 //! Further settings of a server.
 
-use crate::{MailAddress, ProxyLogin};
+use crate::{MailAddress, ProxyLogin, SmtpRelay};
 use althing::authorization::PinnedHeads;
 use althing::values::time::Seconds;
 
@@ -9,6 +9,7 @@ use althing::values::time::Seconds;
 pub struct ServerOptions {
     pub(crate) proxy_login: Option<ProxyLogin>,
     pub(crate) mail_from: Option<MailAddress>,
+    pub(crate) smtp_relay: Option<SmtpRelay>,
     pub(crate) webhook_notices: bool,
     pub(crate) max_staleness: Option<Seconds>,
     pub(crate) pinned_heads: Option<PinnedHeads>,
@@ -26,6 +27,15 @@ impl ServerOptions {
     #[must_use]
     pub fn with_mail_from(mut self, address: impl Into<Option<MailAddress>>) -> Self {
         self.mail_from = address.into();
+        self
+    }
+
+    /// Sends mail through an SMTP server, instead of the program in [`MailSettings`](crate::MailSettings).
+    ///
+    /// The first TLS connection makes aws-lc-rs the process's default provider for rustls, unless there is one already.
+    #[must_use]
+    pub fn with_smtp_relay(mut self, relay: impl Into<Option<SmtpRelay>>) -> Self {
+        self.smtp_relay = relay.into();
         self
     }
 

@@ -19,6 +19,7 @@ use crate::auth::tokens::TokenFile;
 use crate::error::HttpError;
 use crate::http::shares::{FairShares, ShareGuard};
 use crate::pages::LoginCookies;
+use crate::tasks::mail::{Outbox, SmtpRelay};
 use crate::{MailAddress, ProxyLogin, PublicUrl, ServeError, ServerConfig, ServerOptions};
 use althing::authorization::{Authorizer, Unavailable};
 use althing::ledger::clock::system_time;
@@ -63,6 +64,8 @@ pub(crate) struct Service {
     pub(crate) proxy_login: Option<ProxyLogin>,
     pub(crate) mail_from: Option<MailAddress>,
     pub(crate) sends_mail: bool,
+    pub(crate) smtp_relay: Option<SmtpRelay>,
+    pub(crate) outbox: Outbox,
     pub(crate) tokens: TokenFile,
     pub(crate) token_uses: TokenUses,
     pub(crate) cookies: LoginCookies,
@@ -167,6 +170,8 @@ impl Service {
             proxy_login: server_options.proxy_login.clone(),
             mail_from: server_options.mail_from.clone(),
             sends_mail: config.mail.is_some(),
+            smtp_relay: server_options.smtp_relay.clone(),
+            outbox: Outbox::open(&config.ledger, config.mail.is_some()),
             tokens: TokenFile::of_ledger(&config.ledger),
             token_uses: TokenUses::default(),
             dir: config.ledger,

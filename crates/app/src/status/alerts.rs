@@ -1,6 +1,7 @@
 //! What this installation knows beyond the ledger, and somebody should look at.
 
 use super::{ExpiringToken, PendingStop, Status};
+use crate::mail::MailFailure;
 use althing::authorization::{Block, DroppedDecision, Health, Role};
 use althing::records::RefusedBatches;
 use althing::rules::statements::id_of;
@@ -21,6 +22,8 @@ pub enum Alert<'a> {
     LostLease,
     SilentMachine,
     ExpiringToken(&'a ExpiringToken),
+    /// The latest of the failures, and how many there are. A relay that is down fails for every address.
+    MailNotSent(&'a MailFailure, usize),
     KeptEvidence(&'a str),
     AwaitsReplicas,
     /// The host answers, but has left this statement out.
@@ -49,6 +52,9 @@ impl Status<'_> {
             alerts.push(Alert::SilentMachine);
         }
         alerts.extend(self.expiring_tokens.iter().map(Alert::ExpiringToken));
+        if let Some(latest) = self.mail_failures.iter().max_by_key(|it| it.since) {
+            alerts.push(Alert::MailNotSent(latest, self.mail_failures.len()));
+        }
 
         let node = &self.node;
         alerts.extend(
@@ -90,6 +96,7 @@ impl Alert<'_> {
             Self::KeptEvidence(_) | Self::Kept(..) => "Kept:",
             Self::AwaitsReplicas => "WAITING:",
             Self::LostLease | Self::SilentMachine => "NO CONTACT:",
+            Self::MailNotSent(..) => "MAIL:",
             Self::Missing(_) => "MISSING:",
             Self::RefusedBatches(_) => "REFUSED:",
             Self::NotSwitchedOff(_) => "NOT ENFORCED:",
@@ -133,6 +140,7 @@ impl Alert<'_> {
                     stop.sentence(names)
                 )
             }
+            Self::MailNotSent(latest, count) => mail_not_sent(latest, count),
             Self::KeptEvidence(kept) => {
                 format!("{kept}. It enters the ledger as soon as the rules allow.")
             }
@@ -169,6 +177,19 @@ impl Alert<'_> {
             }
         }
     }
+}
+
+fn mail_not_sent(latest: &MailFailure, count: usize) -> String {
+    let in_all = match count {
+        1 => String::new(),
+        _ => format!(" Mail is waiting for {count} addresses in all."),
+    };
+    format!(
+        "mail to {} has failed since {} UTC: {}.{in_all} The server keeps trying while it runs.",
+        latest.address,
+        time(latest.since),
+        latest.error.trim_end_matches('.')
+    )
 }
 
 fn blocked(block: &Block) -> String {

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::alerts::statement;
 use super::{ExpiringToken, Inquiry, Status};
+use crate::mail::MailFailure;
 use althing::authorization::{Block, DroppedDecision, Health};
 use althing::records::RefusedBatches;
 use althing_hosting::NodeReport;
@@ -37,6 +38,7 @@ pub struct StatusDocument<'a> {
     confirmations: &'a [ConfirmedStop],
     pub leases: Vec<OpenLease>,
     expiring_tokens: &'a [ExpiringToken],
+    mail_failures: &'a [MailFailure],
     notices: Vec<Notice>,
     unjudged: &'a [UnjudgedCalls],
     not_switched_off: &'a [StoppedUse],
@@ -94,6 +96,7 @@ impl Status<'_> {
             confirmations: &self.confirmations,
             leases,
             expiring_tokens: self.expiring_tokens,
+            mail_failures: &self.mail_failures,
             notices: self
                 .notices
                 .iter()

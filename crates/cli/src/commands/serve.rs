@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 use tracing_subscriber::filter::LevelFilter;
+use zeroize::Zeroizing;
 
 use super::cluster::{AttachedNode, NodeLog};
 use crate::error::CliError;
@@ -18,7 +19,7 @@ use crate::style::bold;
 use althing::log_writer;
 use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
-    ServerConfig, ServerOptions, TlsFiles, serve_node,
+    ServerConfig, ServerOptions, SmtpRelay, TlsFiles, serve_node,
 };
 
 /// Arguments of `serve`.
@@ -67,13 +68,25 @@ pub struct ServeArgs {
     /// The sender of mail [default: the first --mail address]
     #[arg(long, value_name = "ADDRESS", requires = "mail")]
     mail_from: Option<MailAddress>,
+    /// Send mail through this server: smtps://USER@HOST, or smtp://USER@HOST for STARTTLS
+    // Not parsed here, because the error would quote a URL that has a password in it.
+    #[arg(
+        long,
+        value_name = "URL",
+        requires = "mail",
+        conflicts_with = "sendmail"
+    )]
+    smtp: Option<String>,
+    /// Read the SMTP password from the first line of this file [default: ALTHING_SMTP_PASSWORD]
+    #[arg(long, value_name = "FILE", requires = "smtp")]
+    smtp_password_file: Option<PathBuf>,
     /// Accept company logins from a proxy that sends the secret in this file; implies --access tokens
     #[arg(long, value_name = "FILE", requires = "proxy_allow")]
     proxy_secret_file: Option<PathBuf>,
     /// What a company user or group may do, such as group:ai-board=read,submit; can be repeated
     #[arg(long, value_name = "WHO=SCOPES", requires = "proxy_secret_file")]
     proxy_allow: Vec<ProxyRule>,
-    /// The program that sends mail.
+    /// The program that sends mail if there is no --smtp.
     #[arg(long, value_name = "PROGRAM", default_value = "/usr/sbin/sendmail")]
     sendmail: PathBuf,
     /// The maximum number of concurrent connections.
@@ -174,6 +187,7 @@ fn run_server(
     output: &CliOutput,
     is_listening: &AtomicBool,
 ) -> Result<(), CliError> {
+    let smtp_relay = smtp_relay(serve)?;
     let listener = ServerConfig {
         listen: serve.listen,
         tls: (serve.tls_cert.clone().zip(serve.tls_key.clone()))
@@ -202,7 +216,8 @@ fn run_server(
     let options = ServerOptions::default()
         .with_proxy_login(proxy_login(serve)?)
         .with_webhook_notices(serve.webhook_notices)
-        .with_mail_from(serve.mail_from.clone());
+        .with_mail_from(serve.mail_from.clone())
+        .with_smtp_relay(smtp_relay);
     let open = |serving| {
         session
             .builder()
@@ -216,7 +231,7 @@ fn proxy_login(serve: &ServeArgs) -> Result<Option<ProxyLogin>, CliError> {
     let Some(path) = &serve.proxy_secret_file else {
         return Ok(None);
     };
-    let secret = zeroize::Zeroizing::new(crate::statement_file::read_text(path)?);
+    let secret = Zeroizing::new(crate::statement_file::read_text(path)?);
     let login = ProxyLogin::new(secret.trim(), serve.proxy_allow.clone());
     login.map(Some).map_err(|problem| {
         CliError::usage(
@@ -224,6 +239,25 @@ fn proxy_login(serve: &ServeArgs) -> Result<Option<ProxyLogin>, CliError> {
             format!("{}: {problem}", path.display()),
         )
         .hint("create one with `openssl rand -hex 32`")
+    })
+}
+
+fn smtp_relay(serve: &ServeArgs) -> Result<Option<SmtpRelay>, CliError> {
+    let Some(url) = &serve.smtp else {
+        return Ok(None);
+    };
+    let text = match &serve.smtp_password_file {
+        Some(path) => crate::statement_file::read_text(path)?,
+        None => std::env::var("ALTHING_SMTP_PASSWORD").unwrap_or_default(),
+    };
+    let text = Zeroizing::new(text);
+    // A variable that was filled from a file has that file's byte-order mark and line end.
+    let password = text.trim_start_matches('\u{feff}').lines().next();
+
+    SmtpRelay::new(url, password).map(Some).map_err(|problem| {
+        CliError::usage("server.smtp", format!("--smtp: {problem}")).hint(
+            "name the user in the URL, and give the password with --smtp-password-file or ALTHING_SMTP_PASSWORD",
+        )
     })
 }
 

@@ -3,6 +3,7 @@
 //!
 //! None of them is a second way into the ledger: what they sign goes through [`Node::submit`].
 
+use std::path::Path;
 use std::sync::Arc;
 
 use super::{Node, NodeError, SyncOptions, SyncReport};
@@ -10,6 +11,12 @@ use crate::Follower;
 use crate::history::RestoredEntries;
 use crate::store::installation::roster::ReplicaId;
 use althing::State;
+
+/// The directory of `node`, which also has the side files that it knows nothing of.
+#[must_use]
+pub fn ledger_dir(node: &Node) -> &Path {
+    node.dir()
+}
 
 /// What a server answers to replicas and peers.
 #[derive(Debug, Clone, Copy)]

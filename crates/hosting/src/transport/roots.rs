@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use rustls::pki_types::CertificateDer;
 use ureq::config::Config;
 use ureq::tls::{Certificate, RootCerts, TlsConfig};
 use ureq::unversioned::transport::{ConnectionDetails, Connector, RustlsConnector, Transport};
@@ -59,12 +60,17 @@ fn trusted_roots() -> io::Result<RootCerts> {
     {
         return Ok(roots.clone());
     }
-    let roots = load()?;
+    let authorities = trusted_authorities()?;
+    let roots = authorities
+        .iter()
+        .map(|root| Certificate::from_der(root).to_owned());
+    let roots = RootCerts::from(roots);
     *loaded = Some((Instant::now(), roots.clone()));
     Ok(roots)
 }
 
-fn load() -> io::Result<RootCerts> {
+/// The system's certificate authorities, and those in `ALTHING_CA_FILE`.
+pub fn trusted_authorities() -> io::Result<Vec<CertificateDer<'static>>> {
     let mut found = rustls_native_certs::load_native_certs().certs;
     if let Some(file) = std::env::var_os(CA_FILE).filter(|file| !file.is_empty()) {
         let file = Path::new(&file);
@@ -78,8 +84,5 @@ fn load() -> io::Result<RootCerts> {
         }
         found.extend(own.certs);
     }
-    let roots = found
-        .iter()
-        .map(|root| Certificate::from_der(root).to_owned());
-    Ok(RootCerts::from(roots))
+    Ok(found)
 }

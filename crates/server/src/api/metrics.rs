@@ -275,6 +275,11 @@ pub(crate) fn resources(resources: &Resources) -> String {
     out
 }
 
+pub(crate) fn mail(failing_addresses: usize) -> String {
+    let help = "Addresses that are owed mail which could not be delivered.";
+    gauge("mail_failures", help, failing_addresses)
+}
+
 /// This directory's cluster node; `None` if it doesn't answer.
 pub(crate) fn cluster(status: Option<ClusterStatus>) -> String {
     let has_quorum = status

@@ -63,7 +63,10 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
     let text = service.news.metrics.text(*service.news.head.borrow());
     let mut text = text.map_err(|error| HttpError::internal("server.metrics", error))?;
     let measured = Arc::clone(&service);
-    let resources = move || Ok(metrics::resources(&Resources::of(&measured)));
+    let resources = move || {
+        let failing = measured.outbox.failing_addresses();
+        Ok(metrics::resources(&Resources::of(&measured)) + &metrics::mail(failing))
+    };
     text += &asker.read(resources).await?;
     if let Ok(authorizer) = service.authorizer_or_last().await {
         let (now, reader) = (Moment::of(authorizer.clone()), asker.clone());

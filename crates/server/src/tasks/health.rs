@@ -14,7 +14,7 @@ use althing::authorization::{Authorizer, Fault, Unavailable};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long an outage lasts before it is mailed, so that a restart wakes nobody. Also the pause after a failed mail.
+/// How long an outage lasts before it is mailed, so that a restart wakes nobody.
 const GRACE: Duration = Duration::from_secs(60);
 
 const OK: &str = "ok";
@@ -44,11 +44,9 @@ pub(crate) fn is_current(authorizer: &Authorizer) -> bool {
 /// to report.
 pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
     let mut alerts = Alerts::default();
-    let mut retry_at = Instant::now();
     repeat(move || {
         let (state, text) = describe(&service.ledger);
-        let now = Instant::now();
-        if !alerts.is_due(state, now) || now < retry_at {
+        if !alerts.is_due(state, Instant::now()) {
             return;
         }
         tracing::warn!(state, text, "the installation's health changed");
@@ -61,16 +59,10 @@ pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
             group.unwrap_or_default()
         );
         let link = service.url.of("/").unwrap_or_default();
-        match mail
-            .as_ref()
-            .map(|mail| mail.send_alert(&service, &subject, &format!("{text}\n{link}\n")))
-        {
-            Some(Err(error)) => {
-                tracing::warn!(%error, "mail was not sent");
-                retry_at = now + GRACE;
-            }
-            _ => alerts.announced = Some(state),
+        if let Some(mail) = &mail {
+            mail.queue_warning(&service, subject, format!("{text}\n{link}\n"));
         }
+        alerts.announced = Some(state);
     })
     .await;
 }

@@ -1,40 +1,44 @@
-//! Mail about the timeline's new notices, sent through the machine's `sendmail`.
+//! Mail about the timeline's new notices and about the server itself.
 //!
-//! That program handles the relay's address and password, and retries while the relay is down.
+//! One task sends all of it, in rounds. Each message goes to one address, and is noted as sent for that address alone,
+//! so a retry mails nobody else again.
 
 mod letter;
+mod message;
+mod outbox;
 mod owners;
+mod sendmail;
+mod smtp;
 mod subscribers;
 
 use std::collections::BTreeSet;
-use std::io::{self, Write as _};
 use std::path::PathBuf;
-use std::process::{Command, Stdio};
 use std::str::FromStr;
-use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::sync::{Arc, mpsc};
+use std::thread::{self, Scope};
+use std::time::{Duration, Instant};
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
+use tokio::time::{sleep, sleep_until};
 
 use self::letter::{Letter, News, Recipient};
+use self::message::Mail;
 use crate::board::drafts::Drafts;
 use crate::error::HttpError;
 use crate::service::Service;
 use crate::tasks::health;
-use althing::side_files::MAIL;
 use althing_app::invitations::Invitations;
+use althing_app::mail::MailLog;
 use althing_app::switch_off::Unenforced;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::StatusView;
-use althing_views::text::escaped;
 use althing_views::uses::UnauthorizedUse;
 use althing_views::wording::members::open_conflicts;
 use althing_views::wording::vocabulary::Vocabulary;
 
+pub(crate) use outbox::Outbox;
+pub use smtp::SmtpRelay;
 pub(crate) use subscribers::Subscribers;
 
 /// The people who get mail, and the program that sends it.
@@ -42,7 +46,7 @@ pub(crate) use subscribers::Subscribers;
 pub struct MailSettings {
     /// The recipients.
     pub to: Vec<MailAddress>,
-    /// A program that reads a message as `sendmail -t` does.
+    /// A program that reads a message as `sendmail -t` does. It is not used if there is an [`SmtpRelay`].
     pub program: PathBuf,
 }
 
@@ -71,37 +75,80 @@ const GATHERS: Duration = Duration::from_secs(2);
 /// Time after which the clock alone may have made something new.
 const LOOKS_AGAIN: Duration = Duration::from_secs(60);
 
+/// How long the mail program may take for a message, and an SMTP server for each reply.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+/// How long a delivery may take before the next one starts beside it.
+const HEAD_START: Duration = Duration::from_secs(2);
+
 /// Mails what is new, as long as the service runs.
 pub(crate) async fn run(service: Arc<Service>, mail: MailSettings) {
     let mail = Arc::new(mail);
     let mut news = service.news.head.subscribe();
     loop {
         news.borrow_and_update();
-        let sent = spawn_blocking({
+        let round = spawn_blocking({
             let (mail, service) = (Arc::clone(&mail), Arc::clone(&service));
-            move || mail.send_news(&service)
+            move || mail.send_round(&service)
         });
-        match sent.await {
-            Ok(Ok(())) => drop(timeout(LOOKS_AGAIN, news.changed()).await),
-            Ok(Err(HttpError { code, detail, .. })) => {
-                tracing::warn!(code, detail, "mail was not sent");
-                sleep(LOOKS_AGAIN).await;
-            }
-            Err(_) => return,
+        let Ok(next_round) = round.await else {
+            return;
+        };
+
+        tokio::select! {
+            _ = news.changed() => {}
+            () = service.outbox.new_warning.notified() => {}
+            () = sleep_until(next_round.into()) => {}
         }
         sleep(GATHERS).await;
     }
 }
 
 impl MailSettings {
-    fn send_news(&self, service: &Service) -> Result<(), HttpError> {
+    /// Queues a message about the server itself for the listed addresses.
+    pub(crate) fn queue_warning(&self, service: &Service, subject: String, text: String) {
+        let warning = Mail::new(subject, text);
+        service.outbox.queue_warning(&self.addresses(), warning);
+    }
+
+    /// Sends everything that is due, and returns when to look again.
+    fn send_round(&self, service: &Service) -> Instant {
+        service.outbox.begin_round();
+        let is_complete = thread::scope(|scope| {
+            self.send_warnings(service, scope);
+            or_none(self.send_news(service, scope))
+        });
+
+        let next_look = Instant::now() + LOOKS_AGAIN;
+        let next_retry = service.outbox.end_round(is_complete);
+        next_retry.map_or(next_look, |retry| retry.min(next_look))
+    }
+
+    fn send_warnings<'s>(&'s self, service: &'s Service, scope: &'s Scope<'s, '_>) {
+        for address in self.addresses() {
+            start_delivery(scope, move || {
+                while let Some(warning) = service.outbox.oldest_warning(address)
+                    && self.send(service, address, &warning).is_ok()
+                {
+                    service.outbox.remove_warning(address, &warning);
+                }
+            });
+        }
+    }
+
+    /// Returns false if the notices are held back.
+    fn send_news<'s>(
+        &'s self,
+        service: &'s Service,
+        scope: &'s Scope<'s, '_>,
+    ) -> Result<bool, HttpError> {
         service
             .ledger
             .view()
             .map_err(|error| HttpError::from(&*error))?;
         let authorizer = service.ledger.authorizer()?;
         if !health::is_current(&authorizer) {
-            return Ok(());
+            return Ok(false);
         }
         let moment = althing::ledger::Moment::of(authorizer.clone());
         let state = moment.settled();
@@ -135,40 +182,53 @@ impl MailSettings {
             .current(),
             drafts: or_none(Drafts::new(&service.dir, &state, state.at).list()),
         };
-        let served = self.send_to_subscribers(service, &news, &invitations);
-        let mut shared = self.addresses();
-        shared.retain(|address| !served.contains(&address.to_lowercase()));
+
+        let served = self.send_to_subscribers(service, scope, &news, &invitations);
+        let listed = self.send_to_listed(service, scope, &news, &served);
+        or_none(self.send_to_owners(service, &news));
+        listed.map(|()| true)
+    }
+
+    /// Sends the listed addresses everything, except for those that are `served` as somebody's own.
+    fn send_to_listed<'s>(
+        &'s self,
+        service: &'s Service,
+        scope: &'s Scope<'s, '_>,
+        news: &News<'_>,
+        served: &BTreeSet<String>,
+    ) -> Result<(), HttpError> {
+        let log = MailLog::read(&service.dir)?;
         let recipient = Recipient {
-            member: service.signs_for(&state),
+            member: service.signs_for(news.state),
             gets_everything: true,
             gets_drafts: true,
         };
-        // A damaged file costs one repeated message.
-        let sent: Option<BTreeSet<String>> = MAIL
-            .read(&service.dir)?
-            .and_then(|text| serde_json::from_str(&text).ok());
-        let letter = news.letter(recipient, sent.as_ref());
-        let delivered = self.deliver(service, &shared, &letter, state.name.as_str());
-        or_none(self.send_to_owners(service, &news));
-        delivered?;
-        if sent.as_ref() != Some(&letter.keys) {
-            MAIL.store(&service.dir, &letter.keys)?;
+
+        for address in self.addresses() {
+            let is_served = served.contains(&address.to_lowercase());
+            let letter = news.letter(recipient, log.sent_to(address));
+            let group = news.state.name.to_string();
+            start_delivery(scope, move || {
+                if is_served || self.deliver(service, &[address], &letter, &group).is_ok() {
+                    let listed = self.addresses();
+                    or_none(service.outbox.note_sent(address, letter.keys, &listed));
+                }
+            });
         }
         Ok(())
     }
 
-    /// Sends each member and secretary what concerns them, and returns their addresses in lower case. One failure
-    /// holds up nobody else, and is retried in the next round.
-    fn send_to_subscribers(
-        &self,
-        service: &Service,
+    /// Sends each member and secretary what concerns them, and returns their addresses in lower case.
+    fn send_to_subscribers<'s>(
+        &'s self,
+        service: &'s Service,
+        scope: &'s Scope<'s, '_>,
         news: &News<'_>,
         invitations: &Invitations<'_>,
     ) -> BTreeSet<String> {
-        let subscribers = Subscribers::at(&service.dir);
         let secretaries = or_none(invitations.secretaries());
         let mut served = BTreeSet::new();
-        for (person, subscriber) in or_none(subscribers.all()) {
+        for (person, subscriber) in or_none(Subscribers::at(&service.dir).all()) {
             let is_member = news.state.members.present(person).is_some();
             let is_secretary = secretaries
                 .iter()
@@ -187,25 +247,28 @@ impl MailSettings {
                 gets_everything: is_listed || !is_member,
                 gets_drafts: is_member,
             };
-            let letter = news.letter(recipient, subscriber.sent.as_ref());
-            let mut outcome = self.deliver(service, &[address], &letter, news.state.name.as_str());
-            if outcome.is_ok() && subscriber.sent.as_ref() != Some(&letter.keys) {
-                outcome = subscribers
-                    .note_sent(person, address, letter.keys)
-                    .map_err(HttpError::from);
-            }
-            if let Err(HttpError { code, detail, .. }) = outcome {
-                tracing::warn!(code, detail, "mail was not sent");
-            }
             served.insert(address.to_lowercase());
+
+            let letter = news.letter(recipient, subscriber.sent.as_ref());
+            let group = news.state.name.to_string();
+            start_delivery(scope, move || {
+                let address = subscriber.address.as_str();
+                let delivered = self.deliver(service, &[address], &letter, &group);
+                if delivered.is_ok() && subscriber.sent.as_ref() != Some(&letter.keys) {
+                    or_none(Subscribers::at(&service.dir).note_sent(person, address, letter.keys));
+                }
+            });
         }
         served
     }
 
+    /// The listed addresses, each once.
     fn addresses(&self) -> Vec<&str> {
+        let mut seen = BTreeSet::new();
         self.to
             .iter()
             .map(|MailAddress(address)| address.as_str())
+            .filter(|address| seen.insert(address.to_lowercase()))
             .collect()
     }
 
@@ -216,75 +279,47 @@ impl MailSettings {
         letter: &Letter,
         group: &str,
     ) -> Result<(), HttpError> {
-        if letter.is_empty() || to.is_empty() {
+        if letter.is_empty() {
             return Ok(());
         }
-        let message = self.compose(
-            service,
-            to,
-            &letter.subject(group),
-            &letter.text(),
-            letter.is_urgent(),
-        );
-        self.send(&message).map_err(|error| {
-            HttpError::busy(
-                "mail.not-sent",
-                format!("{}: {error}", self.program.display()),
-            )
+        let mut mail = Mail::new(letter.subject(group), letter.text());
+        mail.is_urgent = letter.is_urgent();
+        // An owner has no other way to answer a question, and the sender may be an address that nobody reads.
+        if letter.is_for_owner
+            && let Some(MailAddress(board)) = self.to.first()
+        {
+            mail.text += &format!("Replies to this mail go to the board, at {board}.\n");
+            mail.reply_to = Some(board.clone());
+        }
+
+        to.iter()
+            .try_for_each(|address| self.send(service, address, &mail))
+    }
+
+    fn send(&self, service: &Service, to: &str, mail: &Mail) -> Result<(), HttpError> {
+        let sender = service.mail_from.as_ref().or(self.to.first());
+        let from = sender.map_or(to, |MailAddress(address)| address);
+        service.outbox.attempt(to, || {
+            let message = mail.addressed(from, to)?;
+            match &service.smtp_relay {
+                Some(relay) => relay.send(message, TIMEOUT),
+                None => sendmail::send(&self.program, &message, TIMEOUT),
+            }
         })
     }
+}
 
-    /// Sends a message about the server itself.
-    pub(crate) fn send_alert(
-        &self,
-        service: &Service,
-        subject: &str,
-        text: &str,
-    ) -> io::Result<()> {
-        self.send(&self.compose(service, &self.addresses(), subject, text, false))
-    }
-
-    fn compose(
-        &self,
-        service: &Service,
-        to: &[&str],
-        subject: &str,
-        text: &str,
-        is_urgent: bool,
-    ) -> String {
-        let from = service
-            .mail_from
-            .as_ref()
-            .or(self.to.first())
-            .map_or("", |MailAddress(address)| address);
-        let date = httpdate::fmt_http_date(SystemTime::now()).replace("GMT", "+0000");
-        let priority = if is_urgent {
-            "Importance: high\nPriority: urgent\nX-Priority: 1\n"
-        } else {
-            ""
-        };
-        format!(
-            "To: {}\nSubject: {}\nFrom: Althing <{from}>\nDate: {date}\n{priority}\
-             Auto-Submitted: auto-generated\nMIME-Version: 1.0\n\
-             Content-Type: text/plain; charset=utf-8\nContent-Transfer-Encoding: base64\n\n{}",
-            to.join(", "),
-            encoded_words(&escaped(subject)),
-            lines(&BASE64.encode(text), 76)
-        )
-    }
-
-    fn send(&self, message: &str) -> io::Result<()> {
-        let mut program = Command::new(&self.program);
-        let mut program = program.args(["-t", "-i"]).stdin(Stdio::piped()).spawn()?;
-        if let Some(mut input) = program.stdin.take() {
-            input.write_all(message.as_bytes())?;
-        }
-        let status = program.wait()?;
-        if status.success() {
-            return Ok(());
-        }
-        Err(io::Error::other(status.to_string()))
-    }
+/// Runs `delivery` on a thread of the round, and waits a little for it. Messages thus go out one after another, since
+/// relays limit concurrent connections, but one that hangs does not hold up the rest.
+fn start_delivery<'s>(scope: &'s Scope<'s, '_>, delivery: impl FnOnce() + Send + 's) {
+    let (running, ended) = mpsc::channel::<()>();
+    let started = thread::Builder::new().spawn_scoped(scope, move || {
+        delivery();
+        drop(running);
+    });
+    or_none(started.map(drop));
+    // Nothing is ever sent: this returns when the thread ends or the time is up.
+    let _ = ended.recv_timeout(HEAD_START);
 }
 
 /// A damaged side file must not keep a freeze from being mailed.
@@ -294,28 +329,6 @@ fn or_none<T: Default>(read: Result<T, impl Into<HttpError>>) -> T {
         tracing::warn!(code, detail, "some mail was not sent");
         T::default()
     })
-}
-
-/// Text in the head of a message (RFC 2047).
-fn encoded_words(text: &str) -> String {
-    let mut words = vec![String::new()];
-    for c in text.chars() {
-        match words.last_mut() {
-            Some(word) if word.len() + c.len_utf8() <= 45 => word.push(c),
-            _ => words.push(c.to_string()),
-        }
-    }
-    let words = words
-        .iter()
-        .map(|it| format!("=?utf-8?B?{}?=", BASE64.encode(it)));
-    words.collect::<Vec<_>>().join("\n ")
-}
-
-/// ASCII in lines of a length.
-fn lines(text: &str, length: usize) -> String {
-    let lines = text.as_bytes().chunks(length);
-    let lines = lines.map(|it| String::from_utf8_lossy(it) + "\n");
-    lines.collect()
 }
 
 #[cfg(test)]
@@ -336,20 +349,5 @@ mod tests {
         ] {
             assert_eq!(text.parse::<MailAddress>().is_ok(), expected, "{text}");
         }
-    }
-
-    #[test]
-    fn long_subjects_are_cut_between_characters() {
-        let encoded = encoded_words(&"ä東".repeat(40));
-        let words = encoded.split("\n ").map(|word| {
-            assert!(word.len() <= 75, "{word}");
-            let text = word
-                .strip_prefix("=?utf-8?B?")
-                .unwrap()
-                .strip_suffix("?=")
-                .unwrap();
-            String::from_utf8(BASE64.decode(text).unwrap()).unwrap()
-        });
-        assert_eq!(words.collect::<String>(), "ä東".repeat(40));
     }
 }

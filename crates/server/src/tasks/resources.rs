@@ -153,10 +153,7 @@ pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
                 let view = service.ledger.last_view();
                 let group = view.map(|view| view.state.name.to_string());
                 let subject = format!("{}: {subject}", group.unwrap_or_default());
-                if let Err(error) = mail.send_alert(&service, &subject, &format!("{text}\n")) {
-                    tracing::warn!(%error, "mail was not sent");
-                    continue;
-                }
+                mail.queue_warning(&service, subject, format!("{text}\n"));
             }
             announced.insert(subject, now);
         }

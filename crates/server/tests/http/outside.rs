@@ -13,13 +13,15 @@ use althing::authorization::{Fault, Installation};
 use althing::rules::statements::{HostChange, HostElection};
 use althing::testing::actions;
 use althing::values::time::Seconds;
-use althing::{Action, Command, GrantTerms, Statement};
+use althing::{Action, Command, Decision, GrantTerms, Statement};
+use althing_server::TokenScope;
 use aws_lc_rs::hmac;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 
 use super::harness::{Group, PATIENCE, Server};
+use super::secretary::{after, member};
 
 #[test]
 fn below_a_path_every_link_leads_there() {
@@ -286,7 +288,7 @@ fn mail_tells_what_is_new_and_nothing_twice() {
     for (message, id, other) in [(messages[0], first, second), (messages[1], second, first)] {
         let (head, body) = message.split_once("\n\n").unwrap();
         assert!(
-            head.starts_with("To: board@clinic.example\nSubject: =?utf-8?B?"),
+            head.starts_with("To: board@clinic.example\nSubject: ") && !head.contains("Reply-To"),
             "{head}"
         );
         let body = String::from_utf8(BASE64.decode(body.replace('\n', "")).unwrap()).unwrap();
@@ -358,7 +360,7 @@ fn a_webhook_gets_the_entries_that_replaced_others_in_a_failover() {
 fn freeze_mail_is_urgent_and_names_the_subject() {
     let mut group = Group::new();
     let freeze = group.open(actions::freeze("triage", 1));
-    let ballot = group.ballot(0, freeze, althing::Decision::Approve);
+    let ballot = group.ballot(0, freeze, Decision::Approve);
     group.ledger.submit(ballot).unwrap();
     let (program, sent) = (group.dir.join("sendmail"), group.dir.join("sent"));
     fs::write(&program, format!("#!/bin/sh\ncat > {}\n", sent.display())).unwrap();
@@ -366,9 +368,8 @@ fn freeze_mail_is_urgent_and_names_the_subject() {
     let _server = Server::start(&group, &format!("mail={}", program.display()));
     wait_for(&group.dir.join("ledger/mail.json"), &freeze.to_string());
     let sent = fs::read_to_string(sent).unwrap();
-    let subject = BASE64.decode(sent.split('?').nth(3).unwrap()).unwrap();
     assert!(
-        subject.starts_with(b"URGENT: vote on freezing triage"),
+        sent.contains("\nSubject: URGENT: vote on freezing triage"),
         "{sent}"
     );
     let body = BASE64
@@ -385,4 +386,40 @@ fn freeze_mail_is_urgent_and_names_the_subject() {
     ] {
         assert!(sent.contains(line), "{sent}");
     }
+}
+
+#[test]
+fn an_owner_can_reply_to_a_voters_objection() {
+    let mut group = Group::new();
+    let (program, sent) = (group.dir.join("sendmail"), group.dir.join("sent"));
+    let script = format!(
+        "#!/bin/sh\ncat > {0}.$$\nif grep -q '^To: team@' {0}.$$; then mv {0}.$$ {0}; fi\n",
+        sent.display()
+    );
+    fs::write(&program, script).unwrap();
+    fs::set_permissions(&program, fs::Permissions::from_mode(0o700)).unwrap();
+    let server = Server::start(&group, &format!("tokens signs mail={}", program.display()));
+
+    let chair = member(&server, &group, 0);
+    let page = chair.post("/requests", "team=Wards").is(200).text();
+    let link = format!("/request/{}", after(&page, "/request/", 32));
+    let form =
+        "display_name=Scribe&subject=gpt&purpose=Notes&owner=Wards&address=team@clinic.example";
+    server.ask("POST", &link, &[], form).is(303);
+    let draft = format!("/drafts/{}", after(&chair.get("/").text(), "/drafts/", 32));
+    let signer = group.token(&[TokenScope::Sign]);
+    server.post(&draft, &signer, "approve=on").is(303);
+    let view = group.ledger.view().unwrap();
+    let vote = view.state.proposals.iter().next_back().unwrap().id;
+    let objection = group.ballot(1, vote, Decision::Reject);
+    group.ledger.submit(objection).unwrap();
+
+    let message = wait_for(&sent, "\nReply-To: board@clinic.example\n");
+    let body = message.split_once("\n\n").unwrap().1.replace('\n', "");
+    let body = String::from_utf8(BASE64.decode(body).unwrap()).unwrap();
+    assert!(body.contains("Because."), "{body}");
+    assert!(
+        body.ends_with("go to the board, at board@clinic.example.\n"),
+        "{body}"
+    );
 }

@@ -6,6 +6,7 @@ mod containers;
 mod embedding;
 mod kept_ballots;
 mod keys;
+mod mail;
 mod restores;
 mod service;
 mod signers;

@@ -48,6 +48,7 @@ pub(super) struct Recipient {
 pub(super) struct Letter {
     /// The keys of everything that the recipient knows once this is sent.
     pub(super) keys: BTreeSet<String>,
+    pub(super) is_for_owner: bool,
     sections: Vec<(&'static str, Vec<String>)>,
     alarms: Vec<String>,
 }
@@ -55,7 +56,10 @@ pub(super) struct Letter {
 impl Letter {
     /// What the owner of the use called `name` has not been sent yet.
     pub(super) fn to_owner(name: &str, news: Vec<OwnerNews>, sent: &BTreeSet<String>) -> Self {
-        let mut letter = Self::default();
+        let mut letter = Self {
+            is_for_owner: true,
+            ..Self::default()
+        };
         for item in news {
             if !sent.contains(&item.key) {
                 if item.is_stop {
