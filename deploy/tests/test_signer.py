@@ -39,7 +39,7 @@ def test_a_member_founds_votes_stops_and_rotates_with_an_external_signer(program
     assert machine.run("vote", proposal, "approve", "--as", "clinic")["status"] == "passed"
 
     started = tmp_path / "started"
-    model = [program, "run", "--model", MODEL, "--", "sh", "-c", 'touch "$0"; exec sleep 600', started]
+    model = [program, "run", MODEL, "--", "sh", "-c", 'touch "$0"; exec sleep 600', started]
     with background(*model, env=machine.env, stderr=subprocess.DEVNULL) as wrapper:
         wait_until(started.exists)
         attempt(program, "stop", MODEL, "--revoke", "--reason", "Unsafe", "--as", "lab", env=machine.env)

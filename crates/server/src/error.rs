@@ -136,7 +136,7 @@ impl From<SignError> for HttpError {
                 Self::conflict(code, detail).hint("start the server with the member's current key")
             }
             SignError::Journal(_) if code == "key.signer" => Self::busy(code, detail)
-                .hint("send the request again once the signer program works"),
+                .hint("send the request again once the signer program works; if its path has changed, restart the server"),
             SignError::Journal(_) | SignError::Key(_) | SignError::Checkpoint(_) => {
                 Self::internal(code, detail)
             }

@@ -6,15 +6,21 @@
 
 use std::io::{self, Read, Write as _};
 use std::os::fd::AsFd;
+use std::path::Path;
 use std::process::{Child, Command, Output, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use rustix::fs::{OFlags, fcntl_setfl};
+use rustix::process::{Pid, Signal, kill_process};
+
+use crate::storage::files;
 
 /// How much of each output is kept, and how much is read between two looks at the clock. A pipe holds no more.
 const MAX_OUTPUT_BYTES: usize = 64 * 1024;
 const PAUSE: Duration = Duration::from_millis(2);
+/// How long a program has between SIGTERM and SIGKILL.
+const GRACE: Duration = Duration::from_secs(1);
 
 /// Gives the program its input, and returns the end of what it printed. Returns `None` if the time ran out.
 pub(super) fn run(
@@ -29,11 +35,50 @@ pub(super) fn run(
         .spawn()?;
 
     let output = converse(&mut child, input, timeout);
-    // Killing fails if the program has changed its user, as with sudo. Waiting for it could then take forever.
-    if !matches!(output, Ok(Some(_))) && child.kill().is_ok() {
-        child.wait()?;
+    if !matches!(output, Ok(Some(_))) {
+        end(&mut child)?;
     }
     output
+}
+
+/// Ends the program and what it has started. A prompt that stayed behind would take the user's next command for a PIN.
+fn end(child: &mut Child) -> io::Result<()> {
+    // SIGTERM lets a prompt switch the terminal's echo back on.
+    let family = with_descendants(Pid::from_child(child));
+    for pid in &family {
+        // It may have ended meanwhile.
+        let _ = kill_process(*pid, Signal::TERM);
+    }
+
+    let started = Instant::now();
+    while started.elapsed() < GRACE {
+        if child.try_wait()?.is_some() {
+            return Ok(());
+        }
+        thread::sleep(PAUSE);
+    }
+    // Killing fails if the program has changed its user, as with sudo. Waiting for it could then take forever.
+    if child.kill().is_ok() {
+        child.wait()?;
+    }
+    Ok(())
+}
+
+/// Only Linux lists a process's children, so elsewhere this finds just the process itself.
+fn with_descendants(root: Pid) -> Vec<Pid> {
+    let mut found = Vec::new();
+    let mut waiting = vec![root];
+    while let Some(pid) = waiting.pop() {
+        let id = pid.as_raw_nonzero();
+        let path = format!("/proc/{id}/task/{id}/children");
+        if let Ok(Some(children)) = files::read_if_there(Path::new(&path), MAX_OUTPUT_BYTES as u64)
+        {
+            let ids = children.split_whitespace().filter_map(|id| id.parse().ok());
+            waiting.extend(ids.filter_map(Pid::from_raw));
+        }
+        found.push(pid);
+    }
+    found
 }
 
 fn converse(child: &mut Child, mut input: &[u8], timeout: Duration) -> io::Result<Option<Output>> {

@@ -178,6 +178,30 @@ fn a_program_that_does_not_finish_is_killed() {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_prompt_that_the_program_has_started_is_ended_too() {
+    use std::sync::mpsc;
+    use std::thread;
+    use std::time::Duration;
+
+    let token = Token::imported();
+    token.edit_signer_file("\": 30", "\": 3");
+    // The pipe reaches its end once nothing has it open for writing.
+    token.write(
+        "behaviour",
+        "sh -c 'sleep 1000 3>prompt; exit'; cat signature",
+    );
+    let mut mkfifo = Command::new("mkfifo");
+    assert!(mkfifo.arg(token.path("prompt")).status().unwrap().success());
+    let (ended, prompt_end) = mpsc::channel();
+    let prompt = token.path("prompt");
+    thread::spawn(move || ended.send(fs::read(prompt)));
+
+    assert!(token.load().unwrap().sign_message(b"yes").is_err());
+    assert!(prompt_end.recv_timeout(Duration::from_secs(60)).is_ok());
+}
+
+#[test]
 fn nothing_is_stored_unless_the_program_signs_for_the_key() {
     let token = Token::new();
     token.prepare_signature_of(b"something else");
