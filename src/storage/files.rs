@@ -233,6 +233,16 @@ pub fn create_new(path: &Path, mode: u32) -> io::Result<File> {
     Ok(file.into())
 }
 
+/// Creates an empty file and removes it again. Returns the owner that the file system gave it.
+pub(super) fn owner_of_new_file(path: &Path) -> io::Result<u32> {
+    ownership::check_not_protected(path)?;
+    let (dir, name) = place(path)?;
+    let flags = OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC;
+    let created = rustix::fs::fstat(openat(&dir, name, flags, permissions(0o600))?);
+    remove_if_there(path)?;
+    Ok(created?.st_uid)
+}
+
 /// Returns whether anything exists at `path`, including a dangling link.
 ///
 /// # Errors

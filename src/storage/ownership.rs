@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, fchown};
+use std::os::unix::fs::{MetadataExt as _, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock, PoisonError};
 
@@ -59,13 +59,7 @@ fn owner_of_new_files(dir: &Path) -> io::Result<u32> {
     }
 
     let path = dir.join(format!("{}{TEMPORARY}", Uuid::new_v4()));
-    check_not_protected(&path)?;
-    let mut options = fs::File::options();
-    options.write(true).create_new(true).mode(0o600);
-    let created = options.open(&path)?.metadata();
-    super::files::remove_if_there(&path)?;
-
-    let owner = created?.uid();
+    let owner = super::files::owner_of_new_file(&path)?;
     known.insert(device, owner);
     Ok(owner)
 }
