@@ -57,7 +57,8 @@ fn commands_in_sentences_exist() {
 /// Each kind of proposal has a form of its own, with only what it needs.
 #[test]
 fn every_kind_has_its_own_options() {
-    const GRANT: &str = "scope version artifact duration expires not-before replaces fresh-within";
+    const GRANT: &str =
+        "scope version artifact no-file-list duration expires not-before replaces fresh-within";
     const MEMBER: &str = "weight name role no-roles domain";
     let expected = [
         ("authorize-model", GRANT),

@@ -5,6 +5,7 @@ use crate::style::{TextGrid, bold, escaped, escaped_lines};
 use althing::plan::{PlanStep, Prospect, StatementDraft};
 use althing::rules::preview::{Preview, PreviewedChange};
 use althing::{Action, Decision, State};
+use althing_views::wording::model_files;
 use althing_views::wording::names::spelled_out;
 use althing_views::wording::plan::WordedPlan;
 
@@ -25,7 +26,7 @@ pub fn plan(worded: &WordedPlan, state: &State, has_verdict: bool) -> String {
     if steps.is_empty() {
         text += "It is stopped already.\n";
     }
-    text += &file_lines(&worded.plan.model_files, "  ");
+    text += &file_lines(&model_files::first_lines(&worded.plan.model_files), "  ");
     text += &lines("  ", &worded.background);
 
     let is_late = steps.iter().any(|step| step.consequences.is_none());

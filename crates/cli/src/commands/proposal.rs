@@ -106,7 +106,7 @@ fn details(view: &ProposalView, files: &[ModelFiles]) -> String {
         text += &format!("  {line}\n");
     }
     // These lines are not indented, so that a description can't imitate them.
-    text += &file_lines(files, "");
+    text += &file_lines(&model_files::all_lines(files), "");
     text += &format!("\n{}\n{}", fields(&standing(view)), votes(view));
     text
 }
@@ -160,10 +160,10 @@ pub fn facts(parameters: &serde_json::Map<String, serde_json::Value>) -> String 
 }
 
 /// The files of the folders that a vote approves.
-pub fn file_lines(files: &[ModelFiles], indent: &str) -> String {
-    let lines = model_files::lines(files).into_iter();
+pub fn file_lines(lines: &[String], indent: &str) -> String {
     lines
-        .map(|line| format!("{indent}{}\n", escaped(&line)))
+        .iter()
+        .map(|line| format!("{indent}{}\n", escaped(line)))
         .collect()
 }
 

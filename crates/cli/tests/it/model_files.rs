@@ -117,14 +117,18 @@ fn file_names_stay_text_in_the_terminal_and_on_the_ballot_page() {
 }
 
 #[test]
-fn a_long_list_is_cut_short_and_appears_nowhere_else() {
+fn a_long_list_is_cut_short_in_a_plan_and_appears_only_with_its_proposal() {
     let place = Place::founded();
     write_shards(&place, "model", 300);
-    let id = place.pass("authorize-model triage --artifact model");
+    let plan = place
+        .ok("propose authorize-model triage --artifact model --title T --as ada --dry-run")
+        .stdout;
+    assert_eq!(plan.matches("shard-").count(), 10, "{plan}");
+    assert!(plan.contains("and 290 more"), "{plan}");
 
+    let id = place.pass("authorize-model triage --artifact model");
     let shown = place.ok(&format!("proposal show {id}")).stdout;
-    assert_eq!(shown.matches("shard-").count(), 10, "{shown}");
-    assert!(shown.contains("and 290 more"), "{shown}");
+    assert_eq!(shown.matches("shard-").count(), 300, "{shown}");
     for line in [
         "log",
         "proposal list",

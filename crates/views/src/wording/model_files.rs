@@ -61,8 +61,17 @@ pub(crate) fn heading(model: &ModelFiles) -> Option<String> {
     }
 }
 
-/// The files of each folder, as lines for a terminal.
-pub fn lines(models: &[ModelFiles]) -> Vec<String> {
+/// Every file of each folder, as lines for a terminal.
+pub fn all_lines(models: &[ModelFiles]) -> Vec<String> {
+    lines(models, usize::MAX)
+}
+
+/// As [`all_lines`], but only the first files of each folder.
+pub fn first_lines(models: &[ModelFiles]) -> Vec<String> {
+    lines(models, SHOWN_FILES)
+}
+
+fn lines(models: &[ModelFiles], shown: usize) -> Vec<String> {
     let mut lines = Vec::new();
     for model in models {
         let Some(heading) = heading(model) else {
@@ -74,16 +83,18 @@ pub fn lines(models: &[ModelFiles]) -> Vec<String> {
         };
 
         lines.push(format!("{heading}:"));
-        for (name, hash) in files.iter().take(SHOWN_FILES) {
+        for (name, hash) in files.iter().take(shown) {
             lines.push(format!(
                 "  {}  {}",
                 hash.short(),
                 shortened(name, NAME_CHARS)
             ));
         }
-        let more = files.iter().len().saturating_sub(SHOWN_FILES);
+        let more = files.iter().len().saturating_sub(shown);
         if more > 0 {
-            lines.push(format!("  and {more} more, which --json lists"));
+            lines.push(format!(
+                "  and {more} more, which `althing proposal show` lists"
+            ));
         }
     }
     lines
