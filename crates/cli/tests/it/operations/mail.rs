@@ -81,7 +81,10 @@ impl Relay {
         }
         let certificate = CertificateDer::from_pem_file(vector("tls-renewed-certificate")).unwrap();
         let key = PrivateKeyDer::from_pem_file(vector("tls-renewed-key")).unwrap();
-        let config = ServerConfig::builder()
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let config = ServerConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .unwrap()
             .with_no_client_auth()
             .with_single_cert(vec![certificate], key);
         let connection = ServerConnection::new(Arc::new(config.unwrap())).unwrap();
