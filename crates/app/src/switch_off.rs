@@ -4,16 +4,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use althing::Subject;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
+use althing::{ProposalId, State, Subject};
 use althing_hosting::Node;
-use althing_hosting::internal::EnforcementPoints;
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::SettledState;
 use althing_views::model::facts::SYSTEM;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::wording::names::Names;
+
+/// Whether any proposal has described a system, as a board's do.
+pub fn keeps_inventory(state: &State) -> bool {
+    state.proposals.with_parameter(SYSTEM).next().is_some()
+}
 
 pub struct Unenforced<'a> {
     pub node: &'a Node,
@@ -34,7 +39,7 @@ impl Unenforced<'_> {
     ///
     /// Only the pages can record that. A group that keeps no inventory may never serve them, and would be warned for ever.
     pub fn current(&self) -> Vec<StoppedUse> {
-        if self.state.proposals.with_parameter(SYSTEM).next().is_none() {
+        if !keeps_inventory(self.state) {
             return Vec::new();
         }
         let mut stopped = self.in_force(None);
@@ -48,6 +53,18 @@ impl Unenforced<'_> {
             .iter()
             .flat_map(|stop| StoppedUse::all(self.state, self.names, stop, only));
         self.among(stopped.collect())
+    }
+
+    /// Those of the stops that apply to an unenforced use. A group that keeps no inventory has none.
+    pub fn decisions(&self, stops: &[ConfirmedStop]) -> BTreeSet<ProposalId> {
+        if !keeps_inventory(self.state) {
+            return BTreeSet::new();
+        }
+        let votes = stops
+            .iter()
+            .filter_map(|stop| self.state.proposals.get(stop.proposal));
+        let stopped = self.of(&Vec::from_iter(votes), None);
+        stopped.iter().map(|one| one.decision).collect()
     }
 
     fn among(&self, stopped: Vec<StoppedUse>) -> Vec<StoppedUse> {

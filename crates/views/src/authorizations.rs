@@ -324,12 +324,11 @@ impl CheckView {
     }
 }
 
-/// The open vote that would give a subject a grant.
-pub(super) fn open_vote(state: &SettledState<'_>, subject: &Subject) -> Option<ProposalId> {
-    let mut open = state.proposals.open();
-    let vote = open.find(|it| {
+/// The open votes that would give a subject a grant.
+pub(super) fn open_grant_votes(state: &SettledState<'_>, subject: &Subject) -> Vec<ProposalId> {
+    let votes = state.proposals.open().filter(|it| {
         let grants = it.content.action.grants();
         grants.is_some_and(|(_, terms)| terms.subject == *subject)
     });
-    vote.map(|it| it.id)
+    votes.map(|it| it.id).collect()
 }

@@ -140,8 +140,8 @@ impl fmt::Display for StopReport {
         let (date, time) = date_and_time(self.since);
         write!(f, "{} {date} {time} UTC", self.cause)?;
         match self.stopped_at.map(date_and_time) {
-            Some((same, time)) if same == date => write!(f, ", stopped {time}")?,
-            Some((date, time)) => write!(f, ", stopped {date} {time}")?,
+            Some((same, time)) if same == date => write!(f, ", stopped here {time}")?,
+            Some((date, time)) => write!(f, ", stopped here {date} {time}")?,
             None => {}
         }
         if self.declared_at.is_some() {

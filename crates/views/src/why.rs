@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::SettledState;
-use super::authorizations::{CheckView, FreezeView, GrantView, open_vote};
+use super::authorizations::{CheckView, FreezeView, GrantView, open_grant_votes};
 use super::proposals::ProposalView;
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject};
 
@@ -68,7 +68,7 @@ impl WhyView {
         let grants = state.grants.of(check.kind, subject).iter();
         Self {
             freezes: FreezeView::all(state, Some(subject)),
-            open_vote: open_vote(state, subject),
+            open_vote: open_grant_votes(state, subject).first().copied(),
             grants: grants
                 .filter_map(|id| GrantOrigin::of(state, *id))
                 .collect(),

@@ -9,6 +9,7 @@ use crate::switch_off::Unenforced;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Standing};
 use althing::records::UseCounts;
 use althing::{GrantId, GrantKind, GrantTerms, Subject, Timestamp};
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_hosting::{Node, NodeError};
 use althing_views::model::notices::Notice;
 use althing_views::model::switch_off::StoppedUse;
@@ -34,6 +35,8 @@ pub struct SubjectStatus<'a> {
     health: Health,
     awaits_replicas: bool,
     not_switched_off: Vec<StoppedUse>,
+    /// Its recent stops for which a process is still running, or has lost contact.
+    pub unfinished_stops: Vec<ConfirmedStop>,
     pub notices: Vec<Notice>,
     pub warnings: Vec<String>,
 }
@@ -87,6 +90,9 @@ impl<'a> SubjectStatus<'a> {
         let mut not_switched_off = unenforced.current();
         not_switched_off.retain(|stop| stop.stopped.subject == *subject);
 
+        let mut unfinished_stops = EnforcementPoints::of(node).recent_stops(authorizer);
+        unfinished_stops.retain(|stop| stop.subject.covers(subject) && stop.is_still_running());
+
         Ok(Self {
             at: state.at,
             kind,
@@ -97,6 +103,7 @@ impl<'a> SubjectStatus<'a> {
             health: authorizer.health(),
             awaits_replicas: report.awaits_replicas,
             not_switched_off,
+            unfinished_stops,
             notices,
             warnings: misfiled_grants(&state, subject),
             standing,

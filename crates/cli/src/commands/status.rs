@@ -20,6 +20,7 @@ use althing::values::id::NodeId;
 use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_app::status::{Inquiry, Status};
+use althing_app::switch_off::Unenforced;
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, Plans, Replication};
 use althing_server::tokens::TokenFile;
 use althing_views::moment::MomentViews as _;
@@ -87,6 +88,14 @@ pub fn run(
         is_out_of_touch: trouble.is_some() || session.is_offline(),
     };
     let status = Status::of(node, &authorizer, inquiry)?;
+    let unenforced = Unenforced {
+        node,
+        authorizer: &authorizer,
+        state: &settled,
+        names: inquiry.names,
+        records: uses.as_ref().ok(),
+    }
+    .decisions(&status.confirmations);
 
     let leases = EnforcementPoints::of(node)
         .leases()
@@ -97,6 +106,7 @@ pub fn run(
     output.show(&StatusReport {
         inquiry,
         status: &status,
+        unenforced,
         document: status.document(since, leases.unwrap_or_default()),
         seen: checkpoint.and_then(|signed| SeenHead::of(&found.state, signed)),
         trouble,

@@ -9,12 +9,17 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::style::{bold, dim, escaped};
-use althing::SubjectName;
 use althing::keys::StoredSecret;
 use althing::ledger::signing::JournaledKey;
+use althing::records::UseCounts;
 use althing::values::label::Prose;
+use althing::{Subject, SubjectName};
+use althing_app::invitations::Invitations;
+use althing_app::switch_off::{Unenforced, keeps_inventory};
 use althing_hosting::internal::{Plans, SyncOptions};
 use althing_hosting::{StopOutcome, StopRequest};
+use althing_views::SettledState;
+use althing_views::wording::owners;
 use althing_views::wording::plan::WordedPlan;
 
 /// Arguments of `stop`.
@@ -114,9 +119,41 @@ pub fn run(
             session.warn(&escaped(warning));
         }
         is_stopped = outcome.is_stopped();
+        let subject = outcome.subject().clone();
         output.report(&StopReport { outcome, plan });
+
+        // The stop has been sent, so nothing may fail it now. `althing status` reports a ledger that can't be read.
+        for warning in unenforced_uses(&subject, session).unwrap_or_default() {
+            session.warn(&escaped(&warning));
+        }
     }
     Ok(super::check::exit(is_stopped))
+}
+
+/// A warning for each stopped use of the subject that may still be running.
+fn unenforced_uses(subject: &Subject, session: &CliSession) -> Result<Vec<String>, CliError> {
+    let node = session.unsynced_node()?;
+    let authorizer = node.authorizer()?;
+    let state = SettledState::of(&authorizer);
+    if !keeps_inventory(&state) {
+        return Ok(Vec::new());
+    }
+
+    let names = Invitations::new(session.ledger_dir(), &state, state.at).names();
+    let mut records = UseCounts::default();
+    let is_read = records.update(session.ledger_dir(), state.at).is_ok();
+    let unenforced = Unenforced {
+        node,
+        authorizer: &authorizer,
+        state: &state,
+        names: &names,
+        records: is_read.then_some(&records),
+    };
+
+    let mut stopped = unenforced.current();
+    stopped.retain(|stop| stop.stopped.subject == *subject);
+    let warnings = Vec::from_iter(stopped.iter().map(|stop| owners::unenforced(&names, stop)));
+    Ok(warnings)
 }
 
 /// Extends the approval of a stop to identical ones, for every member whose voting key is here and needs no passphrase.

@@ -646,6 +646,27 @@ fn a_report_has_a_summary_and_the_members() {
 }
 
 #[test]
+fn a_denial_names_every_open_vote_and_the_report_counts_an_unconfirmed_stop() {
+    let place = Place::founded();
+    let first = place.propose("authorize-model triage --version 1");
+    let second = place.propose("authorize-model triage --version 2");
+    let denial = place.run("check triage --kind model").exits(3).stdout;
+    assert!(
+        denial.contains(&first[..8]) && denial.contains(&second[..8]),
+        "{denial}"
+    );
+
+    let unconfirmed = |count: u32| {
+        let report = place.ok("report --since 2020-01-01 --out -").stdout;
+        report.contains(&format!("Stops not confirmed by all</dt><dd>{count}</dd>"))
+    };
+    place.pass("authorize-model scribe");
+    assert!(unconfirmed(0));
+    place.pass("revoke-model scribe");
+    assert!(unconfirmed(1));
+}
+
+#[test]
 fn an_import_lists_one_product_for_several_departments() {
     let place = Place::founded();
     let import = |rows: &str| {
@@ -701,4 +722,22 @@ fn an_import_lists_one_product_for_several_departments() {
             "{text}"
         );
     }
+}
+
+#[test]
+fn a_stop_that_nothing_enforces_names_the_owner_and_claims_nothing() {
+    let place = Place::founded();
+    place.file("systems.csv", "Name,Owner\nScribe,Ward\n");
+    place.ok("inventory import systems.csv --as ada");
+    for name in ["ada", "bea", "dan"] {
+        place.ok(&format!("vote urn:model:Scribe approve --as {name}"));
+    }
+
+    let stopped = place.ok("stop Scribe --reason Test --as dan");
+    let warning = "Ask its owner, Ward, to switch it off.";
+    assert!(stopped.stderr.contains(warning), "{stopped:?}");
+
+    let status = place.ok("status").stdout;
+    assert!(status.contains(warning), "{status}");
+    assert!(!status.contains("nothing was running"), "{status}");
 }

@@ -8,7 +8,7 @@ use althing::{GrantId, GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::input;
 use althing_views::model::inventory::{by_use, mark_running, system_kind, systems};
-use althing_views::model::switch_off::StoppedUse;
+use althing_views::model::switch_off::{StoppedUse, leaves_only_other_uses};
 use althing_views::pages::Markup;
 use althing_views::pages::board::system as markup;
 use althing_views::pages::{NavItem, links, parts};
@@ -114,7 +114,7 @@ pub(super) fn still_running(source: &PageSource<'_>, stops: &[ConfirmedStop]) ->
     let failed = stops.iter().filter(|stop| stop.is_still_running());
     markup::still_running(
         &source.names,
-        &Vec::from_iter(failed.map(|stop| shown(stop, &[]))),
+        &Vec::from_iter(failed.map(|stop| shown(source, stop, &[]))),
     )
 }
 
@@ -129,12 +129,16 @@ pub(super) fn enforcement(
     leases.retain(|lease| lease.subject == *subject);
     Ok(markup::enforcement(
         &source.names,
-        &Vec::from_iter(stops.iter().map(|stop| shown(stop, by_hand))),
+        &Vec::from_iter(stops.iter().map(|stop| shown(source, stop, by_hand))),
         &leases,
     ))
 }
 
-fn shown<'a>(stop: &'a ConfirmedStop, by_hand: &[StoppedUse]) -> markup::RecentStop<'a> {
+fn shown<'a>(
+    source: &PageSource<'_>,
+    stop: &'a ConfirmedStop,
+    by_hand: &[StoppedUse],
+) -> markup::RecentStop<'a> {
     markup::RecentStop {
         proposal: stop.proposal,
         subject: &stop.subject,
@@ -143,5 +147,11 @@ fn shown<'a>(stop: &'a ConfirmedStop, by_hand: &[StoppedUse]) -> markup::RecentS
         members: &stop.members,
         is_unenforced: by_hand.iter().any(|one| one.decision == stop.proposal),
         is_allowed_now: !stop.remaining_grants.is_empty(),
+        leaves_only_other_uses: leaves_only_other_uses(
+            &source.state,
+            &source.names,
+            stop.proposal,
+            &stop.remaining_grants,
+        ),
     }
 }

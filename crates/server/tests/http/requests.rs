@@ -208,6 +208,45 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
 }
 
 #[test]
+fn a_subject_s_row_has_the_facts_of_a_live_use() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let [_, menu] = ["Scribe", "Menu"].map(|name| {
+        submit(&server, &invite(&chair), name, "").is(303);
+        let id = sign_first_draft(&group, &server, &chair);
+        let ballot = group.ballot(1, id, Decision::Approve);
+        group.ledger.submit(ballot).unwrap();
+        id
+    });
+    let mut revocation = actions::revoke("gpt");
+    if let althing::Action::RevokeModel(terms) = &mut revocation {
+        terms.grant_id = Some(menu);
+    }
+    let decision = group.pass(revocation);
+
+    let table = chair.get("/inventory.csv").text();
+    assert!(
+        table.contains("Scribe,Scribe team,") && !table.contains("Menu"),
+        "{table}"
+    );
+    let page = chair.get(&format!("/proposals/{decision}")).text();
+    assert!(!page.contains("It is allowed now"), "{page}");
+}
+
+#[test]
+fn a_request_under_a_similar_name_warns_its_signer() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("GPT"));
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    submit(&server, &invite(&chair), "Scribe", "").is(303);
+
+    let page = chair.get(&first_draft(&chair)).text();
+    assert!(page.contains("already knows a similar one"), "{page}");
+}
+
+#[test]
 fn a_proposer_withdraws_and_a_slower_member_still_votes() {
     let mut group = Group::new();
     let server = Server::start(&group, "tokens signs");

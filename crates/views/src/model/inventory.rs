@@ -309,14 +309,43 @@ fn row_of(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<Row>
     })
 }
 
-/// All systems as of `at`, or `only` those with one id. Each has the latest facts of any of its uses.
+/// All systems as of `at`, or `only` those with one id.
+///
+/// A system with several approved uses has the facts of one: the latest to be approved of those that have its status.
 pub fn systems<'a>(
     authorizer: &'a Authorizer,
     uses: Option<&'a UseCounts>,
     at: Timestamp,
     only: Option<&str>,
 ) -> Vec<System<'a>> {
-    rows(authorizer, uses, at, only, |_| Row::First)
+    let state = authorizer.state();
+    let names = Names::of(state);
+    let mut approved_uses = BTreeMap::<_, Vec<System<'a>>>::new();
+    for row in rows(authorizer, None, at, only, |vote| {
+        row_of(state, &names, vote).unwrap_or(Row::First)
+    }) {
+        if row.is_one_of_several && row.decision.is_some() {
+            let key = (row.id, system_kind(row.kind));
+            approved_uses.entry(key).or_default().push(row);
+        }
+    }
+    approved_uses.retain(|_, found| found.len() > 1);
+
+    let mut systems = rows(authorizer, uses, at, only, |_| Row::First);
+    for system in &mut systems {
+        let key = (system.id, system_kind(system.kind));
+        let several = approved_uses.remove(&key).unwrap_or_default();
+        let shown = several.into_iter().max_by_key(|row| {
+            let end = row.decision.and_then(|vote| vote.ended.as_ref());
+            (row.status == system.status, end.map(|end| end.entry))
+        });
+        if let Some(shown) = shown {
+            system.approved = shown.approved;
+            system.proposed = shown.proposed;
+            system.decision = shown.decision;
+        }
+    }
+    systems
 }
 
 fn rows<'a>(

@@ -76,6 +76,27 @@ fn shows_enforcement(outcome: &GroupOutcome) -> bool {
     members.any(|member| member.running > 0 && !member.declared)
 }
 
+/// Whether the grants that are `allowed` after a stop all belong to other uses than those that it stopped.
+pub fn leaves_only_other_uses(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    stop: ProposalId,
+    allowed: &[GrantId],
+) -> bool {
+    if allowed.is_empty() {
+        return false;
+    }
+    let Some(stop) = state.proposals.get(stop) else {
+        return false;
+    };
+
+    let stopped = StoppedUse::all(state, names, stop, None);
+    let stays_stopped = |one: &StoppedUse| {
+        one.shares_subject && !allowed.iter().any(|id| one.stopped.grants.contains(id))
+    };
+    !stopped.is_empty() && stopped.iter().all(stays_stopped)
+}
+
 impl StoppedUse {
     /// The latest stop that is in force for each use, however old it is; or `only` for those of one subject.
     pub fn in_force(

@@ -183,7 +183,8 @@ impl Report<'_> {
                 dt { (if is_shared { "Uses" } else { "Systems" }) } dd { (counted(statuses)) }
                 dt { "Decisions" } dd { (counted(outcomes)) }
                 dt { "Stops" } dd { (counted(stops)) }
-                dt { "May still be running" } dd { (systems.iter().filter(|row| row.may_be_running).count()) }
+                dt { "Stops not confirmed by all" } dd { (self.outcomes.values().filter(|outcome| !outcome.is_complete()).count()) }
+                dt { "Not enforced, and not switched off" } dd { (systems.iter().filter(|row| row.may_be_running).count()) }
                 dt { "Reviews failed" } dd { (failed.len()) @if !failed.is_empty() { ": " (parts::said(&failed.join(", "))) } }
                 dt { "Reviews overdue" } dd { (systems.iter().filter(|row| row.is_overdue(last)).count()) }
             }

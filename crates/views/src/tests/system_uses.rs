@@ -1,6 +1,7 @@
 //! Several uses of one model: what belongs to each, and what a decision about one leaves alone.
 
 use althing::records::UseCounts;
+use althing::rules::action::FreezeTarget;
 use althing::testing::{TestGroup, actions};
 use althing::{Action, Decision, GrantKind, GrantTerms, ProposalId, Seconds};
 use serde_json::json;
@@ -10,12 +11,13 @@ use super::{approve, settled};
 use crate::forms::read_scope;
 use crate::model::notices::Topic;
 use crate::model::review::Conclusion;
-use crate::model::switch_off::StoppedUse;
+use crate::model::switch_off::{StoppedUse, leaves_only_other_uses};
 use crate::model::system_uses::Uses;
 use crate::model::timeline::Timeline;
 use crate::uses::date;
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
+use crate::wording::{consequences, progress};
 
 const DAY: u64 = 86_400;
 
@@ -275,4 +277,60 @@ fn an_owner_hears_of_a_coming_end_until_the_board_names_another() {
         news(&group),
         "The board has accepted the request for Scribe."
     );
+}
+
+#[test]
+fn only_an_approval_of_the_same_use_is_said_to_stay_in_force() {
+    for (name, expected) in [("Menu", true), ("Coder", false)] {
+        let (mut group, _) = two_uses(3);
+        let id = request(&mut group, name, "app=menu", None);
+        let names = Names::of(&group.state);
+        let warnings =
+            consequences::of_passing(&group.state, &names, None, group.proposal(id), group.now);
+        let text = warnings.join(" ");
+        assert_eq!(text.contains("stays in force"), expected, "{name}: {text}");
+    }
+}
+
+#[test]
+fn a_revocation_of_one_use_tells_what_it_leaves_and_what_it_holds_up() {
+    let (mut group, [scribe, menu]) = two_uses(3);
+    let coder = request(&mut group, "Coder", "app=menu", None);
+    let revocation = conclude(&mut group, menu, Conclusion::Withdraw);
+    approve(&mut group, &[0, 1], revocation);
+
+    let (state, names) = (settled(&group), Names::of(&group.state));
+    assert!(leaves_only_other_uses(
+        &state,
+        &names,
+        revocation,
+        &[scribe]
+    ));
+    assert!(!leaves_only_other_uses(
+        &state,
+        &names,
+        revocation,
+        &[scribe, menu]
+    ));
+    assert!(!leaves_only_other_uses(&state, &names, revocation, &[]));
+
+    let step = progress::next_step(&state, &names, group.proposal(coder)).unwrap();
+    assert!(step.contains("a revocation that it would undo"), "{step}");
+}
+
+#[test]
+fn an_owner_is_told_that_a_freeze_was_lifted() {
+    let (mut group, [scribe, _]) = two_uses(3);
+    let lifts = |group: &TestGroup| {
+        let (state, names) = (settled(group), Names::of(&group.state));
+        let news = Ownership::of(&state, &names, group.proposal(scribe)).news(&[]);
+        let text = String::from_iter(news.into_iter().map(|item| item.text));
+        text.matches("lifted a freeze of Scribe").count()
+    };
+    group.pass(&[0, 1], actions::freeze("gpt", 3));
+    assert_eq!(lifts(&group), 0);
+
+    let target = FreezeTarget::Subject(actions::model("gpt"));
+    group.pass(&[0, 1], Action::LiftFreeze { target });
+    assert_eq!(lifts(&group), 1);
 }

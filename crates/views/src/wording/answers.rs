@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 
 use super::vocabulary::Vocabulary;
+use super::words::listed;
 use crate::SettledState;
-use crate::authorizations::{FreezeView, open_vote};
+use crate::authorizations::{FreezeView, open_grant_votes};
 use crate::text::time;
 use althing::authorization::{Answer, LocalDenial, Question};
 use althing::rules::action::FreezeTarget;
@@ -194,8 +195,11 @@ fn ungranted(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Sub
             kind.name()
         );
     }
-    match open_vote(state, subject) {
-        Some(vote) => format!("The vote on it, {}, is open.", vote.short()),
+
+    let votes = open_grant_votes(state, subject);
+    match listed(votes.iter().map(|vote| vote.short())) {
+        Some(vote) if votes.len() == 1 => format!("The vote on it, {vote}, is open."),
+        Some(votes) => format!("The votes on it, {votes}, are open."),
         None => match althing::names::suggestion(state, subject) {
             Some(near) => format!("Did you mean {}?", vocabulary.system(near.as_str())),
             None => "A vote can allow it.".to_owned(),

@@ -1,5 +1,7 @@
 //! Words for the difference that a decision makes to each grant. Everything here is read from its [`Consequences`].
 
+use serde_json::{Map, Value};
+
 use super::consequences::covers;
 use super::names::Names;
 use super::words::{self, listed, moment};
@@ -114,6 +116,7 @@ pub(super) fn warnings(
     state: &State,
     names: &Names<'_>,
     action: &Action,
+    parameters: &Map<String, Value>,
     found: &Consequences,
 ) -> Vec<String> {
     if let Some(code) = &found.failure {
@@ -138,7 +141,7 @@ pub(super) fn warnings(
                 .iter()
                 .filter_map(|old| interruption(names, new, old, found)),
         );
-        sentences.extend(overlap(state, new, found));
+        sentences.extend(overlap(state, names, action, parameters, new, found));
     } else if action.revokes().is_some() {
         sentences.extend(survivors(names, action, found));
     } else if let Action::LiftFreeze { .. } = action {
@@ -241,11 +244,25 @@ fn interruption(
 }
 
 /// Grants add up, which surprises anyone who expects a narrower one to overwrite the old.
-fn overlap(state: &State, new: &GrantChange, found: &Consequences) -> Option<String> {
+/// Nobody expects that of another use's grant, so only those of the same use are named.
+fn overlap(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    parameters: &Map<String, Value>,
+    new: &GrantChange,
+    found: &Consequences,
+) -> Option<String> {
+    if found.unchanged.is_empty() {
+        return None;
+    }
+    let own = names.use_of(action, parameters, None)?;
     let scope = &new.terms.scope;
     let old = found.unchanged.iter().rfind(|old| {
         let is_narrower = old.terms.scope.is_within(scope) && old.terms.scope != *scope;
-        let is_issued = old.grant.is_some_and(|id| state.grants.stands(id));
+        let is_issued = old
+            .grant
+            .is_some_and(|id| state.grants.stands(id) && own.grants.contains(&id));
         is_issued && old.kind == new.kind && old.terms.scope.overlaps(scope) && !is_narrower
     })?;
     Some(format!(

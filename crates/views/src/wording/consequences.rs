@@ -36,7 +36,14 @@ pub fn all(
     }
     let action = &proposal.content.action;
     let found = Consequences::of_vote(state, proposal, local, now);
-    let mut sentences = worded(state, names, action, &found, now);
+    let mut sentences = worded(
+        state,
+        names,
+        action,
+        &proposal.content.parameters,
+        &found,
+        now,
+    );
     sentences.extend(model_files::doubts(
         state,
         action,
@@ -66,7 +73,7 @@ pub fn of_passing(
     }
     let found = Consequences::direct(state, vote, local, now);
     let action = &vote.content.action;
-    let mut sentences = worded(state, names, action, &found, now);
+    let mut sentences = worded(state, names, action, &vote.content.parameters, &found, now);
     sentences.extend(model_files::doubts(state, action, &vote.content.parameters));
     sentences
 }
@@ -80,7 +87,7 @@ pub fn of_draft(
     now: Timestamp,
 ) -> Vec<String> {
     let mut sentences = match Consequences::of_draft(state, draft, local, now) {
-        Some(found) => worded(state, names, &draft.action, &found, now),
+        Some(found) => worded(state, names, &draft.action, &draft.parameters, &found, now),
         None => Vec::new(),
     };
     sentences.extend(warnings::of_terms(state, &draft.action, now));
@@ -94,10 +101,11 @@ pub(super) fn worded(
     state: &State,
     names: &Names<'_>,
     action: &Action,
+    parameters: &Map<String, Value>,
     found: &Consequences,
     now: Timestamp,
 ) -> Vec<String> {
-    let mut sentences = changes::warnings(state, names, action, found);
+    let mut sentences = changes::warnings(state, names, action, parameters, found);
     if let Some((_, terms)) = action.grants() {
         sentences.extend(warnings::revoked_weights(state, names, terms));
         sentences.extend(warnings::failed_review(state, names, action, now));

@@ -14,8 +14,9 @@ use crate::model::review::newest_live;
 use crate::model::switch_off::{StoppedUse, passed_stops};
 use crate::model::system_uses::{Use, is_same_name};
 use althing::authorization::VoteBrief;
+use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Decision, Grant, GrantId};
+use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 
 /// For the board: that nothing is known to enforce a stop, and whom to ask.
 pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
@@ -170,12 +171,22 @@ impl<'a> Ownership<'a> {
         };
         let approved_at = self.request.ended.as_ref().map(|end| end.at);
         let mut news = Vec::new();
+        let mut first_frozen_at = None;
         for vote in passed_stops(self.state, Some(&owned.subject)) {
             let stopped = StoppedUse::all(self.state, self.names, vote, Some(&owned.subject));
             let own = stopped
                 .iter()
                 .find(|stop| stop.stopped.id == owned.id && Some(stop.decided_at) >= approved_at);
             news.extend(own.map(|stop| self.of_stop(stop, vote)));
+            // The latest stop comes first.
+            if let Some(stop) = own
+                && stop.is_freeze
+            {
+                first_frozen_at = Some(stop.decided_at);
+            }
+        }
+        if let Some(since) = first_frozen_at {
+            news.extend(self.of_lifts(owned, since));
         }
         news.extend(self.of_block(owned));
 
@@ -261,6 +272,32 @@ impl<'a> Ownership<'a> {
             text,
             is_stop: stop.is_in_force,
         }
+    }
+
+    fn of_lifts(&self, owned: &Use, since: Timestamp) -> Vec<OwnerNews> {
+        let votes = &self.state.proposals;
+        let everything = votes.about_target(&FreezeTarget::Everything);
+        let mut news = Vec::new();
+        for vote in votes.about(owned.subject.as_str()).chain(everything) {
+            if matches!(vote.content.action, Action::LiftFreeze { .. })
+                && vote.status == ProposalStatus::Passed
+                && let Some(end) = &vote.ended
+                && end.at >= since
+            {
+                news.push(OwnerNews {
+                    key: format!("lift:{}", vote.id),
+                    heading: "The board has lifted a freeze",
+                    text: format!(
+                        "The board lifted a freeze of {} on {}. {}",
+                        self.name,
+                        moment(end.at),
+                        self.outcome()
+                    ),
+                    is_stop: false,
+                });
+            }
+        }
+        news
     }
 
     fn of_block(&self, owned: &Use) -> Option<OwnerNews> {

@@ -1,6 +1,7 @@
 //! A plan in words. The terminal, the pages and JSON all show these lines.
 
 use serde::Serialize;
+use serde_json::{Map, Value};
 
 use super::model_files;
 use super::names::Names;
@@ -140,8 +141,20 @@ impl WordedPlan {
         } else if !(action.is_stop() && is_proposed) {
             self.warnings.extend(state.preview(action).warnings);
         }
-        self.warnings
-            .extend(consequences::worded(state, names, action, &found, now));
+
+        let vote = step
+            .vote
+            .as_ref()
+            .and_then(|vote| state.proposals.get(vote.proposal));
+        let none = Map::new();
+        let parameters: &Map<String, Value> = match (&step.draft, vote) {
+            (Some(StatementDraft::Proposal { content, .. }), _) => &content.parameters,
+            (_, Some(vote)) => &vote.content.parameters,
+            _ => &none,
+        };
+        self.warnings.extend(consequences::worded(
+            state, names, action, parameters, &found, now,
+        ));
         self.warnings.extend(warnings::of_terms(state, action, now));
         if step.prospect != Prospect::DecidesNow {
             self.warnings
@@ -158,23 +171,12 @@ impl WordedPlan {
                 .push("This stops nothing that is allowed now.".to_owned());
         }
         if !is_proposed || action.grants().is_some() {
-            let subject = action.subject().and_then(|subject| subject.parse().ok());
-            if let Some(near) =
-                subject.and_then(|subject| althing::names::suggestion(state, &subject))
-            {
-                self.warnings.push(format!(
-                    "This name is new. The group already knows a similar one: {near}"
-                ));
-            }
+            self.warnings.extend(warnings::similar_name(state, action));
         }
         // Rejecting the grant of a system that has none leaves nothing running.
         let is_first_grant =
             found.unchanged.is_empty() && found.changes.iter().all(|change| change.grant.is_none());
         if step.decision() == Some(Decision::Reject) && !is_first_grant {
-            let vote = step
-                .vote
-                .as_ref()
-                .and_then(|vote| state.proposals.get(vote.proposal));
             self.warnings.extend(vote.map(|vote| {
                 consequences::of_rejecting(state, names, action, &vote.content.parameters, now)
             }));

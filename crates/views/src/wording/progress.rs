@@ -225,7 +225,8 @@ pub fn prospect(prospect: &Prospect, names: &Names<'_>) -> String {
             format!("Needs {count}, from {}.", from.unwrap_or_default())
         }
         Prospect::CannotPass { is_opposed: true } => {
-            "Too many members oppose it, so it can't pass as things stand.".to_owned()
+            // A member who approved such a revocation can't approve this vote, and may have abstained.
+            "Too many members have voted against it, or for a revocation that it would undo, so it can't pass as things stand.".to_owned()
         }
         Prospect::CannotPass { is_opposed: false } => {
             "It can no longer pass, even if everyone approves.".to_owned()

@@ -36,6 +36,15 @@ pub fn of_terms(state: &State, action: &Action, at: Timestamp) -> Vec<String> {
     }
 }
 
+/// A misspelt name would start a separate system.
+pub(crate) fn similar_name(state: &State, action: &Action) -> Option<String> {
+    let subject = action.subject().and_then(|subject| subject.parse().ok());
+    let near = subject.and_then(|subject| althing::names::suggestion(state, &subject))?;
+    Some(format!(
+        "This name is new. The group already knows a similar one: {near}"
+    ))
+}
+
 /// The requirements that a grant of another kind does not have to meet.
 pub fn evasions(policy: &Policy) -> Vec<String> {
     let granting = [

@@ -1,12 +1,14 @@
 //! Lays out the status of the whole group for a terminal.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
 use serde::Serialize;
 
 use crate::commands::leases::leases_text;
 use crate::output::CommandReport;
 use crate::style::{bad, bold, dim, escaped, good};
+use althing::ProposalId;
 use althing::keys::MlDsaVerifier;
 use althing::rules::State;
 use althing::values::id::NodeId;
@@ -14,9 +16,11 @@ use althing::values::time::Timestamp;
 use althing_app::status::{Alert, Inquiry, Status, StatusDocument};
 use althing_hosting::NodeReport;
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop};
+use althing_views::model::switch_off::leaves_only_other_uses;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
+use althing_views::wording::members::confirmations_beside;
 use althing_views::wording::names::Names;
-use althing_views::{View, text};
+use althing_views::{SettledState, View, text};
 
 /// The most items that are printed under one heading.
 const SHOWN_ITEMS: usize = 20;
@@ -31,6 +35,9 @@ pub(super) struct StatusReport<'a> {
     pub(super) inquiry: Inquiry<'a>,
     #[serde(skip)]
     pub(super) status: &'a Status<'a>,
+    /// The recent stops that apply to a use which nothing is known to enforce.
+    #[serde(skip)]
+    pub(super) unenforced: BTreeSet<ProposalId>,
     #[serde(flatten)]
     pub(super) document: StatusDocument<'a>,
     /// The last head that the host signed; `None` if nobody follows the ledger.
@@ -63,7 +70,7 @@ impl CommandReport for StatusReport<'_> {
         }
         let mut text = paragraphs.join("\n");
 
-        text += &confirmations_text(&self.status.confirmations);
+        text += &confirmations_text(state, names, &self.status.confirmations, &self.unenforced);
         text += &leases_text(&self.document.leases, SHOWN_ITEMS);
         if !self.document.stops.is_empty() {
             text += &format!("\n{}\n", bold("Enforcement"));
@@ -167,18 +174,25 @@ impl SeenHead {
 }
 
 /// A stop that has not taken effect everywhere is never pushed out by newer ones that have.
-fn confirmations_text(stops: &[ConfirmedStop]) -> String {
+pub(super) fn confirmations_text(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    stops: &[ConfirmedStop],
+    unenforced: &BTreeSet<ProposalId>,
+) -> String {
     let mut stops = Vec::from_iter(stops);
     stops.sort_by_key(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
-    let lines = stops.iter().take(SHOWN_ITEMS).map(|stop| {
-        let ConfirmedStop {
-            subject,
-            cause,
-            sentence,
-            ..
-        } = stop;
+    let lines = stops.iter().take(SHOWN_ITEMS).filter_map(|stop| {
+        let ConfirmedStop { subject, cause, .. } = stop;
+        let is_unenforced = unenforced.contains(&stop.proposal);
+        let sentence = if is_unenforced {
+            escaped(&confirmations_beside(names, &stop.members, true)?)
+        } else {
+            stop.sentence.clone()
+        };
+
         let (at, id) = (text::time(stop.decided_at), stop.proposal.short());
-        let paint = if stop.members.is_complete() {
+        let paint = if stop.members.is_complete() && !is_unenforced {
             good
         } else if stop.members.needs_attention() {
             bad
@@ -187,13 +201,22 @@ fn confirmations_text(stops: &[ConfirmedStop]) -> String {
         };
         let mut line = format!(
             "  {subject}, {cause} {at} UTC ({id}): {}\n",
-            paint(sentence)
+            paint(&sentence)
         );
         if !stop.remaining_grants.is_empty() {
             let grants: Vec<_> = stop.remaining_grants.iter().map(|id| id.short()).collect();
-            line += &format!("    It is allowed now, by grant {}.\n", grants.join(", "));
+            let what =
+                if leaves_only_other_uses(state, names, stop.proposal, &stop.remaining_grants) {
+                    "Another use of it"
+                } else {
+                    "It"
+                };
+            line += &format!(
+                "    {what} is allowed now within the scope of grant {}.\n",
+                grants.join(", ")
+            );
         }
-        line
+        Some(line)
     });
     match lines.collect::<String>() {
         lines if lines.is_empty() => lines,

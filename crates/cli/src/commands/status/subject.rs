@@ -1,8 +1,10 @@
 //! `althing status NAME`: one model or agent.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
-use super::group::alert_text;
+use super::group::{alert_text, confirmations_text};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
@@ -127,6 +129,7 @@ impl CommandReport for SubjectReport<'_> {
             }
         }
         paragraphs.join("\n")
+            + &confirmations_text(state, names, &status.unfinished_stops, &BTreeSet::new())
     }
 }
 

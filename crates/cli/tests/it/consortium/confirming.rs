@@ -209,6 +209,12 @@ fn members_confirm_without_the_host_and_refuse_forged_and_replayed_confirmations
     );
     let today = String::from_utf8(forward(group.one("b").port, &request)).unwrap();
     assert!(today.contains("has not stopped everywhere"), "{today}");
+    let subject = stop["subject"].as_str().unwrap();
+    let standing = group.json("b", &format!("status {subject}"));
+    assert_eq!(
+        standing["unfinished_stops"][0]["proposal"],
+        stop["proposal"]
+    );
     assert_eq!(
         json!([stop["recorded"], stop["members"][3]["within_ms"]]),
         json!([false, null])

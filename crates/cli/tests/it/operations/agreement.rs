@@ -167,7 +167,14 @@ fn texts(page: &Html, selector: &str) -> Vec<String> {
 fn listed_status(page: &Html, model: &str) -> String {
     let names = texts(page, ".inventory tbody th bdi");
     let row = names.iter().position(|name| name == model).unwrap();
-    texts(page, ".inventory .badge").remove(row)
+    statuses(page, ".inventory .badge").remove(row)
+}
+
+/// The badges that give a status. A stop that nothing enforces has a second one beside it.
+fn statuses(page: &Html, selector: &str) -> Vec<String> {
+    let mut badges = texts(page, selector);
+    badges.retain(|badge| badge != "may still be running");
+    badges
 }
 
 fn rows(list: &Value) -> impl Iterator<Item = &Value> {
@@ -266,7 +273,7 @@ impl Reader {
             );
 
             let page = self.page(&format!("/authorizations?subject={subject}"));
-            let badge = texts(&page, "#standing .badge").concat();
+            let badge = statuses(&page, "#standing .badge").concat();
             assert_eq!(badge == "approved", is_allowed, "{model} is {badge}");
             let lead = texts(&page, "#standing").concat();
             let will_start = standing["next_change"]["allows"] == true;

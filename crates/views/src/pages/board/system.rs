@@ -198,7 +198,8 @@ pub fn enforcement(
                 p.notice.confirmations.good[stop.members.is_complete() && !stop.is_unenforced].bad[stop.members.needs_attention()] {
                     "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
                     (parts::utc(stop.decided_at)) ": " (escaped(&confirmed)) "."
-                    @if stop.is_allowed_now { " It is allowed now." }
+                    @if stop.leaves_only_other_uses { " Another use of it is allowed now." }
+                    @else if stop.is_allowed_now { " It is allowed now." }
                 }
             }
         }
@@ -221,6 +222,8 @@ pub struct RecentStop<'a> {
     /// Whether it applies to a use that nothing is known to enforce.
     pub is_unenforced: bool,
     pub is_allowed_now: bool,
+    /// Whether what is allowed now is another use than the stopped one.
+    pub leaves_only_other_uses: bool,
 }
 
 /// Without a context such a grant denies, which would read as if the system could not run at all.
