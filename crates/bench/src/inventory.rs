@@ -34,7 +34,7 @@ pub fn show() -> Outcome {
             ("Today", "/", "may still be running"),
             (
                 "one page",
-                "/authorizations?subject=5",
+                "/authorizations?subject=2",
                 "may still be running",
             ),
         ] {
@@ -56,7 +56,8 @@ fn board(uses: usize) -> Outcome<TestGroup> {
     for number in 0..uses {
         let model = (number / USES_PER_MODEL).to_string();
         let grant = approve(&mut group, number, &model)?;
-        if number % REVOKED_ONE_IN == 0 {
+        // Never a model's first use, because the next request would then continue that use.
+        if number % REVOKED_ONE_IN == REVOKED_ONE_IN - 1 {
             let revocation = RevocationTerms {
                 grant_id: Some(grant),
                 subject: actions::model(&model),
