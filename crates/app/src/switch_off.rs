@@ -25,7 +25,7 @@ pub struct Unenforced<'a> {
     pub authorizer: &'a Authorizer,
     pub state: &'a SettledState<'a>,
     pub names: &'a Names<'a>,
-    /// The installation's records, whoever the reader is. `None` if they can't be read; nothing is then known to be off.
+    /// The installation's records, the same for every reader. `None` if they can't be read; nothing is then known to be off.
     pub records: Option<&'a UseCounts>,
 }
 

@@ -42,7 +42,7 @@ pub const ISOLATION_HEADER: &str = "x-althing-isolated-ms";
 
 /// A host at an address.
 pub struct HttpHost {
-    /// Replaced after a request to a hung server was cut off, which ends an agent for good.
+    /// Replaced after a request to a hung server was cut off, because that leaves an agent unusable.
     agent: Mutex<Agent>,
     url: String,
     audience: String,
