@@ -345,10 +345,13 @@ class Product(GroupTest):
         shutil.rmtree(d.home)
 
         restored = d.run("restore d.tar.gz")
-        self.assertEqual(d.run("check triage", UNAVAILABLE)["error"]["code"], "restore.waiting")
+        # Even before its node starts, it allows nothing from the backup, and hears of the revocation from a peer.
+        self.assertEqual(d.run("check load-0", UNAVAILABLE)["error"]["code"], "restore.waiting")
+        self.assertEqual(d.run("check triage", DENIED)["local_denial"], "pending")
         d.serve()
-        d.awaits("triage", DENIED)
         wait_for("the node to catch up", lambda: d.get("/readyz")[0] == 200)
+        d.awaits("load-0", ALLOWED)
+        d.awaits("triage", DENIED)
         a.kill()
         propose([d, b, c], "authorize-model sepsis")
         d.awaits("sepsis", ALLOWED)
