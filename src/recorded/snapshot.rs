@@ -29,7 +29,7 @@ use crate::chain::place::{CheckedPrefix, FilePosition};
 use crate::chain::verify::DatedHead;
 use crate::replay::ReplayResult;
 use crate::rules::State;
-use crate::rules::paged::{PageRef, PageSource, read_page};
+use crate::rules::paging::paged::{PageRef, PageSource, read_page};
 use crate::storage::stamps::Stamps;
 use crate::storage::{LedgerFiles, files, ownership};
 use crate::values::digest::Digest;

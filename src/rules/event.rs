@@ -9,7 +9,7 @@ use super::evidence::{Evidence, EvidencePlace};
 use super::kind::{GrantKind, ProposalKind};
 use super::policy::Policy;
 use super::record::StateRecord;
-use super::saved::reformatted;
+use super::reformatted::reformatted;
 use super::statement::Signed;
 use super::statements::{
     Ballot, Genesis, HostElection, KeyRotation, MemberKeys, Proposal, RecordsAnchor, Withdrawal,

@@ -1,8 +1,8 @@
 //! The grants of one subject, indexed by their ends, so that a check skips those that are over.
 
 use super::grants::Grant;
-use super::shared_map::SharedMap;
-use super::stored::stored_fields;
+use super::paging::shared_map::SharedMap;
+use super::paging::stored::stored_fields;
 use crate::values::id::GrantId;
 use crate::values::time::Timestamp;
 

@@ -6,14 +6,14 @@ use std::sync::Arc;
 use serde::Serialize;
 
 use super::action::{FreezeTarget, GrantTerms};
+use super::describe::lookalikes::Spellings;
 use super::event::Event;
 use super::grant_index::{GrantIndex, expiry};
 use super::kind::GrantKind;
-use super::lookalikes::Spellings;
-use super::paged::Paged;
+use super::paging::paged::Paged;
+use super::paging::shared_map::{SharedLog, SharedMap, SharedSet};
+use super::paging::stored::stored_fields;
 use super::record::HeldGrant;
-use super::shared_map::{SharedLog, SharedMap, SharedSet};
-use super::stored::stored_fields;
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::scope::{Context, ScopeKey};
 use crate::values::text::named_enum;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use serde::Serialize;
 
+use super::paging::stored::stored_fields;
 use super::statements::{Founder, MemberKeys};
-use super::stored::stored_fields;
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
 use crate::values::key::PublicKey;

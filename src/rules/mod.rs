@@ -18,39 +18,33 @@
 
 pub mod action;
 pub mod consensus;
-mod decide;
-mod due;
-mod effect;
+mod describe;
 pub mod event;
 pub mod evidence;
-mod evolve;
 mod forecast;
 mod grant_index;
 pub mod grants;
 pub mod kind;
-pub mod lint;
-mod lookalikes;
+mod machine;
 pub mod members;
-pub(crate) mod paged;
+pub(crate) mod paging;
 pub mod policy;
-pub mod preview;
 mod proposals;
 pub mod record;
+mod reformatted;
 mod refusal;
-mod saved;
 #[cfg(feature = "schemars")]
 mod schemas;
-mod shared_map;
 pub mod state;
 pub mod statement;
 pub mod statements;
-mod stored;
 pub mod tally;
 pub mod tree_head;
 
-pub use decide::{Command, decide};
-pub use due::due;
+pub use describe::{lint, preview};
 pub use event::{DatedEvent, Event};
+pub use machine::decide::{Command, decide};
+pub use machine::due::due;
 pub use policy::{Constitution, Policy};
 pub use refusal::Refusal;
 pub use state::State;

@@ -6,10 +6,10 @@ use serde::{Deserialize, Serialize};
 
 use super::action::{Action, FreezeTarget};
 use super::kind::GrantKind;
-use super::shared_map::{SharedLog, SharedMap, SharedSet};
+use super::paging::shared_map::{SharedLog, SharedMap, SharedSet};
+use super::paging::stored::{stored_as_json, stored_fields};
 use super::state::{CastVote, ProposalState, ProposalStatus, VoteEnd};
 use super::statements::id_of;
-use super::stored::{stored_as_json, stored_fields};
 use crate::values::digest::Digest;
 use crate::values::id::{GrantId, NodeId, ProposalId, Subject};
 use crate::values::time::Timestamp;

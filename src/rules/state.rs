@@ -7,10 +7,10 @@ use std::sync::Arc;
 use indexmap::IndexMap;
 use serde::{Serialize, Serializer};
 
-use super::due::due;
 use super::event::Consensus;
 use super::evidence::EvidencePlace;
 use super::grants::Grants;
+use super::machine::due::due;
 use super::members::Members;
 use super::policy::{Constitution, Policy, Rule};
 use super::preview::Preview;

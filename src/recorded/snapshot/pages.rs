@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Instant;
 
 use crate::rules::State;
-use crate::rules::paged::{Location, Page, PageRef, PageSink, PageSource, write_page};
+use crate::rules::paging::paged::{Location, Page, PageRef, PageSink, PageSource, write_page};
 use crate::storage::hard_links::is_same_file;
 use crate::values::digest::Digest;
 

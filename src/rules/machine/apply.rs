@@ -2,17 +2,17 @@
 
 use std::sync::Arc;
 
-use super::action::MemberChange;
 use super::decide::expense;
-use super::event::{Consensus, Event};
-use super::evidence::{ContradictingBallots, Evidence};
-use super::members::Expense;
-use super::state::{
+use crate::rules::action::MemberChange;
+use crate::rules::event::{Consensus, Event};
+use crate::rules::evidence::{ContradictingBallots, Evidence};
+use crate::rules::members::Expense;
+use crate::rules::state::{
     CastVote, Elector, FoundEvidence, ProposalState, ProposalStatus, State, VoteEnd,
 };
-use super::statement::Signed;
-use super::statements::{Ballot, Founder, Proposal, hash_of, id_of};
-use super::tally::is_majority;
+use crate::rules::statement::Signed;
+use crate::rules::statements::{Ballot, Founder, Proposal, hash_of, id_of};
+use crate::rules::tally::is_majority;
 use crate::values::id::{NodeId, ProposalId};
 use crate::values::time::{Seconds, Timestamp};
 
@@ -112,7 +112,7 @@ impl State {
     }
 
     /// Returns whether members or the policy changed, which every open vote depends on.
-    pub(super) fn carry_out(&mut self, effect: &Event) -> bool {
+    pub(in crate::rules) fn carry_out(&mut self, effect: &Event) -> bool {
         let now = self.now;
         match effect {
             Event::AuthorizationGranted { .. }

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
-use super::action::{Action, FreezeTarget, GrantTerms, Matter};
-use super::effect::effect;
-use super::kind::GrantKind;
-use super::members::Member;
 use super::preview::percent;
-use super::state::State;
+use crate::rules::action::{Action, FreezeTarget, GrantTerms, Matter};
+use crate::rules::kind::GrantKind;
+use crate::rules::machine::effect::effect;
+use crate::rules::members::Member;
+use crate::rules::state::State;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::scope::{ScopeDimension, ScopeKey};
 use crate::values::time::Timestamp;
@@ -120,7 +120,7 @@ impl State {
     }
 
     /// Returns what an action would mean for the group beyond its own terms, and what looks like a mistake in them.
-    pub(super) fn warnings(&self, action: &Action) -> Vec<String> {
+    pub(in crate::rules) fn warnings(&self, action: &Action) -> Vec<String> {
         [self.consequences(action), self.spelling_warnings(action)].concat()
     }
 

@@ -1,9 +1,9 @@
 //! Events that follow from the state and the time. Each is dated at the moment when it became due (EVENT-3).
 
 use super::effect::effect;
-use super::event::{Consensus, DatedEvent, Event};
-use super::state::{ProposalState, State};
-use super::tally::{OtherVotes, Shortfall};
+use crate::rules::event::{Consensus, DatedEvent, Event};
+use crate::rules::state::{ProposalState, State};
+use crate::rules::tally::{OtherVotes, Shortfall};
 use crate::values::time::Timestamp;
 
 /// Returns the next event that is due at or before `until` (CON-13).

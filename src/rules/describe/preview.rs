@@ -5,12 +5,12 @@ use std::fmt::{self, Write as _};
 
 use serde::Serialize;
 
-use super::action::{Action, FreezeTarget, GrantTerms, MemberChange, RevocationTerms};
-use super::kind::GrantKind;
-use super::members::Member;
-use super::policy::{Policy, Requirement, Rule};
-use super::state::{ProposalState, State};
-use super::statements::MemberKeys;
+use crate::rules::action::{Action, FreezeTarget, GrantTerms, MemberChange, RevocationTerms};
+use crate::rules::kind::GrantKind;
+use crate::rules::members::Member;
+use crate::rules::policy::{Policy, Requirement, Rule};
+use crate::rules::state::{ProposalState, State};
+use crate::rules::statements::MemberKeys;
 use crate::values::id::NodeId;
 use crate::values::key::PublicKey;
 use crate::values::scope::{Scope, ScopeDimension};

@@ -18,12 +18,12 @@ const WIDTH: usize = 32;
 /// A copy-on-write B+ tree. Removal drops empty nodes but never merges, so its depth follows the
 /// number of insertions.
 #[derive(Clone)]
-pub(super) struct SharedMap<K, V> {
+pub(in crate::rules) struct SharedMap<K, V> {
     root: Paged<Node<K, V>>,
     len: usize,
 }
 
-pub(super) type SharedSet<K> = SharedMap<K, ()>;
+pub(in crate::rules) type SharedSet<K> = SharedMap<K, ()>;
 
 #[derive(Clone)]
 enum Node<K, V> {
@@ -129,15 +129,15 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
 }
 
 impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
-    pub(super) const fn len(&self) -> usize {
+    pub(in crate::rules) const fn len(&self) -> usize {
         self.len
     }
 
-    pub(super) const fn is_empty(&self) -> bool {
+    pub(in crate::rules) const fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    pub(super) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
+    pub(in crate::rules) fn get<Q: Ord + ?Sized>(&self, key: &Q) -> Option<&V>
     where
         K: Borrow<Q>,
     {
@@ -150,11 +150,11 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
-    pub(super) fn contains(&self, key: &K) -> bool {
+    pub(in crate::rules) fn contains(&self, key: &K) -> bool {
         self.get(key).is_some()
     }
 
-    pub(super) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
+    pub(in crate::rules) fn get_mut<Q: Ord + ?Sized>(&mut self, key: &Q) -> Option<&mut V>
     where
         K: Borrow<Q>,
     {
@@ -173,14 +173,14 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
-    pub(super) fn insert(&mut self, key: K, value: V) {
+    pub(in crate::rules) fn insert(&mut self, key: K, value: V) {
         if let Some(sibling) = self.root.make_mut().insert(key, value, &mut self.len) {
             let first = (sibling.0.clone(), self.root.clone());
             self.root = Paged::new(Node::Branch(vec![first, sibling]));
         }
     }
 
-    pub(super) fn remove(&mut self, key: &K) -> Option<V> {
+    pub(in crate::rules) fn remove(&mut self, key: &K) -> Option<V> {
         let value = self.get(key)?.clone();
         self.len -= 1;
         if self.root.make_mut().remove(key) {
@@ -189,7 +189,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         Some(value)
     }
 
-    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> {
+    pub(in crate::rules) fn iter(&self) -> impl DoubleEndedIterator<Item = (&K, &V)> {
         Iter {
             root: self.root.get(),
             front: (slice::Iter::default(), None),
@@ -198,19 +198,19 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         }
     }
 
-    pub(super) fn keys(&self) -> impl Iterator<Item = &K> {
+    pub(in crate::rules) fn keys(&self) -> impl Iterator<Item = &K> {
         self.iter().map(|(key, _)| key)
     }
 
     /// The entries whose keys are greater than `key`, in order.
-    pub(super) fn after(&self, key: K) -> impl Iterator<Item = &(K, V)> {
+    pub(in crate::rules) fn after(&self, key: K) -> impl Iterator<Item = &(K, V)> {
         let first = self.root.get().run_after(Some(&key));
         std::iter::successors(first, |run| self.root.get().run_after(Some(&run.last()?.0)))
             .flatten()
     }
 
     /// The entries whose keys are less than `key`, greatest first.
-    pub(super) fn before(&self, key: K) -> impl Iterator<Item = &(K, V)> {
+    pub(in crate::rules) fn before(&self, key: K) -> impl Iterator<Item = &(K, V)> {
         let last = self.root.get().run_before(Some(&key));
         std::iter::successors(last, |run| {
             self.root.get().run_before(Some(&run.first()?.0))
@@ -290,31 +290,31 @@ impl<K: Ord + Clone + Serialize, V: Clone + Serialize> Serialize for SharedMap<K
 
 /// An append-only map in insertion order. A value's position never changes.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct SharedLog<K: Ord + Copy, V> {
+pub(in crate::rules) struct SharedLog<K: Ord + Copy, V> {
     positions: SharedMap<K, usize>,
     values: SharedMap<usize, (K, Paged<V>)>,
 }
 
 impl<K: Ord + Copy, V: Clone> SharedLog<K, V> {
-    pub(super) fn position(&self, key: K) -> Option<usize> {
+    pub(in crate::rules) fn position(&self, key: K) -> Option<usize> {
         self.positions.get(&key).copied()
     }
 
-    pub(super) fn get(&self, key: K) -> Option<&V> {
+    pub(in crate::rules) fn get(&self, key: K) -> Option<&V> {
         Some(self.at(self.position(key)?)?.1)
     }
 
-    pub(super) fn at(&self, position: usize) -> Option<(K, &V)> {
+    pub(in crate::rules) fn at(&self, position: usize) -> Option<(K, &V)> {
         let (key, value) = self.values.get(&position)?;
         Some((*key, value.get()))
     }
 
-    pub(super) fn at_mut(&mut self, position: usize) -> Option<&mut V> {
+    pub(in crate::rules) fn at_mut(&mut self, position: usize) -> Option<&mut V> {
         Some(self.values.get_mut(&position)?.1.make_mut())
     }
 
     /// Returns the value's position. A known key keeps the one it has.
-    pub(super) fn insert(&mut self, key: K, value: V) -> usize {
+    pub(in crate::rules) fn insert(&mut self, key: K, value: V) -> usize {
         let position = self.position(key).unwrap_or(self.values.len());
         self.positions.insert(key, position);
         self.values.insert(position, (key, Paged::new(value)));
@@ -322,13 +322,13 @@ impl<K: Ord + Copy, V: Clone> SharedLog<K, V> {
     }
 
     /// The keys from `first` on, in their own order.
-    pub(super) fn keys_from(&self, first: K) -> impl Iterator<Item = K> {
+    pub(in crate::rules) fn keys_from(&self, first: K) -> impl Iterator<Item = K> {
         let later = self.positions.after(first).map(|(key, _)| *key);
         let own = self.positions.contains(&first).then_some(first);
         own.into_iter().chain(later)
     }
 
-    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (K, &V)> {
+    pub(in crate::rules) fn iter(&self) -> impl DoubleEndedIterator<Item = (K, &V)> {
         self.values
             .iter()
             .map(|(_, (key, value))| (*key, value.get()))

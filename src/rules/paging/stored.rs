@@ -9,19 +9,19 @@ use std::sync::Arc;
 
 use indexmap::IndexMap;
 
-use super::action::{FreezeTarget, GrantTerms};
-use super::event::Consensus;
-use super::evidence::EvidencePlace;
-use super::grants::{Freeze, Grant};
-use super::kind::GrantKind;
 use super::paged::{PageReader, PageWriter};
-use super::policy::{Constitution, Policy, Rule};
-use super::preview::{Preview, PreviewedChange};
-use super::state::{
+use crate::rules::action::{FreezeTarget, GrantTerms};
+use crate::rules::event::Consensus;
+use crate::rules::evidence::EvidencePlace;
+use crate::rules::grants::{Freeze, Grant};
+use crate::rules::kind::GrantKind;
+use crate::rules::policy::{Constitution, Policy, Rule};
+use crate::rules::preview::{Preview, PreviewedChange};
+use crate::rules::state::{
     CastVote, Elector, FoundEvidence, ProposalState, ProposalStatus, State, VoteEnd,
 };
-use super::statement::{Signed, Statement};
-use super::statements::{Ballot, Host, Proposal, RecordsAnchor};
+use crate::rules::statement::{Signed, Statement};
+use crate::rules::statements::{Ballot, Host, Proposal, RecordsAnchor};
 use crate::values::digest::Digest;
 use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
 use crate::values::key::{PublicKey, Signature};
@@ -40,35 +40,35 @@ pub(crate) trait Stored: Sized {
 /// Stores structs field by field.
 macro_rules! stored_fields {
     ($($type:ty { $($field:ident),* })*) => {$(
-        impl $crate::rules::stored::Stored for $type {
-            fn write(&self, out: &mut $crate::rules::paged::PageWriter<'_>) {
-                $($crate::rules::stored::Stored::write(&self.$field, out);)*
+        impl $crate::rules::paging::stored::Stored for $type {
+            fn write(&self, out: &mut $crate::rules::paging::paged::PageWriter<'_>) {
+                $($crate::rules::paging::stored::Stored::write(&self.$field, out);)*
             }
 
-            fn read(page: &mut $crate::rules::paged::PageReader<'_>) -> Option<Self> {
-                Some(Self { $($field: $crate::rules::stored::Stored::read(page)?),* })
+            fn read(page: &mut $crate::rules::paging::paged::PageReader<'_>) -> Option<Self> {
+                Some(Self { $($field: $crate::rules::paging::stored::Stored::read(page)?),* })
             }
         }
     )*};
 }
-pub(super) use stored_fields;
+pub(in crate::rules) use stored_fields;
 
 /// Stores values whose JSON is complete, such as those in ledger entries.
 macro_rules! stored_as_json {
     ($($type:ty),*) => {$(
-        impl $crate::rules::stored::Stored for $type {
-            fn write(&self, out: &mut $crate::rules::paged::PageWriter<'_>) {
+        impl $crate::rules::paging::stored::Stored for $type {
+            fn write(&self, out: &mut $crate::rules::paging::paged::PageWriter<'_>) {
                 let json = serde_json::to_vec(self).unwrap_or_default();
-                $crate::rules::stored::write_bytes(&json, out);
+                $crate::rules::paging::stored::write_bytes(&json, out);
             }
 
-            fn read(page: &mut $crate::rules::paged::PageReader<'_>) -> Option<Self> {
-                serde_json::from_slice($crate::rules::stored::read_bytes(page)?).ok()
+            fn read(page: &mut $crate::rules::paging::paged::PageReader<'_>) -> Option<Self> {
+                serde_json::from_slice($crate::rules::paging::stored::read_bytes(page)?).ok()
             }
         }
     )*};
 }
-pub(super) use stored_as_json;
+pub(in crate::rules) use stored_as_json;
 
 stored_fields! {
     State {
@@ -93,12 +93,12 @@ stored_as_json! {
     ProposalStatus, PublicKey, RecordsAnchor, Seconds, Share, Slug, Subject, Weight
 }
 
-pub(super) fn write_bytes(bytes: &[u8], out: &mut PageWriter<'_>) {
+pub(in crate::rules) fn write_bytes(bytes: &[u8], out: &mut PageWriter<'_>) {
     bytes.len().write(out);
     out.put(bytes);
 }
 
-pub(super) fn read_bytes<'a>(page: &mut PageReader<'a>) -> Option<&'a [u8]> {
+pub(in crate::rules) fn read_bytes<'a>(page: &mut PageReader<'a>) -> Option<&'a [u8]> {
     let length = usize::read(page)?;
     page.take(length)
 }

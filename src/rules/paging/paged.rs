@@ -82,7 +82,7 @@ pub(crate) struct PageWriter<'a> {
 }
 
 impl PageWriter<'_> {
-    pub(super) fn put(&mut self, bytes: &[u8]) {
+    pub(in crate::rules) fn put(&mut self, bytes: &[u8]) {
         self.page.content.extend_from_slice(bytes);
     }
 }
@@ -94,7 +94,7 @@ pub(crate) struct PageReader<'a> {
 }
 
 impl<'a> PageReader<'a> {
-    pub(super) fn take(&mut self, count: usize) -> Option<&'a [u8]> {
+    pub(in crate::rules) fn take(&mut self, count: usize) -> Option<&'a [u8]> {
         let (taken, rest) = self.content.split_at_checked(count)?;
         self.content = rest;
         Some(taken)
@@ -102,12 +102,12 @@ impl<'a> PageReader<'a> {
 }
 
 /// A copy-on-write value, like an [`Arc`], that has a page of its own in a snapshot.
-pub(super) enum Paged<T> {
+pub(in crate::rules) enum Paged<T> {
     InMemory(Arc<T>),
     InSnapshot(Arc<OnDemand<T>>),
 }
 
-pub(super) struct OnDemand<T> {
+pub(in crate::rules) struct OnDemand<T> {
     page: PageRef,
     source: Arc<dyn PageSource>,
     decode: fn(&Page, &Arc<dyn PageSource>) -> Option<T>,
@@ -125,11 +125,11 @@ impl<T> OnDemand<T> {
 }
 
 impl<T> Paged<T> {
-    pub(super) fn new(value: T) -> Self {
+    pub(in crate::rules) fn new(value: T) -> Self {
         Self::InMemory(Arc::new(value))
     }
 
-    pub(super) fn get(&self) -> &T {
+    pub(in crate::rules) fn get(&self) -> &T {
         self.shared()
     }
 
@@ -141,7 +141,7 @@ impl<T> Paged<T> {
     }
 
     /// A value that may have changed no longer stands for its page.
-    pub(super) fn make_mut(&mut self) -> &mut T
+    pub(in crate::rules) fn make_mut(&mut self) -> &mut T
     where
         T: Clone,
     {

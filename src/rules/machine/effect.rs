@@ -1,14 +1,14 @@
 //! The effect of each action, and its preconditions. They are checked when a proposal is opened, and again when it is
 //! executed (ACT-3).
 
-use super::action::{Action, GrantTerms, MemberChange, NewMember, RevocationTerms};
-use super::event::Event;
-use super::grants::{CheckReason, Grants};
-use super::kind::GrantKind;
-use super::members::{Member, Members};
-use super::refusal::Refusal;
-use super::state::State;
-use super::statements::MemberKeys;
+use crate::rules::action::{Action, GrantTerms, MemberChange, NewMember, RevocationTerms};
+use crate::rules::event::Event;
+use crate::rules::grants::{CheckReason, Grants};
+use crate::rules::kind::GrantKind;
+use crate::rules::members::{Member, Members};
+use crate::rules::refusal::Refusal;
+use crate::rules::state::State;
+use crate::rules::statements::MemberKeys;
 use crate::values::id::{GrantId, NodeId, ProposalId};
 use crate::values::time::{Seconds, Timestamp};
 
@@ -22,7 +22,7 @@ const MAX_MEMBERS: usize = 10_000;
 ///
 /// # Errors
 /// The [`Refusal`] that says what stands in its way.
-pub(super) fn effect(
+pub(in crate::rules) fn effect(
     state: &State,
     proposal_id: ProposalId,
     action: &Action,
@@ -173,7 +173,7 @@ fn revoke(
     })
 }
 
-pub(super) fn present(members: &Members, node: NodeId) -> Result<&Member, Refusal> {
+pub(in crate::rules) fn present(members: &Members, node: NodeId) -> Result<&Member, Refusal> {
     let member = members.present(node);
     member.ok_or(Refusal::UnknownMember { node })
 }
@@ -187,7 +187,7 @@ fn check_removal(members: &Members, node: NodeId) -> Result<(), Refusal> {
 }
 
 /// No key is registered twice, for whatever purpose (CON-18).
-pub(super) fn check_keys(members: &Members, keys: &MemberKeys) -> Result<(), Refusal> {
+pub(in crate::rules) fn check_keys(members: &Members, keys: &MemberKeys) -> Result<(), Refusal> {
     let machine_key = keys.machine_key.as_ref();
     let is_used = members.knows_key(&keys.voting_key)
         || machine_key.is_some_and(|key| members.knows_key(key) || *key == keys.voting_key);

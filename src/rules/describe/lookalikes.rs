@@ -3,18 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::action::Action;
-use super::paged::{PageReader, PageWriter};
-use super::policy::Policy;
-use super::shared_map::SharedMap;
-use super::state::State;
-use super::stored::Stored;
+use crate::rules::action::Action;
+use crate::rules::paging::paged::{PageReader, PageWriter};
+use crate::rules::paging::shared_map::SharedMap;
+use crate::rules::paging::stored::Stored;
+use crate::rules::policy::Policy;
+use crate::rules::state::State;
 use crate::values::scope::{Scope, ScopeDimension, ScopeKey};
 
 /// How many unrevoked grants use each scope value, with look-alikes next to each other. Replay
 /// previews every decision, so scanning the grants instead would make it quadratic.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Spellings(SharedMap<Arc<str>, usize>);
+pub(in crate::rules) struct Spellings(SharedMap<Arc<str>, usize>);
 
 impl Spellings {
     /// Keys and values cannot contain a line feed.
@@ -22,7 +22,7 @@ impl Spellings {
         format!("{key}\n{}\n", fold(value))
     }
 
-    pub(super) fn count(&mut self, scope: &Scope, change: isize) {
+    pub(in crate::rules) fn count(&mut self, scope: &Scope, change: isize) {
         for (key, value) in values(&[scope]) {
             let entry: Arc<str> = (Self::prefix(key, value) + value).into();
             let count = self

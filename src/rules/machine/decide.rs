@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::action::{Action, Matter};
 use super::effect::{check_keys, effect, present};
-use super::event::Event;
-use super::evidence::{ContradictingBallots, Evidence};
-use super::members::{Expense, Member};
-use super::refusal::Refusal;
-use super::state::{ProposalState, ProposalStatus, State};
-use super::statement::{Signed, StatementContent};
-use super::statements::{
+use crate::rules::action::{Action, Matter};
+use crate::rules::event::Event;
+use crate::rules::evidence::{ContradictingBallots, Evidence};
+use crate::rules::members::{Expense, Member};
+use crate::rules::refusal::Refusal;
+use crate::rules::state::{ProposalState, ProposalStatus, State};
+use crate::rules::statement::{Signed, StatementContent};
+use crate::rules::statements::{
     Ballot, Founder, Genesis, HostChange, HostElection, KeyRotation, MemberKeys, Proposal,
     RecordsAnchor, Withdrawal, hash_of, id_of,
 };
-use super::tally::is_majority;
+use crate::rules::tally::is_majority;
 use crate::values::digest::Digest;
 use crate::values::id::{LedgerId, NodeId};
 use crate::values::key::{PublicKey, SignatureVerifier};
@@ -421,7 +421,7 @@ impl HostElection {
     }
 }
 
-pub(super) const fn expense(action: &Action) -> Expense {
+pub(in crate::rules) const fn expense(action: &Action) -> Expense {
     match action.matter() {
         Matter::Brake => Expense::Freeze,
         Matter::Recall if action.revokes().is_some() => Expense::Revocation,
