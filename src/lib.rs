@@ -15,13 +15,13 @@ mod denials;
 pub mod guards;
 pub mod keys;
 pub mod ledger;
+mod ledger_files;
 #[doc(hidden)]
 pub mod log_writer;
 pub mod model_files;
 pub mod names;
 pub mod plan;
 pub mod receipts;
-mod recorded;
 pub mod records;
 pub mod replay;
 pub mod rules;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::recorded::LedgerError;
+use crate::ledger_files::LedgerError;
 use crate::rules::grants::Verdict;
 use crate::rules::kind::GrantKind;
 use crate::values::id::Subject;

@@ -12,7 +12,7 @@ use super::{
     Answer, Block, CLOCK_TOLERANCE, DroppedDecision, Fault, LocalDenial, Question, Role, Snapshot,
     Unavailable, before, elapsed,
 };
-use crate::recorded::{LedgerError, LedgerView, reading_pages};
+use crate::ledger_files::{LedgerError, LedgerView, reading_pages};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
 use crate::rules::kind::GrantKind;

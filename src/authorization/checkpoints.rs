@@ -2,7 +2,7 @@
 
 use crate::chain::checkpoint::Checkpoint;
 use crate::keys::MlDsaVerifier;
-use crate::recorded::LedgerView;
+use crate::ledger_files::LedgerView;
 use crate::rules::State;
 use crate::rules::tree_head::{Cosignature, TreeHead};
 use crate::storage::LedgerFiles;

@@ -9,7 +9,7 @@ use super::fault::ReportedFault;
 use super::markers::{self, Marker, Note};
 use super::{DroppedDecision, Fault, PendingDenial, dropped};
 use crate::keys::{KeyStore, KeyStoreError, StoredKey, StoredSecret};
-use crate::recorded::clock::system_time;
+use crate::ledger_files::clock::system_time;
 use crate::rules::State;
 use crate::rules::action::FreezeTarget;
 use crate::rules::tree_head::TreeHead;

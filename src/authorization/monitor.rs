@@ -18,7 +18,7 @@ use super::{
 use crate::chain::checkpoint::Checkpoint;
 use crate::chain::line::Head;
 use crate::chain::lines::LineReader;
-use crate::recorded::{LedgerError, LedgerView};
+use crate::ledger_files::{LedgerError, LedgerView};
 use crate::rules::State;
 use crate::side_files;
 use crate::storage::backend::Storage;

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use super::HeadError;
 use crate::chain::line::{Head, Line};
-use crate::recorded::snapshot::SnapshotDir;
+use crate::ledger_files::snapshot::SnapshotDir;
 use crate::storage::backend::Storage;
 use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;

@@ -15,14 +15,16 @@ mod threads;
 mod time_control;
 mod trouble;
 
-pub use crate::recorded::dating::{
+pub use crate::ledger_files::dating::{
     ClockError, MAX_CLOCK_JUMP, MAX_CLOCK_LEAD, MAX_SILENCE, time_behind,
 };
-pub use crate::recorded::history::replay_on_all_cores;
-pub use crate::recorded::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};
-pub use crate::recorded::{LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock, proofs};
+pub use crate::ledger_files::history::replay_on_all_cores;
+pub use crate::ledger_files::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};
+pub use crate::ledger_files::{
+    LedgerError, LedgerView, LedgerWriter, SharedVerifier, clock, proofs,
+};
 #[doc(hidden)]
-pub use crate::recorded::{OnProgress, Progress, ViewLoader, reading_pages};
+pub use crate::ledger_files::{OnProgress, Progress, ViewLoader, reading_pages};
 pub use handle::{Ledger, LedgerObserver, LedgerOptions};
 pub use moment::Moment;
 pub use subscription::Subscription;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::Ledger;
-use crate::recorded::dating::FirstBelieved;
+use crate::ledger_files::dating::FirstBelieved;
 use crate::storage::backend::Storage;
 use crate::values::time::Timestamp;
 

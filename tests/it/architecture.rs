@@ -51,7 +51,7 @@ const PARTS: &[(&str, &[&str])] = &[
             "authorization",
             "chain",
             "keys",
-            "recorded",
+            "ledger_files",
             "replay",
             "rules",
             "storage",
@@ -63,7 +63,7 @@ const PARTS: &[(&str, &[&str])] = &[
         &[
             "chain",
             "keys",
-            "recorded",
+            "ledger_files",
             "rules",
             "side_files",
             "storage",
@@ -71,7 +71,7 @@ const PARTS: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "recorded",
+        "ledger_files",
         &["chain", "keys", "replay", "rules", "storage", "values"],
     ),
 ];

@@ -443,7 +443,7 @@ fn the_encoding_changes_only_together_with_its_version() {
             Some("1"),
             Some("77e02a5975317571b3de6e49bc67916cb08b2de4fafa81b50bb04c2b337b50d2")
         ),
-        "raise VERSION in src/recorded/snapshot.rs, and update both values here"
+        "raise VERSION in src/ledger_files/snapshot.rs, and update both values here"
     );
 }
 

@@ -3,7 +3,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
-use crate::recorded::clock::running_time;
+use crate::ledger_files::clock::running_time;
 use crate::values::time::{Seconds, Timestamp};
 
 /// How far a ledger's head may be ahead of the writer's clock.

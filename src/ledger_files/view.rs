@@ -8,7 +8,7 @@ use super::progress::{Watched, Watcher};
 use super::{LedgerError, LedgerWriter, SharedVerifier};
 use crate::chain::line::Head;
 use crate::chain::verify::DatedHead;
-use crate::recorded::clock::system_time;
+use crate::ledger_files::clock::system_time;
 use crate::replay::{Replay, ReplayResult};
 use crate::rules::State;
 use crate::rules::tree_head::{LedgerOrigin, TreeHead};
