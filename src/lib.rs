@@ -4,30 +4,43 @@
 #[cfg(not(unix))]
 compile_error!("Althing needs Linux or macOS. On Windows, build and run it inside WSL 2.");
 
-pub mod analysis;
-pub mod artifact;
-pub mod audit;
-pub mod authorization;
-mod builders;
+// The state machine. It is pure: no clock, randomness, I/O, floats or unordered maps. Start with `rules`.
 pub mod chain;
-mod denials;
+pub mod replay;
+pub mod rules;
+pub mod values;
+
+// Founding a group, proposing and voting.
+mod builders;
+mod group;
 #[doc(hidden)]
 pub mod guards;
 pub mod keys;
+pub mod names;
+pub mod plan;
+
+// Keeping a ledger in files.
 pub mod ledger;
 mod ledger_files;
 #[doc(hidden)]
-pub mod log_writer;
-pub mod model_files;
-pub mod names;
-pub mod plan;
-pub mod receipts;
-pub mod records;
-pub mod replay;
-pub mod rules;
-#[doc(hidden)]
 pub mod side_files;
 pub mod storage;
+
+// Answering whether a model may run, and with which files.
+pub mod artifact;
+pub mod authorization;
+pub mod model_files;
+
+// Evidence for auditors: of the group's decisions, and of each member's use of its models.
+pub mod analysis;
+pub mod audit;
+mod denials;
+#[doc(hidden)]
+pub mod log_writer;
+pub mod receipts;
+pub mod records;
+
+// Fixtures and strategies for tests.
 #[cfg(test)]
 mod test_support;
 #[cfg(feature = "testing")]
@@ -38,13 +51,13 @@ mod test_support;
     reason = "fixtures fail the test that uses them"
 )]
 pub mod testing;
-pub mod values;
 
 #[doc(inline)]
 pub use {
     builders::{FounderBuilder, FoundingBuilder, ProposalBuilder, StatementFailure},
     chain::{entry::Entry, line::Head},
     denials::DenialLog,
+    group::Group,
     keys::KeyStore,
     ledger::{Ledger, LedgerError, Subscription},
     receipts::file::Receipt,
@@ -52,6 +65,7 @@ pub use {
     rules::kind::{Decision, GrantKind},
     rules::statements::{Founding, Proposal},
     rules::{Command, Refusal, action::Action, event::Event, grants::Verdict, state::State},
+    rules::{decide, due},
     values::{id::Subject, scope::Context},
 };
 

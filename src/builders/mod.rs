@@ -10,6 +10,7 @@ use std::sync::Arc;
 use crate::keys::KeyStoreError;
 use crate::ledger::signing::{JournaledKey, SignError};
 use crate::rules::statements::{hash_of, id_of};
+use crate::rules::tally::Shortfall;
 use crate::{
     Command, Decision, KeyAlgorithm, KeyStore, Ledger, LedgerError, ProposalId, ProposalStatus,
     Refusal, State, Timestamp,
@@ -39,6 +40,20 @@ pub enum StatementFailure {
     /// The ledger refused the statement or could not record it.
     #[error(transparent)]
     Ledger(#[from] Arc<LedgerError>),
+    /// The approvals given to [`Group::pass`](crate::Group::pass) did not pass the proposal at once.
+    #[error(
+        "the proposal has not passed; its status is {status}{}",
+        unmet(shortfalls)
+    )]
+    #[non_exhaustive]
+    NotPassed {
+        /// The proposal, which stays in the ledger.
+        proposal: ProposalId,
+        /// Its status after the approvals.
+        status: ProposalStatus,
+        /// The conditions that it would miss if all other members rejected it.
+        shortfalls: Vec<Shortfall>,
+    },
 }
 
 impl StatementFailure {
@@ -50,18 +65,30 @@ impl StatementFailure {
             Self::Key(error) => error.code(),
             Self::Sign(error) => error.code(),
             Self::Ledger(error) => error.code(),
+            Self::NotPassed { .. } => "proposal.not-passed",
         }
     }
 }
 
-fn invalid(field: &'static str, reason: impl Display) -> StatementFailure {
+fn unmet(shortfalls: &[Shortfall]) -> String {
+    if shortfalls.is_empty() {
+        return String::new();
+    }
+    let conditions: Vec<String> = shortfalls.iter().map(ToString::to_string).collect();
+    format!(". If the others reject it: {}", conditions.join("; "))
+}
+
+pub(crate) fn invalid(field: &'static str, reason: impl Display) -> StatementFailure {
     StatementFailure::Invalid {
         field,
         reason: reason.to_string(),
     }
 }
 
-fn parse<T: FromStr<Err: Display>>(field: &'static str, text: &str) -> Result<T, StatementFailure> {
+pub(crate) fn parse<T: FromStr<Err: Display>>(
+    field: &'static str,
+    text: &str,
+) -> Result<T, StatementFailure> {
     text.parse()
         .map_err(|error| invalid(field, format_args!("{error} (got \"{text:.80}\")")))
 }

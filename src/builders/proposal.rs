@@ -9,7 +9,7 @@ use crate::values::label::{Prose, Title};
 use crate::values::time::Seconds;
 use crate::{Action, GrantId, GrantKind, GrantTerms, Proposal, Subject, SubjectName, Timestamp};
 
-/// Builds a proposal for [`Ledger::propose`](crate::Ledger::propose). The first invalid value is
+/// Builds a proposal for [`Group::propose`](crate::Group::propose) or `Node::propose`. The first invalid value is
 /// reported there, or by [`build`](Self::build).
 #[derive(Debug)]
 #[must_use]

@@ -1,6 +1,5 @@
 //! A group with its keys and a clock, driven step by step.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,16 +7,18 @@ use serde_json::Map;
 
 use crate::chain::entry::Entry;
 use crate::chain::line::{EncodedBatch, Head, encode_batch};
+use crate::group::statements;
 use crate::keys::seeded::{SeededKey, SignatureMode};
+use crate::ledger::signing::ProposalDraft;
 use crate::ledger::{LedgerWriter, WriteTime};
-use crate::rules::action::{Action, MemberChange, NewMember};
+use crate::rules::action::{Action, MemberChange};
 use crate::rules::evidence::{ContradictingBallots, Evidence};
 use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::rules::statement::{Signed, Statement};
 use crate::rules::statements::{
-    Ballot, Founder, Founding, Genesis, Host, HostChange, HostElection, KeyClaim, KeyRotation,
-    MemberKeys, Proposal, Withdrawal,
+    Ballot, Genesis, Host, HostChange, HostElection, KeyClaim, KeyRotation, MemberKeys, Proposal,
+    Withdrawal,
 };
 use crate::rules::{Command, Constitution, DatedEvent, Event, Policy, Refusal, State, decide, due};
 use crate::storage::{EntryStore, FileStore, MemoryStore};
@@ -27,9 +28,6 @@ use crate::values::label::Prose;
 use crate::values::merkle::{LeafHash, TreeRoot, WholeTree};
 use crate::values::time::{Seconds, Timestamp};
 use crate::values::weight::Weight;
-
-/// The first instant of a test: 2026-01-01T00:00:00Z.
-const START: u64 = 1_767_225_600_000_000;
 
 /// A founding by members of these weights, named `member-0`, `member-1`, …. The first has the role `safety`.
 ///
@@ -54,30 +52,21 @@ fn named_genesis(
     let signers: Vec<SeededKey> = (0..weights.len())
         .map(|index| SeededKey::nth(signatures, index))
         .collect();
-    let founders = signers.iter().zip(weights).enumerate();
-    let founders = founders.map(|(index, (signer, weight))| Founder {
-        domain: None,
-        machine_key: None,
-        name: name(index).parse().expect("a name"),
-        roles: (index == 0)
-            .then(|| "safety".parse().expect("a role"))
-            .into_iter()
-            .collect(),
-        voting_key: signer.key().clone(),
-        weight: Weight::new(*weight).expect("a weight"),
-    });
-    let statement = Statement::new(Founding {
-        created_at: Timestamp::from_micros(START).expect("in range"),
-        founders: founders.collect(),
-        host: Host {
-            node: signers.first().expect("a founder").node(),
-            url: None,
-        },
-        name: "A group".parse().expect("a name"),
-        nonce: "1".parse().expect("a label"),
-        policy,
-    });
-    let statement = statement.expect("the founding can be stated");
+
+    let mut founders = Vec::new();
+    for (index, (signer, weight)) in signers.iter().zip(weights).enumerate() {
+        let name = name(index).parse().expect("a name");
+        let weight = Weight::new(*weight).expect("a weight");
+        let mut founder = statements::founder(name, signer.key().clone(), weight);
+        if index == 0 {
+            founder.roles.insert("safety".parse().expect("a role"));
+        }
+        founders.push(founder);
+    }
+
+    let founding = statements::founding("A group".parse().expect("a name"), founders, policy);
+    let statement =
+        Statement::new(founding.expect("a founder")).expect("the founding can be stated");
     let message = statement.message();
     Genesis {
         signatures: signers.iter().map(|it| it.sign_message(&message)).collect(),
@@ -85,7 +74,8 @@ fn named_genesis(
     }
 }
 
-/// A group for tests, with its members' keys, a logical clock and an in-memory history.
+/// A fixture for tests that need fast signatures, repeatable keys or forged histories. Otherwise use
+/// [`Group`](crate::Group).
 ///
 /// Members are addressed by index: founders first, then those that joined. Each statement advances the clock by a
 /// microsecond, so no two share a timestamp.
@@ -256,15 +246,14 @@ impl TestGroup {
     /// # Panics
     /// Never: the title is valid.
     pub fn draft(&mut self, by: usize, action: Action) -> Proposal {
-        Proposal {
-            created_at: self.tick(),
-            description: Prose::default(),
-            ledger: self.state.ledger,
-            parameters: Map::new(),
-            proposer: self.id(by),
+        let draft = ProposalDraft {
             title: action.kind().name().parse().expect("a title"),
             action,
-        }
+            description: Prose::default(),
+            parameters: Map::new(),
+        };
+        let now = self.tick();
+        draft.into_proposal(self.id(by), self.state.ledger, now)
     }
 
     /// Opens a vote, unless the rules refuse it.
@@ -296,14 +285,8 @@ impl TestGroup {
     /// # Panics
     /// If there is no such member or proposal.
     pub fn ballot(&mut self, by: usize, on: ProposalId, decision: Decision) -> Signed<Ballot> {
-        let ballot = Ballot {
-            cast_at: self.tick(),
-            decision,
-            ledger: self.state.ledger,
-            proposal: self.proposal(on).hash,
-            rationale: Prose::default(),
-            voter: self.id(by),
-        };
+        let now = self.tick();
+        let ballot = statements::ballot(&self.state, self.proposal(on), self.id(by), decision, now);
         self.signers[by].sign(ballot)
     }
 
@@ -358,11 +341,7 @@ impl TestGroup {
     /// If there is no such member or proposal.
     pub fn contradiction(&mut self, by: usize, on: ProposalId) -> Evidence {
         let one = self.ballot(by, on, Decision::Approve);
-        let other = Ballot {
-            decision: Decision::Reject,
-            ..one.content().clone()
-        };
-        let other = self.signers[by].sign(other);
+        let other = self.signers[by].sign(statements::contradicting(one.content()));
         Evidence::Ballots(ContradictingBallots::of(one, other).expect("a contradiction"))
     }
 
@@ -442,13 +421,8 @@ impl TestGroup {
     pub fn add(&mut self, weight: u64) -> Action {
         let (signer, keys) = self.keys(None);
         self.spare.push(signer);
-        Action::AddNode(Box::new(NewMember {
-            domain: None,
-            keys,
-            name: format!("member-{}", self.next_key).parse().expect("a name"),
-            roles: BTreeSet::new(),
-            weight: Weight::new(weight).expect("a weight"),
-        }))
+        let name = format!("member-{}", self.next_key).parse().expect("a name");
+        statements::admission(name, keys, Weight::new(weight).expect("a weight"))
     }
 
     /// The action that removes a member.

@@ -21,6 +21,7 @@ mod divergence;
 mod embedding;
 mod generated;
 mod golden;
+mod group;
 mod kills;
 mod ledger;
 mod merkle;

@@ -1,0 +1,395 @@
+//! [`Group`]: a whole group in memory, on the same writer and rules as a real ledger.
+
+pub(crate) mod statements;
+
+use std::sync::Arc;
+
+use crate::audit::{AuditEntry, AuditLog};
+use crate::builders::{invalid, parse};
+use crate::chain::line::Line;
+use crate::ledger::signing::{SignError, claim};
+use crate::ledger::{LedgerWriter, WriteTime};
+use crate::rules::state::ProposalState;
+use crate::rules::statement::StatementContent;
+use crate::rules::statements::{hash_of, id_of};
+use crate::rules::tally::OtherVotes;
+use crate::storage::MemoryStore;
+use crate::{
+    Action, Ballot, Command, Context, Decision, Entry, Genesis, GrantKind, Head, KeyAlgorithm,
+    LedgerError, MlDsaVerifier, NodeId, Policy, Proposal, ProposalBuilder, ProposalId,
+    ProposalStatus, Refusal, Seconds, Signed, SigningKey, State, Statement, StatementFailure,
+    SubjectName, Timestamp, Weight,
+};
+
+/// A group in memory that holds every member's key. Use it to learn the rules, and in simulations and tests.
+///
+/// ```
+/// use althing::{Decision::Approve, Group, Proposal, ProposalStatus, Seconds};
+///
+/// let mut group = Group::found("Clinics", &["ada", "bo", "cy"])?;
+/// let vote = group.propose("ada", Proposal::authorize_model("triage").duration(Seconds::days(90)))?;
+/// assert_eq!(group.vote("ada", vote, Approve)?, ProposalStatus::Open);
+/// assert_eq!(group.vote("bo", vote, Approve)?, ProposalStatus::Passed);
+/// assert!(group.allows("triage")?);
+///
+/// group.advance(Seconds::days(91))?;
+/// assert!(!group.allows("triage")?);
+/// # Ok::<(), althing::StatementFailure>(())
+/// ```
+///
+/// The rules, the signatures and the ledger's bytes are real. The keys are new in each run, so ids and hashes differ
+/// between runs, but decisions don't. The clock starts at 2026-01-01T00:00:00Z. It moves by a microsecond for each
+/// statement, and when you call [`advance`](Self::advance).
+///
+/// A service uses `Node`, from the crate `althing-hosting`, where each member keeps its own key.
+#[derive(Debug)]
+pub struct Group {
+    writer: LedgerWriter<MemoryStore>,
+    entries: Vec<Entry>,
+    /// The keys of current, former and proposed members.
+    keys: Vec<SigningKey>,
+    now: Timestamp,
+}
+
+impl Group {
+    /// Founds a group whose members have one vote each.
+    ///
+    /// # Errors
+    /// If there is no member, or a name is invalid or repeated.
+    pub fn found(name: &str, members: &[&str]) -> Result<Self, StatementFailure> {
+        let members: Vec<_> = members.iter().map(|member| (*member, 1)).collect();
+        Self::found_weighted(name, &members)
+    }
+
+    /// Founds a group whose members have these names and voting weights.
+    ///
+    /// # Errors
+    /// If there is no member, a name is invalid or repeated, or a weight is out of range.
+    pub fn found_weighted(name: &str, members: &[(&str, u64)]) -> Result<Self, StatementFailure> {
+        let mut keys = Vec::new();
+        let mut founders = Vec::new();
+        for (member, weight) in members {
+            let key = new_key()?;
+            let name = parse("member name", member)?;
+            let public_key = key.public_key().clone();
+            founders.push(statements::founder(name, public_key, weight_of(*weight)?));
+            keys.push(key);
+        }
+
+        let founding =
+            statements::founding(parse("group name", name)?, founders, Policy::default())
+                .ok_or_else(|| invalid("members", "name at least one"))?;
+        let now = founding.created_at;
+        let statement = Statement::new(founding).map_err(SignError::from)?;
+        let message = statement.message();
+        let signatures: Result<_, _> = keys.iter().map(|key| key.sign_message(&message)).collect();
+        let genesis = Genesis {
+            signatures: signatures.map_err(SignError::from)?,
+            statement,
+        };
+
+        let writer =
+            LedgerWriter::found(MemoryStore::new(), &genesis, now, Arc::new(MlDsaVerifier));
+        let mut group = Self {
+            writer: writer.map_err(Arc::new)?,
+            entries: Vec::new(),
+            keys,
+            now,
+        };
+        group.read_entries_from(0)?;
+        Ok(group)
+    }
+
+    /// Opens a vote. Proposing does not count as approving.
+    ///
+    /// # Errors
+    /// If `member` is not a member, or the proposal is invalid or refused by the rules.
+    pub fn propose(
+        &mut self,
+        member: &str,
+        proposal: ProposalBuilder,
+    ) -> Result<ProposalId, StatementFailure> {
+        let proposer = self.member_id(member)?;
+        let draft = proposal.build()?;
+
+        let now = self.tick();
+        let proposal = draft.into_proposal(proposer, self.state().ledger, now);
+        let signed = self.sign(proposer, proposal)?;
+        let id = id_of(&hash_of(&signed.statement));
+        self.submit(&Command::Propose(signed))?;
+        Ok(id)
+    }
+
+    /// Casts or changes a member's vote, and returns the proposal's status afterwards.
+    ///
+    /// Only approvals can decide a vote early. Otherwise it stays open until you [`advance`](Self::advance) the clock
+    /// past its deadline.
+    ///
+    /// # Errors
+    /// If the proposal is unknown or its vote is over, or `member` was not a member when it was opened.
+    pub fn vote(
+        &mut self,
+        member: &str,
+        proposal: ProposalId,
+        decision: Decision,
+    ) -> Result<ProposalStatus, StatementFailure> {
+        let ballot = self.ballot(member, proposal, decision)?;
+        self.cast(ballot)?;
+        self.status(proposal)
+    }
+
+    /// Casts a Byzantine vote: an approval and a rejection with the same timestamp.
+    ///
+    /// The ledger keeps both ballots as evidence, in a `byzantine_detected` event, and counts them as a rejection. The
+    /// member stays in the group unless the others [remove](Self::remove_node) it.
+    ///
+    /// # Errors
+    /// As [`vote`](Self::vote).
+    pub fn vote_both_ways(
+        &mut self,
+        member: &str,
+        proposal: ProposalId,
+    ) -> Result<(), StatementFailure> {
+        let approval = self.ballot(member, proposal, Decision::Approve)?;
+
+        // If the approval came first, it could decide the vote before there is any evidence.
+        self.cast(statements::contradicting(&approval))?;
+        self.cast(approval)
+    }
+
+    /// Has the first of `members` open a vote, and all of them approve it.
+    ///
+    /// # Errors
+    /// [`StatementFailure::NotPassed`] if their approvals don't pass it at once. The proposal and the ballots then stay
+    /// in the ledger. Otherwise as [`propose`](Self::propose) and [`vote`](Self::vote).
+    pub fn pass(
+        &mut self,
+        members: &[&str],
+        proposal: ProposalBuilder,
+    ) -> Result<ProposalId, StatementFailure> {
+        let proposer = members.first();
+        let proposer = proposer.ok_or_else(|| invalid("members", "name at least one"))?;
+        // A mistyped name must not leave half of a vote in the ledger.
+        for member in members {
+            self.member_id(member)?;
+        }
+
+        let id = self.propose(proposer, proposal)?;
+        for member in members {
+            self.vote(member, id, Decision::Approve)?;
+        }
+
+        let vote = self.proposal(id)?;
+        if vote.status != ProposalStatus::Passed {
+            return Err(StatementFailure::NotPassed {
+                proposal: id,
+                status: vote.status,
+                shortfalls: self.state().shortfalls(vote, OtherVotes::Reject),
+            });
+        }
+        Ok(id)
+    }
+
+    /// Creates a key for a newcomer, and returns the proposal to admit it. Give that to [`pass`](Self::pass) or
+    /// [`propose`](Self::propose).
+    ///
+    /// # Errors
+    /// If the name is invalid or the weight is out of range.
+    pub fn add_node(
+        &mut self,
+        name: &str,
+        weight: u64,
+    ) -> Result<ProposalBuilder, StatementFailure> {
+        let key = new_key()?;
+        let keys = claim(&key, None, key.node_id(), self.state().ledger)?;
+        let action = statements::admission(parse("member name", name)?, keys, weight_of(weight)?);
+
+        self.keys.push(key);
+        Ok(Proposal::builder(action).title(&format!("Admit {name}")))
+    }
+
+    /// Returns the proposal to remove a member. Give that to [`pass`](Self::pass) or [`propose`](Self::propose).
+    ///
+    /// # Errors
+    /// If the group never had a member with this name.
+    pub fn remove_node(&self, name: &str) -> Result<ProposalBuilder, StatementFailure> {
+        let node = self.member_id(name)?;
+        Ok(Proposal::builder(Action::RemoveNode { node }).title(&format!("Remove {name}")))
+    }
+
+    /// Moves the clock forward, and records the result of each vote whose deadline passes.
+    ///
+    /// # Errors
+    /// If an event can't be encoded.
+    pub fn advance(&mut self, time: Seconds) -> Result<(), StatementFailure> {
+        self.now = self.now.saturating_add(time);
+
+        let offset = self.ledger_bytes().len();
+        let written = self.writer.submit_each(&[], WriteTime::At(self.now));
+        written.map_err(Arc::new)?;
+        self.read_entries_from(offset)
+    }
+
+    /// Returns whether a model may run, or an agent may act, now. A grant with a scope needs
+    /// [`allows_in`](Self::allows_in).
+    ///
+    /// # Errors
+    /// If the name is invalid, or belongs to both a model and an agent.
+    pub fn allows(&self, subject: &str) -> Result<bool, StatementFailure> {
+        self.allows_in(subject, &Context::default())
+    }
+
+    /// Like [`allows`](Self::allows), in a context such as `environment=prod`.
+    ///
+    /// # Errors
+    /// As [`allows`](Self::allows).
+    pub fn allows_in(&self, subject: &str, context: &Context) -> Result<bool, StatementFailure> {
+        let name: SubjectName = parse("subject", subject)?;
+        let actor = name.actor(self.state());
+        let (kind, subject) = actor.map_err(|error| invalid("subject", error))?;
+
+        let grants = &self.state().grants;
+        let is_granted = |kind| grants.check(kind, &subject, context, self.now).is_allowed();
+        Ok(is_granted(kind) || (kind == GrantKind::Agent && is_granted(GrantKind::Delegation)))
+    }
+
+    /// Returns a proposal's status.
+    ///
+    /// # Errors
+    /// If the proposal is unknown.
+    pub fn status(&self, proposal: ProposalId) -> Result<ProposalStatus, StatementFailure> {
+        Ok(self.proposal(proposal)?.status)
+    }
+
+    /// Returns the id of the member with this name or, if there is none now, of the last one that had it.
+    ///
+    /// # Errors
+    /// If no current or former member has this name.
+    pub fn member_id(&self, name: &str) -> Result<NodeId, StatementFailure> {
+        let members = &self.state().members;
+        let namesakes = members.ever().filter(|(_, it)| it.name.as_str() == name);
+        if let Some((id, _)) = members.named(name).or_else(|| namesakes.last()) {
+            return Ok(id);
+        }
+
+        let names: Vec<&str> = members.iter().map(|(_, it)| it.name.as_str()).collect();
+        let reason = format!("{name:?} is not one of {}", names.join(", "));
+        Err(invalid("member", reason))
+    }
+
+    /// The members, proposals and grants.
+    #[must_use]
+    pub fn state(&self) -> &State {
+        self.writer.state()
+    }
+
+    /// The time on the group's clock.
+    #[must_use]
+    pub const fn now(&self) -> Timestamp {
+        self.now
+    }
+
+    /// Returns the entries after `cursor`, like `Node::events`. [`Head::GENESIS`] gives all of them.
+    ///
+    /// # Errors
+    /// `ledger.other-history` if `cursor` is not an entry of this ledger.
+    pub fn events(&self, cursor: Head) -> Result<&[Entry], StatementFailure> {
+        if cursor == Head::GENESIS {
+            return Ok(&self.entries);
+        }
+        match self.entries.iter().position(|it| it.head() == cursor) {
+            Some(index) => Ok(&self.entries[index + 1..]),
+            None => Err(Arc::new(LedgerError::OtherHistory(cursor)).into()),
+        }
+    }
+
+    /// The history as flat audit entries, which an [`AuditFilter`](crate::audit::AuditFilter) can narrow.
+    #[must_use]
+    pub fn audit_log(&self) -> Vec<AuditEntry> {
+        let mut log = AuditLog::default();
+        self.entries.iter().flat_map(|it| log.read(it)).collect()
+    }
+
+    /// The ledger as a file would hold it, one line of JSON for each entry. [`replay`](crate::replay::replay) verifies
+    /// it.
+    #[must_use]
+    pub fn ledger_bytes(&self) -> &[u8] {
+        self.writer.store().bytes()
+    }
+
+    /// Gives each statement its own time, because two ballots with one timestamp are an equivocation.
+    const fn tick(&mut self) -> Timestamp {
+        self.now = self.now.next();
+        self.now
+    }
+
+    fn proposal(&self, id: ProposalId) -> Result<&ProposalState, StatementFailure> {
+        let found = self.state().proposals.get(id);
+        Ok(found.ok_or(SignError::Refused(Refusal::UnknownProposal))?)
+    }
+
+    fn ballot(
+        &mut self,
+        member: &str,
+        proposal: ProposalId,
+        decision: Decision,
+    ) -> Result<Ballot, StatementFailure> {
+        let voter = self.member_id(member)?;
+        let now = self.tick();
+        let proposal = self.proposal(proposal)?;
+        Ok(statements::ballot(
+            self.state(),
+            proposal,
+            voter,
+            decision,
+            now,
+        ))
+    }
+
+    fn cast(&mut self, ballot: Ballot) -> Result<(), StatementFailure> {
+        let signed = self.sign(ballot.voter, ballot)?;
+        self.submit(&Command::Vote(signed))
+    }
+
+    fn sign<T: StatementContent>(
+        &self,
+        member: NodeId,
+        content: T,
+    ) -> Result<Signed<T>, SignError> {
+        let key = self.keys.iter().find(|key| key.node_id() == member);
+        let key = key.ok_or(Refusal::UnknownMember { node: member })?;
+        Ok(key.sign(Statement::new(content)?)?)
+    }
+
+    fn submit(&mut self, command: &Command) -> Result<(), StatementFailure> {
+        let offset = self.ledger_bytes().len();
+        let submitted = self.writer.submit(command, self.now);
+
+        // Even if the command was refused, a deadline may have been recorded before it.
+        self.read_entries_from(offset)?;
+        submitted.map_err(Arc::new)?;
+        Ok(())
+    }
+
+    /// The writer does not return the entries that follow from the time alone, so all are read back from its bytes.
+    fn read_entries_from(&mut self, offset: usize) -> Result<(), StatementFailure> {
+        let bytes = &self.writer.store().bytes()[offset..];
+        for line in bytes
+            .split(|byte| *byte == b'\n')
+            .filter(|it| !it.is_empty())
+        {
+            let line = Line::decode(line).map_err(|error| invalid("entry", error))?;
+            let entry = Entry::read(&line).map_err(|error| invalid("entry", error))?;
+            self.entries.push(entry);
+        }
+        Ok(())
+    }
+}
+
+fn new_key() -> Result<SigningKey, SignError> {
+    Ok(SigningKey::generate(KeyAlgorithm::default())?)
+}
+
+fn weight_of(weight: u64) -> Result<Weight, StatementFailure> {
+    Weight::try_from(weight).map_err(|error| invalid("weight", error))
+}
