@@ -17,6 +17,7 @@ mod authorization;
 mod bytes;
 mod checkpoint;
 mod counterfactual;
+mod determinism;
 mod divergence;
 mod embedding;
 mod generated;

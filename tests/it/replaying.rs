@@ -1,75 +1,22 @@
-//! One history, one state, however it is read; and nothing in it that the rules don't give.
-
-use std::io::{self, Read};
+//! Replay refuses every history that the rules would not have written, and names the entry.
 
 use althing::chain::line::Head;
-use althing::ledger::{LedgerWriter, replay_on_all_cores};
+use althing::ledger::replay_on_all_cores;
 use althing::replay::{ReplayError, replay};
 use althing::rules::action::Action;
 use althing::rules::kind::Decision::Approve;
 use althing::rules::{Command, DatedEvent};
-use althing::storage::{FileStore, LockTimeout, MemoryStore};
-use althing::testing::{SignatureMode, StandInVerifier, TestGroup, actions, strategies};
+use althing::testing::{StandInVerifier, TestGroup, actions, strategies};
 use althing::values::key::{PublicKey, Signature, SignatureVerifier};
 use althing::{Digest, Event, Signed};
 use proptest::prelude::*;
 
-/// Bytes that come in pieces of at most so many.
-struct Pieces<'a>(&'a [u8], usize);
-
-impl Read for Pieces<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let most = self.1.min(buffer.len());
-        self.0.read(&mut buffer[..most])
-    }
-}
-
-proptest! {
-    #![proptest_config(crate::config(80))]
-
-    #[test]
-    fn every_history_leads_to_one_state(
-        story in strategies::stories(40),
-        piece in 1..20_000_usize,
-    ) {
-        let group = story.group();
-        // A failover signs the entry hashes, so the entries before it cannot be batched differently.
-        let writer = match group.state.term {
-            0 => crate::write(group, SignatureMode::StandIn, MemoryStore::new()),
-            _ => group.writer(),
-        };
-        for bytes in [group.bytes(), writer.store().bytes().to_vec()] {
-            let one = replay(Pieces(&bytes, piece), &StandInVerifier).unwrap();
-            let all = replay_on_all_cores(|| Ok(&bytes[..]), &StandInVerifier, None).unwrap();
-            for replayed in [&one, &all] {
-                prop_assert_eq!(&replayed.state, &group.state);
-                prop_assert_eq!(replayed.state.hash(), group.state.hash());
-            }
-            prop_assert_eq!((one.head, &one.merkle), (all.head, &all.merkle));
-        }
-        // As it was written: the same entries in other batches have other hashes.
-        let all = replay(writer.store().bytes(), &StandInVerifier).unwrap();
-        prop_assert_eq!((&all.head, &all.merkle), (writer.head(), writer.merkle()));
-    }
-}
-
-#[test]
-fn a_ledger_in_files_leads_to_the_state_of_its_bytes() {
-    let dir = tempfile::tempdir().unwrap();
-    let mut group = TestGroup::of(&[3, 2, 1]);
-    group.pass(&[0, 1], actions::authorize("triage"));
-    drop(group.writer_in(dir.path()));
-    let store = FileStore::open(dir.path(), LockTimeout::No).unwrap();
-    let writer = LedgerWriter::open(store, SignatureMode::StandIn.shared_verifier()).unwrap();
-    assert_eq!(writer.state(), &group.state);
-}
-
-/// A way to write down another history than the rules give.
+/// A way to make a history differ from the one that the rules give.
 #[derive(Debug, Clone, Copy)]
 enum Forgery {
-    /// What followed is left out.
+    /// A derived event, such as the result of a vote, is left out.
     LeftOut,
-    /// What followed is recorded later than it was due.
+    /// A derived event is recorded later than it was due.
     PutOff,
     /// An entry is recorded twice.
     Repeated,
@@ -100,14 +47,14 @@ proptest! {
     #![proptest_config(crate::config(150))]
 
     #[test]
-    fn what_the_rules_do_not_give_is_refused_in_its_place(
+    fn an_omitted_delayed_or_repeated_event_is_refused_at_its_entry(
         history in strategies::histories_with_grants(12),
         forgery in prop::sample::select(vec![Forgery::LeftOut, Forgery::PutOff, Forgery::Repeated]),
         at in any::<prop::sample::Index>(),
     ) {
         let mut group = history.play();
         let followed = |index: &usize| !group.history[*index].event.is_cause();
-        // Nobody misses what was left out at the end.
+        // Without its last entry, a history is still valid.
         let entries = 1..group.history.len() - 1;
         let entries: Vec<usize> = match forgery {
             Forgery::Repeated => entries.collect(),
@@ -189,7 +136,7 @@ fn with_a_bad_signature(group: &TestGroup) -> Vec<(usize, Event)> {
 }
 
 #[test]
-fn a_bad_signature_anywhere_is_refused_at_its_entry_whoever_checks_it() {
+fn a_bad_signature_anywhere_is_refused_at_its_entry_serially_and_in_parallel() {
     let honest = signed();
     let bad = with_a_bad_signature(&honest);
     assert_eq!(bad.len(), 16);
@@ -211,7 +158,7 @@ fn a_bad_signature_anywhere_is_refused_at_its_entry_whoever_checks_it() {
     }
 }
 
-/// An earlier check is told by its hash, and counts only up to there.
+/// Signatures are skipped only up to a head that was verified before, and only if its hash matches.
 #[test]
 fn signatures_are_checked_once() {
     let mut group = TestGroup::of(&[1, 1, 1]);
@@ -233,7 +180,7 @@ fn signatures_are_checked_once() {
     assert_eq!(more.unwrap_err().code(), "statement.signature");
 }
 
-/// Takes no signature.
+/// Rejects every signature.
 struct NoSignature;
 
 impl SignatureVerifier for NoSignature {
@@ -242,9 +189,9 @@ impl SignatureVerifier for NoSignature {
     }
 }
 
-/// A key's claim is signed, too, and stands within a statement.
+/// The proof is a second signature, inside the proposal.
 #[test]
-fn a_key_that_nobody_claimed_is_refused_whoever_checks_it() {
+fn a_key_without_proof_of_possession_is_refused_serially_and_in_parallel() {
     let mut group = TestGroup::of(&[1, 1, 1]);
     let Action::AddNode(mut member) = group.add(1) else {
         panic!("a newcomer");

@@ -1,4 +1,5 @@
-//! Snapshot plus tail gives what a full replay gives, and refuses what that refuses.
+//! A snapshot and the entries after it are refused wherever a full replay is. That both give the same state is in
+//! `determinism.rs`.
 
 use std::fs::{self, OpenOptions};
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -11,7 +12,6 @@ use std::time::Duration;
 use althing::chain::line::encode_batch;
 use althing::ledger::proofs::leaves;
 use althing::ledger::{LedgerView, LedgerWriter, ViewLoader};
-use althing::rules::decide;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::storage::backend::Disk;
@@ -25,9 +25,9 @@ use proptest::test_runner::RngSeed;
 use tempfile::TempDir;
 
 /// A shorter ledger gets no snapshot.
-const INTERVAL: usize = 32;
+pub const INTERVAL: usize = 32;
 
-fn loader(dir: &Path) -> ViewLoader {
+pub fn loader(dir: &Path) -> ViewLoader {
     let mut loader = ViewLoader::new(&dir.join("group"), Arc::new(StandInVerifier));
     loader.set_snapshot_dir(Some(dir.join("snapshot")));
     loader
@@ -38,7 +38,7 @@ fn replayed(dir: &Path) -> Result<LedgerView, althing::LedgerError> {
 }
 
 #[track_caller]
-fn assert_same(found: &LedgerView, expected: &LedgerView) {
+pub fn assert_same(found: &LedgerView, expected: &LedgerView) {
     assert_eq!(found.head, expected.head);
     assert_eq!(found.merkle, expected.merkle);
     assert_eq!(found.bookmark(), expected.bookmark());
@@ -51,7 +51,7 @@ fn segments(dir: &Path) -> Vec<PathBuf> {
     found.iter().map(|segment| path(&segment.name)).collect()
 }
 
-fn append(dir: &Path, bytes: &[u8]) {
+pub fn append(dir: &Path, bytes: &[u8]) {
     let segments = dir.join("group/ledger");
     fs::create_dir_all(&segments).unwrap();
     let path = segments.join("00000000000000000001.jsonl");
@@ -59,7 +59,7 @@ fn append(dir: &Path, bytes: &[u8]) {
     file.unwrap().write_all(bytes).unwrap();
 }
 
-fn lines(group: &TestGroup) -> Vec<Vec<u8>> {
+pub fn lines(group: &TestGroup) -> Vec<Vec<u8>> {
     let batches = group.batches();
     batches.iter().map(|batch| batch.bytes().to_vec()).collect()
 }
@@ -193,37 +193,6 @@ fn check_lookups(state: &State) {
 
 proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..crate::config(6) })]
-
-    #[test]
-    fn snapshot_plus_tail_equals_a_full_replay_at_every_cut(story in stories(60)) {
-        let group = story.group();
-        let lines = lines(group);
-        let root = tempfile::tempdir().unwrap();
-        let cuts = Vec::from_iter((INTERVAL..=lines.len()).map(|cut| (cut, root.path().join(cut.to_string()))));
-        for (cut, dir) in &cuts {
-            append(dir, &lines[..*cut].concat());
-        }
-        for (cut, dir) in &cuts {
-            let mut loader = loader(dir);
-            let at_cut = loader.replay(None).unwrap();
-            loader.set_read_only(true);
-
-            // Resubmitted and premature commands take other paths through the rules than the next one does.
-            let loaded = loader.resume(None).expect("there is a snapshot");
-            for (at, command) in &group.submitted {
-                let at = loaded.state.now.max(*at);
-                let [found, expected] = [&loaded, &at_cut]
-                    .map(|view| decide(&view.state.settled(at), command, at, &StandInVerifier));
-                prop_assert_eq!(found, expected, "cut {}", cut);
-            }
-            assert_same(&loaded, &at_cut);
-
-            append(dir, &lines[*cut..].concat());
-            let continued = loader.resume(None).expect("the snapshot still fits");
-            prop_assert!(continued.state == group.state, "cut {}", cut);
-            prop_assert_eq!(continued.state.hash(), group.state.hash());
-        }
-    }
 
     #[test]
     fn every_lookup_equals_a_filter_over_all_proposals(story in stories(80)) {

@@ -10,8 +10,7 @@ mod members;
 mod powers;
 mod promises;
 mod refusals;
-mod replaying;
-mod story;
+pub mod story;
 mod vectors;
 mod votes;
 mod words;
@@ -103,8 +102,8 @@ fn groups(most: usize) -> Vec<Vec<u64>> {
 }
 
 /// A history as far as it has been read.
-struct ReadSoFar {
-    result: ReplayResult,
+pub struct ReadSoFar {
+    pub result: ReplayResult,
     tip: DatedHead,
     offset: u64,
 }
@@ -132,7 +131,7 @@ fn read_on(known: Option<&ReadSoFar>, event: &DatedEvent) -> Result<ReadSoFar, R
 }
 
 /// Everything that is known behind each entry of a history.
-fn read_step_by_step(history: &[DatedEvent]) -> Vec<ReadSoFar> {
+pub fn read_step_by_step(history: &[DatedEvent]) -> Vec<ReadSoFar> {
     let mut known: Vec<ReadSoFar> = Vec::new();
     for event in history {
         known.push(read_on(known.last(), event).unwrap());
