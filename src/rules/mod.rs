@@ -1,20 +1,42 @@
-//! The governance rules: who decides, when a vote ends, and what its result does.
+//! The state machine: who decides, when a vote ends, and what its result does.
 //!
-//! Only approvals can decide a vote early. Changes to the group during a vote never make it easier to pass than it
-//! was at its opening. Each member's latest ballot counts.
+//! ```text
+//!   signed Command ──▶ decide ──▶ Event ──┐
+//!                        │                │
+//!                        ▼                ▼
+//!                     Refusal           apply ──▶ State ──▶ may this model run?
+//!                                         ▲         │
+//!                                         │         └─ read by decide and due
+//!             time ──▶  due   ──▶ Event ──┘
+//! ```
 //!
-//! [`decide()`] turns a command into an event or refuses it, [`due()`] returns the events that follow from the state
-//! and the time, and [`State::apply`] applies an event. All three are pure: they use no clock, randomness, I/O, floats
-//! or unordered maps.
+//! [`decide()`] turns a command into an event or refuses it. [`due()`] returns the next event that follows from the
+//! state and the time. [`State::apply`] applies an event, and nothing else changes the state. All three are pure: they
+//! use no clock, randomness, I/O, floats or unordered maps. Writing a ledger and [replaying](crate::replay) it run the
+//! same three functions, so every replay arrives at the writer's state.
 //!
-//! | Topic | Modules |
+//! # The path of a vote
+//!
+//! 1. `decide` checks the ballot's signature and its voter, and returns `vote_cast`. If the member has already cast a
+//!    different ballot with the same timestamp, it returns `byzantine_detected` instead.
+//! 2. `apply` stores the ballot. Each member's latest ballot counts.
+//! 3. `due` counts the votes. It returns `consensus_reached` as soon as the proposal would pass even if everyone else
+//!    rejected it, and otherwise at the deadline. Changes to the group never make an open vote easier to pass.
+//! 4. If the proposal passed, `due` returns its effect next, such as `authorization_granted`.
+//!
+//! # Reading order
+//!
+//! | Read | For |
 //! | --- | --- |
-//! | signed statements | [`statements`], [`action`], [`tree_head`], [`consensus`] |
-//! | thresholds and counting | [`policy`], [`tally`] |
-//! | events | [`event`], [`evidence`] |
-//! | errors | [`Refusal`] |
-//! | the resulting state | [`state`], [`members`], [`grants`] |
-//! | descriptions and warnings | [`preview`], [`lint`] |
+//! | [`statements`], [`action`] | what members sign, and what they can propose |
+//! | [`event`] | what the ledger records |
+//! | [`state`], [`members`], [`grants`] | what the events add up to |
+//! | `machine/decide.rs`, `due.rs`, `effect.rs`, `apply.rs` | the three functions, and the effect of a passed proposal |
+//! | [`policy`], [`tally`] | the thresholds ([`Constitution`]), and how votes are counted against them |
+//! | [`evidence`], [`Refusal`] | what proves an equivocation, and why a command can be refused |
+//!
+//! The rest can wait. [`preview`] and [`lint`], in `describe/`, word actions and warnings for signers. `paging/` holds
+//! the state's containers. [`tree_head`], [`record`] and [`consensus`] are for checkpoints, receipts and clusters.
 
 pub mod action;
 pub mod consensus;

@@ -43,6 +43,11 @@ class Manual(unittest.TestCase):
         contents = ROOT / "docs/SUMMARY.md"
         self.assertEqual(set(MANUAL) - {contents} - {target for target, _ in links(contents)}, set())
 
+    def test_the_front_pages_show_the_first_program_as_it_is(self):
+        _, program = (ROOT / "examples/governance.rs").read_text().split("\n\n", 1)
+        for page in ("README.md", "src/tour.md"):
+            self.assertIn(program, (ROOT / page).read_text(), page)
+
     def test_the_error_reference_is_current_and_complete(self):
         page = generate()
         self.assertEqual(re.findall(r"`(.*)`.*\|  \|", page), [], "describe these in docs/reference/error-codes.md")
