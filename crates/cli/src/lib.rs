@@ -58,6 +58,13 @@ pub fn main_with_version(version: &'static str) -> ExitCode {
     if let Some(code) = enforcement::helpers::main() {
         return code;
     }
+    // A pipe has no size, and some terminals report a width of 0.
+    if let Ok(size) = rustix::termios::tcgetwinsize(std::io::stdout())
+        && size.ws_col > 0
+    {
+        althing_views::layout::fit_to_terminal(size.ws_col.into());
+    }
+
     // Clap answers `help` and `--help` alike, but only the former lists every command.
     let command = match std::env::args_os().any(|argument| argument == "help") {
         true => overview::complete(),

@@ -16,6 +16,8 @@ pub mod filter;
 pub mod forms;
 pub mod input;
 #[doc(hidden)]
+pub mod layout;
+#[doc(hidden)]
 pub mod model;
 #[doc(hidden)]
 pub mod moment;

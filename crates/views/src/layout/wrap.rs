@@ -1,0 +1,74 @@
+//! Where lines may break.
+
+use textwrap::core::{Word, display_width};
+use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
+
+use althing::Timestamp;
+
+fn wrapped(text: &str, options: Options<'_>) -> Vec<String> {
+    let options = options
+        .wrap_algorithm(WrapAlgorithm::FirstFit)
+        .word_splitter(WordSplitter::NoHyphenation);
+    Vec::from_iter(textwrap::wrap(text, options).into_iter().map(String::from))
+}
+
+/// Wraps between words. Commands, times, paths and hashes stay whole, even if they overflow, so that they can be copied.
+pub(super) fn prose(text: &str, width: usize) -> Vec<String> {
+    let options = Options::new(width)
+        .break_words(false)
+        .word_separator(WordSeparator::Custom(words));
+    wrapped(text, options)
+}
+
+/// Wraps someone's own text. It never overflows, because the terminal would continue it on an unmarked line.
+pub(super) fn free_text(text: &str, width: usize) -> Vec<String> {
+    let options = Options::new(width).word_separator(WordSeparator::AsciiSpace);
+    wrapped(text, options)
+}
+
+/// The start of a text that fills at most `width` columns.
+pub(super) fn start_of(text: &str, width: usize) -> &str {
+    let mut used = 0;
+    for (index, letter) in text.char_indices() {
+        used += display_width(letter.encode_utf8(&mut [0; 4]));
+        if used > width {
+            return &text[..index];
+        }
+    }
+    text
+}
+
+fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
+    let mut words = Vec::new();
+    let mut rest = line;
+    let mut follows_colon = true;
+    while !rest.is_empty() {
+        let whole = unbreakable_length(rest, follows_colon);
+        let end = rest[whole..].find(' ').map_or(rest.len(), |at| whole + at);
+        let next = rest.len() - rest[end..].trim_start_matches(' ').len();
+
+        words.push(Word::from(&rest[..next]));
+        follows_colon = rest[..end].ends_with(':');
+        rest = &rest[next..];
+    }
+    Box::new(words.into_iter())
+}
+
+/// How many bytes at the start of `text` belong together in spite of their spaces.
+fn unbreakable_length(text: &str, follows_colon: bool) -> usize {
+    if follows_colon && text.starts_with("althing ") {
+        return text.len();
+    }
+    if let Some(command) = text.trim_start_matches('(').strip_prefix('`')
+        && let Some(end) = command.find('`')
+    {
+        return text.len() - command.len() + end;
+    }
+
+    let time_lengths = ["2027-03-10 11:00 UTC", "2027-03-10 11:00:02 UTC"].map(str::len);
+    let is_time = |length: &usize| {
+        text.get(..*length)
+            .is_some_and(|start| start.ends_with(" UTC") && Timestamp::parse_typed(start).is_ok())
+    };
+    time_lengths.into_iter().find(is_time).unwrap_or(0)
+}
