@@ -10,15 +10,23 @@ from pathlib import Path
 
 import backup_files
 import board_files
+import contact_files
+import folder_files
 import history_files
 import import_files
+import lease_files
 import local_files
 import receipt_files
+import request_files
 import secretary_files
+import signer_files
 import stop_files
 import surface
+import text_log_files
+import timely_files
 import tour
 import verdict_files
+import warning_files
 from database import database, tool
 from machine import RELEASES, RESUMED, WRITTEN, Machine, clock_at, free_port, restore, wait_for
 
@@ -27,12 +35,20 @@ SCENARIOS = {
     "backups": [backup_files.archive, backup_files.unfinished_restore, backup_files.caches],
     "board": [board_files.board, board_files.notifications],
     "cluster-term": [stop_files.cluster_term],
+    "contacts": [contact_files.contacts],
     "history": [history_files.tombstones, history_files.lifted_block],
     "imports": [import_files.imports],
+    "leases": [lease_files.killed, lease_files.outlasted, lease_files.gate, lease_files.fleet, lease_files.successors],
+    "models": [folder_files.file_list],
     "receipts": [receipt_files.changed_group],
+    "requests": [request_files.requests],
     "secretary": [secretary_files.secretary],
+    "signer": [signer_files.signer],
     "stops": [stop_files.pending, stop_files.omission, stop_files.leases],
+    "text-logs": [text_log_files.text_log],
+    "timely": [timely_files.timely],
     "verdicts": [verdict_files.verdicts],
+    "warnings": [warning_files.undelivered_mail, warning_files.expiring_tokens],
 }
 
 

@@ -80,7 +80,7 @@ def answers(transcript):
             yield from (f"metric {line}" for line in re.findall(r"^# TYPE (.*)", answer, re.M))
             for name, labels in re.findall(r"^(\w+)\{(.*)\}", answer, re.M):
                 yield from (f"metric {name} label {label}" for label in re.findall(r'(\w+)="', labels))
-        elif question.endswith(".csv"):
+        elif question.partition("?")[0].endswith(".csv"):
             columns = answer.splitlines()[0].lstrip("\ufeff").split(",")
             yield from (f"column {question} {index} {name}" for index, name in enumerate(columns))
         elif not isinstance(answer, str):

@@ -4,16 +4,24 @@ Run with a release, it leaves that release's fixtures in `saved`. Run with any v
 JSON fields that the version returns. User data has no spaces here, which is how `freeze.py` tells it from prose.
 """
 
+import hashlib
 import json
+import shlex
 import shutil
+import sys
+from pathlib import Path
 
-from machine import Machine, Server, clock_at, free_port, wait_for
+from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA44PrivateKey
+from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
+from machine import WRITTEN, Machine, Server, clock_at, free_port, wait_for
 
 MODEL = "did:example:triage"
 CHECK = f"check {MODEL} --kind model --context environment=prod"
 QUERY = f"subject={MODEL}&kind=model&context=environment=prod"
 RECORD = f"record prediction --subject {MODEL} --context environment=prod --person patient --input input"
 LEDGER = "althing-ledger"
+FOLDER_MODEL = "urn:model:folder"
+CHECK_FOLDER = f"check {FOLDER_MODEL} --kind model --artifact model"
 
 # Read-only commands for the host's fixture, with their exit codes.
 QUESTIONS = {
@@ -99,6 +107,12 @@ def run(program, source, work):
         replica.run("status")
         local_controls(host, server)
         mappings(host, server)
+        plans(host)
+        file_lists(host, server)
+        uses(host, server)
+        replica.run("host withdraw-address")
+    import_with_signer(host, "hsm")
+    host.run("key list")
     backups(host)
     tools(host, source)
     failures(host)
@@ -110,7 +124,7 @@ def run(program, source, work):
         server.ask("/v1/candidacy")
         host.run(f"host sign {server.url} --as ada")
     save(replica, "successor")
-    return host.transcript + replica.transcript
+    return host.transcript + replica.transcript + operations(program, work)
 
 
 def grants(host):
@@ -251,6 +265,101 @@ def mappings(host: Machine, server: Server) -> None:
     host.run(f"records retract {imported['first_record']}-{imported['last_record']} --reason Mistake")
     host.run("records export")
     server.ask("/v1/traces", {"resourceSpans": []})
+    server.ask("/v1/traces", {"resourceSpans": "malformed"}, status=400)
+
+    (host.home / "calls.log").write_text(f"2025-02-01T01:00:00 {MODEL}\nTraceback\n")
+    pattern = r"pattern = '^(?<at>\S+) (?<model>\S+)$'"
+    (host.home / "text.toml").write_text(f'version = 1\n{pattern}\nmodel = "model"\ntime = "at"\n')
+    host.run("record prediction calls.log --mapping text.toml --lenient")
+
+
+def plans(host: Machine) -> None:
+    model = "did:example:planned"
+    propose = f"propose authorize-model {model} --title Title --approve --as ada"
+    vote = f"vote {model} approve --reason Tested --as bea"
+    for line in (f"{propose} --dry-run", propose, f"{vote} --dry-run", vote, f"status {model}"):
+        host.run(line)
+    host.run(f"stop {model} --reason Incident --as ada --dry-run")
+
+
+def approve_folder(host: Machine) -> None:
+    (host.home / "model").mkdir()
+    (host.home / "model/config.json").write_text("{}")
+    (host.home / "model/weights.bin").write_text("weights")
+    decide(host, f"authorize-model {FOLDER_MODEL} --artifact model")
+
+
+def file_lists(host: Machine, server: Server) -> None:
+    approve_folder(host)
+    host.run(f"proposal show {FOLDER_MODEL}")
+    (host.home / "model/config.json").rename(host.home / "model/added.json")
+    (host.home / "model/weights.bin").write_text("other")
+    host.run(CHECK_FOLDER, 3)
+    server.ask(f"/v1/check?subject={FOLDER_MODEL}&kind=model&context=artifact={'0' * 64}&files=true")
+
+
+def uses(host: Machine, server: Server) -> None:
+    """Revokes an imported system that nothing enforces."""
+    system = "urn:model:Sepsis"
+    for member in ("ada", "bea"):
+        host.run(f"vote {system} approve --as {member}")
+    for path in ("/v1/authorizations", "/inventory.csv?by=use"):
+        server.ask(path)
+    decide(host, f"revoke-model {system}")
+    host.run("status --as ada")
+    server.ask("/v1/status")
+
+
+def signer_seed(name: str) -> bytes:
+    return hashlib.sha256(name.encode()).digest()
+
+
+def write_signer(machine: Machine, name: str) -> None:
+    """Writes the script that stands in for an HSM. It is named after its key; see `import_with_signer`."""
+    script = f"""import sys
+from cryptography.hazmat.primitives.asymmetric.mldsa import MLDSA44PrivateKey
+sys.stdout.buffer.write(MLDSA44PrivateKey.from_seed_bytes({signer_seed(name)!r}).sign(sys.stdin.buffer.read()))"""
+    (machine.home / name).write_text(f"exec {shlex.join([sys.executable, '-Bc', script])}\n")
+
+
+def import_with_signer(machine: Machine, name: str) -> None:
+    public = MLDSA44PrivateKey.from_seed_bytes(signer_seed(name)).public_key()
+    (machine.home / "public.pem").write_bytes(public.public_bytes(Encoding.PEM, PublicFormat.SubjectPublicKeyInfo))
+    write_signer(machine, name)
+    # The stored path is absolute, and this one exists everywhere. The shell runs its first argument, the key's name.
+    machine.run(f"key import {name} public.pem --signer /bin/sh")
+
+
+def operations(program: Path, work: Path) -> list:
+    """An installation with failing mail, an expiring token and a silent replica moves. Returns the transcript."""
+    clock = clock_at(WRITTEN)
+    host, fleet, successor = (Machine(program, work / name, clock) for name in ("moving", "fleet", "moved"))
+    host.run("key new ada --algorithm ML-DSA-44")
+    host.run("init --name Clinic --founder ada")
+    decide(host, f"authorize-model {MODEL}")
+    token = host.run("token create fleet --scope read --scope record --expires 2025-02-01T10:00:00Z")["secret"]
+
+    clock.update(clock_at("2025-02-01T09:00:00Z"))
+    with host.serve("--access tokens --mail board@clinic.example --sendmail /bin/false") as server:
+        server.token = token
+        fleet.run(f"join {server.url} --token {token}")
+        fleet.run(f"run {MODEL} --kind model -- /bin/true")
+        wait_for(lambda: fleet.attempt("status") and replica_ids(host), "the replica to be listed")
+        decide(host, f"revoke-model {MODEL}")
+        for warning in ("mail_failures", "expiring_tokens"):
+            wait_for(lambda warning=warning: json.loads(host.attempt("status").stdout)[warning], warning)
+        for line in ("status", "token list", "leases", f"leases --clear {replica_ids(host)[0]}"):
+            host.run(line)
+
+    host.run("backup ../final.tar.gz --final --with-keys")
+    successor.run("restore ../final.tar.gz --moved")
+    successor.run("restore --in-place --retire-original")
+    return host.transcript + successor.transcript
+
+
+def replica_ids(host: Machine) -> list[str]:
+    """Stays out of the transcript, whose fields must not depend on how often a condition was polled."""
+    return [machine["id"] for machine in json.loads(host.attempt("leases").stdout)["machines"]]
 
 
 def backups(host: Machine) -> None:
