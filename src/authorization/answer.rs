@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use serde::ser::{Serialize, SerializeStruct as _, Serializer};
+
 use crate::ledger_files::LedgerError;
 use crate::rules::grants::Verdict;
 use crate::rules::kind::GrantKind;
@@ -139,6 +141,23 @@ impl Answer {
     }
 }
 
+/// The fields are those of the getters, with `allowed` and `reason` first.
+impl Serialize for Answer {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let mut fields = serializer.serialize_struct("Answer", 9)?;
+        fields.serialize_field("allowed", &self.is_allowed())?;
+        fields.serialize_field("reason", self.reason())?;
+        fields.serialize_field("kind", &self.kind)?;
+        fields.serialize_field("verdict", &self.verdict)?;
+        fields.serialize_field("local_denial", &self.local_denial)?;
+        fields.serialize_field("entry", &self.entry)?;
+        fields.serialize_field("at", &self.at)?;
+        fields.serialize_field("host_age_seconds", &self.host_age)?;
+        fields.serialize_field("overridden", &self.is_overridden)?;
+        fields.end()
+    }
+}
+
 /// This installation can't tell whether the subject may act. Treat it as a denial.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{message}")]
@@ -161,6 +180,13 @@ impl Unavailable {
             host_age: None,
             cause: None,
         }
+    }
+
+    /// A database takes the place of a replica's host, so its outage has the same code.
+    pub(crate) fn database_outage(reason: &str) -> Self {
+        let message = format!("this node is not receiving updates from the database ({reason})");
+        let (code, _) = super::Fault::Unreachable.code_and_summary();
+        Self::new(code, message, "check the database and the connection to it")
     }
 
     /// The stable code.

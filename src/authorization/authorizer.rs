@@ -32,9 +32,11 @@ pub struct Authorizer {
     pub(super) local: Arc<Snapshot>,
     clock: Timestamp,
     /// When the ledger was last known to be complete; `None` if it is written here.
-    confirmed: Option<Timestamp>,
+    pub(super) confirmed: Option<Timestamp>,
     /// Why the ledger can't be read, if the view is only the last readable one.
     pub(super) unreadable: Option<Box<Unavailable>>,
+    /// Why the database can't be read, if the files are a cache of one.
+    pub(crate) database_outage: Option<Box<Unavailable>>,
 }
 
 // It never changes, so a panic can't leave it inconsistent. Only the error that it may hold hides that from the compiler.
@@ -98,6 +100,7 @@ impl Authorizer {
         Self {
             state,
             unreadable: None,
+            database_outage: None,
             view,
             local,
             clock,

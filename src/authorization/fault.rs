@@ -72,7 +72,7 @@ impl Fault {
         )
     }
 
-    const fn code_and_summary(self) -> (&'static str, &'static str) {
+    pub(super) const fn code_and_summary(self) -> (&'static str, &'static str) {
         match self {
             Self::Fork => (
                 "host.two-histories",

@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::authorizer::ISOLATION_HINT;
-use super::{Authorizer, Fault, Role, Unavailable};
+use super::{Authorizer, Fault, Role, Unavailable, elapsed};
 use crate::values::time::{Seconds, Timestamp};
 
 /// A healthy host signs at least once a minute. This leaves room for a long poll and for clock skew.
@@ -160,6 +160,9 @@ impl Authorizer {
         if let Some(reported) = worst {
             return Some((reported.fault.name(), reported.to_error()));
         }
+        if let Some(outage) = &self.database_outage {
+            return Some((Fault::Unreachable.name(), Unavailable::clone(outage)));
+        }
         if self.has_future_entries() {
             let message = format!(
                 "the last entry is dated {}, in this machine's future",
@@ -186,7 +189,7 @@ impl Authorizer {
             ));
         }
 
-        let age = self.host_age_at(self.now())?;
+        let age = elapsed(self.confirmed?, self.now());
         if self.local.role == Role::ClusterNode && age > NO_QUORUM {
             let message = format!("this node has not heard from a quorum for {} s", age.get());
             let problem = Unavailable::new("cluster.no-quorum", message, self.staleness_hint());

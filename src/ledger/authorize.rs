@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::live::LiveView;
-use super::{Ledger, LedgerError, LedgerView, reading_pages};
+use super::{Ledger, LedgerError, LedgerView, Refresh, reading_pages};
 use crate::authorization::{
     Answer, Authorizer, HeadError, PinnedHead, PinnedHeads, Question, Snapshot, Unavailable,
 };
@@ -79,25 +79,44 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     }
 
     /// For a reader whose files are an up-to-date cache of a database: calls `refresh` several times a second until the
-    /// ledger is dropped. Both freshness limits then run from the last call that returned `true`.
+    /// ledger is dropped. Both freshness limits then run from the last call that returned `true`, and the health is
+    /// `unreachable` after a call that returned `false`.
     ///
     /// # Errors
     /// If no thread can be started.
     pub fn refresh_with(
         &self,
-        refresh: impl FnMut() -> bool + Send + 'static,
+        mut refresh: impl FnMut() -> bool + Send + 'static,
     ) -> Result<(), LedgerError> {
-        self.refresh_since(self.now(), refresh)
+        self.refresh_in_background(move || {
+            if refresh() {
+                Refresh::Done
+            } else {
+                Refresh::Failed("the last refresh failed".to_owned())
+            }
+        })
     }
 
-    /// As [`refresh_with`](Self::refresh_with), for a cache that was last known to be complete at `as_of`.
+    /// As [`refresh_with`](Self::refresh_with), for a caller that can say why a refresh failed.
     #[doc(hidden)]
-    pub fn refresh_since(
+    pub fn refresh_in_background(
         &self,
-        as_of: Timestamp,
-        refresh: impl FnMut() -> bool + Send + 'static,
+        refresh: impl FnMut() -> Refresh + Send + 'static,
     ) -> Result<(), LedgerError> {
-        Ok(self.live().refresh_with(as_of, refresh)?)
+        Ok(self.live().refresh_with(refresh)?)
+    }
+
+    /// Records the outcome of a refresh that began at `begun`.
+    #[doc(hidden)]
+    pub fn record_refresh(&self, begun: Timestamp, outcome: Refresh) {
+        self.live().freshness().record(begun, outcome);
+    }
+
+    /// Why the cache is not being refreshed from its database, if it isn't.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn database_outage(&self) -> Option<Unavailable> {
+        self.live().freshness().outage()
     }
 
     /// The time by this ledger's clock.
@@ -157,9 +176,10 @@ impl<S: Storage> LiveView<S> {
         let now = (self.options.clock)();
         let now = earliest.map_or(now, |earliest| earliest.max(now));
         let settle = |view: &LedgerView, until| self.settled(view, until);
-        Ok(reading_pages(|| {
-            Authorizer::new(view, local, now, self.cached_at(now), settle)
-        })?)
+        let mut authorizer =
+            reading_pages(|| Authorizer::new(view, local, now, self.cached_at(now), settle))?;
+        authorizer.database_outage = self.freshness().outage().map(Box::new);
+        Ok(authorizer)
     }
 
     /// Refuses a write that would fork the group's history: on a replica or a copy, or after a rollback.

@@ -17,6 +17,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use super::freshness::{CacheFreshness, Refresh};
 use super::threads::Threads;
 use super::time_control::TimeControl;
 use super::trouble::WriteTrouble;
@@ -41,8 +42,8 @@ pub(super) struct LiveView<S: Storage> {
     pub(super) files: LedgerFiles<S>,
     pub(super) options: LedgerOptions,
     pub(super) monitor: Monitor,
-    /// When the files were last refreshed, if something other than the writer does that.
-    refreshed: Mutex<Option<Timestamp>>,
+    /// How current the files are, if they are a cache that something other than the writer refreshes.
+    freshness: Mutex<CacheFreshness>,
     pub(super) time: TimeControl,
     pub(super) threads: Arc<Threads>,
     /// Dropping these ends the threads that refresh the files.
@@ -80,7 +81,7 @@ impl<S: Storage> LiveView<S> {
             threads: Arc::default(),
             refreshers: Mutex::default(),
             examined: Mutex::default(),
-            refreshed: Mutex::default(),
+            freshness: Mutex::default(),
             files,
             options,
             view: Mutex::default(),
@@ -200,22 +201,27 @@ impl<S: Storage> LiveView<S> {
     /// When the database was last read, if the files are a cache of one.
     pub(super) fn cached_at(&self, now: Timestamp) -> Option<Timestamp> {
         if !self.is_copy.load(SeqCst) {
-            return *lock(&self.refreshed);
+            return self.freshness().complete_at;
         }
         let age = u64::try_from(self.age().as_micros()).unwrap_or(u64::MAX);
         Timestamp::from_micros(now.as_micros().saturating_sub(age))
     }
 
+    pub(super) fn freshness(&self) -> MutexGuard<'_, CacheFreshness> {
+        lock(&self.freshness)
+    }
+
     /// Calls `refresh` on a thread of its own until this view is dropped.
     pub(super) fn refresh_with(
         self: &Arc<Self>,
-        as_of: Timestamp,
-        mut refresh: impl FnMut() -> bool + Send + 'static,
+        mut refresh: impl FnMut() -> Refresh + Send + 'static,
     ) -> std::io::Result<()>
     where
         S: Send + Sync + 'static,
     {
-        *lock(&self.refreshed) = Some(as_of);
+        let now = (self.options.clock)();
+        self.freshness().complete_at.get_or_insert(now);
+
         let live = Arc::downgrade(self);
         let (stop, stopped) = channel();
         lock(&self.refreshers).push(stop);
@@ -223,9 +229,9 @@ impl<S: Storage> LiveView<S> {
             while stopped.recv_timeout(REFRESH) == Err(RecvTimeoutError::Timeout) {
                 let Some(live) = live.upgrade() else { return };
                 let begun = (live.options.clock)();
-                if refresh() {
-                    *lock(&live.refreshed) = Some(begun);
-                }
+                live.freshness().begin_waiting();
+                let outcome = refresh();
+                live.freshness().record(begun, outcome);
             }
         };
         self.threads.spawn("refresh", repeat)

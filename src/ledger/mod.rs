@@ -3,6 +3,7 @@
 mod authorize;
 #[doc(hidden)]
 pub mod cluster;
+mod freshness;
 mod handle;
 mod live;
 mod moment;
@@ -25,6 +26,8 @@ pub use crate::ledger_files::{
 };
 #[doc(hidden)]
 pub use crate::ledger_files::{OnProgress, Progress, ViewLoader, reading_pages};
+#[doc(hidden)]
+pub use freshness::Refresh;
 pub use handle::{Ledger, LedgerObserver, LedgerOptions};
 pub use moment::Moment;
 pub use subscription::Subscription;

@@ -33,6 +33,7 @@ impl CliSession {
             .pinned_heads(self.memory.heads())
             .max_staleness(self.global.max_staleness)
             .database(self.upstream.clone())
+            .cache_is_current()
             .offline(self.global.offline)
             .private_peers(self.global.private_peers)
     }

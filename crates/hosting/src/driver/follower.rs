@@ -16,7 +16,7 @@ use crate::store::statements::dropped_statements;
 use crate::threads::{StopSignal, Threads};
 use crate::transport::connection::{Connection, HostError};
 use althing::authorization::{Installation, Role};
-use althing::{Command, Entry, KeyStore, Ledger, LedgerId, Timestamp};
+use althing::{Command, Entry, KeyStore, Ledger, LedgerId};
 
 /// The pause after a failure, and between a host's steps.
 const RETRY: Duration = Duration::from_millis(500);
@@ -129,7 +129,7 @@ impl FollowerBuilder {
     /// replica starts even while its host is down.
     pub fn start(self) -> Result<Follower, CopyError> {
         self.open()
-            .and_then(|node| node.start_following(node.ledger().now(), |_| {}))
+            .and_then(|node| node.start_following(|_| {}))
             .map_err(NodeError::into_copy_error)
     }
 
@@ -197,30 +197,24 @@ impl Node {
         self: &Arc<Self>,
         warn: impl Fn(&str) + Send + 'static,
     ) -> Result<Follower, NodeError> {
-        let started = self.ledger().now();
-        let cached_at = match (self.fetch_database(), self.ledger().last_view()) {
-            (Ok(false) | Err(_), Some(view)) => view.state.now,
-            _ => started,
-        };
-
-        // Without this, the first answers would miss what was revoked while the program was down. The follower's first
+        // Without these, the first answers would miss what was revoked while the program was down. The follower's first
         // round meets any failure again, and reports it.
+        let _ = self.fetch_database();
         let _ = self.sync_with(SyncOptions {
             is_brief: true,
             asks_everyone: false,
         });
-        self.start_following(cached_at, warn)
+        self.start_following(warn)
     }
 
-    /// Starts the threads, for a caller that has synced already. `cached_at` is when it read the database, if any.
+    /// Starts the threads, for a caller that has synced already.
     pub(crate) fn start_following(
         self: &Arc<Self>,
-        cached_at: Timestamp,
         warn: impl Fn(&str) + Send + 'static,
     ) -> Result<Follower, NodeError> {
         let mut threads = Threads::default();
         if !self.is_offline() {
-            self.follow_database(cached_at)?;
+            self.follow_database()?;
             let node = Arc::clone(self);
             threads.spawn_lasting("follower", move |signal| run(&node, signal, &warn))?;
             let node = Arc::clone(self);
@@ -244,7 +238,7 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
     let mut reported = Vec::new();
     loop {
         let started = Instant::now();
-        let outcome = interruptibly(node, signal, |_| node.step());
+        let outcome = interruptibly(node, signal, |_| node.step_with_host());
         if signal.is_stopped() {
             break;
         }
@@ -312,6 +306,9 @@ fn problems(node: &Node, outcome: &Result<Option<CopyError>, NodeError>) -> Vec<
                 .map_or_else(|| error.to_string(), |hint| format!("{error}: {hint}")),
         ],
     };
+    if let Some(outage) = node.ledger().database_outage() {
+        problems.push(format!("{outage}: {}", outage.hint()));
+    }
     problems.extend(
         node.pin()
             .err()

@@ -102,7 +102,7 @@ impl BackgroundWorker {
 
     fn begin(&self, is_server: bool) -> Result<Work, NodeError> {
         let follower = (!is_server)
-            .then(|| self.node.start_following(self.node.ledger().now(), |_| {}))
+            .then(|| self.node.start_following(|_| {}))
             .transpose()?;
         let node = Arc::clone(&self.node);
         let warn = Arc::clone(&self.warn);

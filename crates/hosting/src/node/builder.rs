@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
+use super::database::{date_cache_by_last_entry, fill_empty_cache};
 use super::snapshot::LastUpdate;
 use super::{Node, NodeError, SyncReport};
 use crate::heads::SignedHeads;
@@ -15,7 +16,9 @@ use crate::store::place::{followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::connection::Connector;
 use althing::authorization::{Installation, PinnedHeads};
-use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress};
+use althing::ledger::{
+    LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress, Refresh,
+};
 use althing::storage::{FileStore, OpenError, Upstream, check_exists};
 use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
 
@@ -29,6 +32,7 @@ pub struct NodeBuilder {
     max_staleness: Option<Seconds>,
     pub(crate) group: Option<LedgerId>,
     database: Option<Arc<dyn Upstream>>,
+    is_cache_current: bool,
     verifies_all: bool,
     /// An open handle of the directory, to use instead of opening another.
     pub(crate) ledger: Option<Ledger>,
@@ -98,6 +102,7 @@ impl NodeBuilder {
             max_staleness: None,
             group: None,
             database: None,
+            is_cache_current: false,
             verifies_all: false,
             ledger: None,
         }
@@ -157,14 +162,15 @@ impl NodeBuilder {
         self
     }
 
-    /// Treats the directory as a cache of `database`, which takes the writes.
+    /// Treats the directory as a cache of `database`, which takes the writes. The first start fetches the ledger from
+    /// there. Later starts work without the database: its outage shows in the health, and freshness limits apply.
     pub fn database(mut self, database: impl Into<Option<Arc<dyn Upstream>>>) -> Self {
         self.database = database.into();
         self
     }
 
-    /// Opens the ledger, verifies it against its pinned head, and pins it. Nobody is contacted, unless a replica has no
-    /// entries, so call [`follow`](Node::follow) before you ask anything.
+    /// Opens the ledger, verifies it against its pinned head, and pins it. Nobody is contacted, unless a replica or
+    /// a database's cache has no entries, so call [`follow`](Node::follow) before you ask anything.
     ///
     /// # Errors
     /// If there is no ledger, it is damaged, or it is another one than was pinned or asked for. After a rollback the
@@ -237,6 +243,17 @@ impl NodeBuilder {
         } = self;
         let dir = &settings.dir;
         let owns_ledger = self.ledger.is_none();
+
+        let mut fetched_at = None;
+        if let Some(database) = &self.database
+            && owns_ledger
+            && !options.is_offline
+            && !self.is_cache_current
+        {
+            let begun = (ledger_options.clock)();
+            fetched_at = fill_empty_cache(&mut replica, database.as_ref())?.then_some(begun);
+        }
+
         let ledger = match self.ledger {
             Some(ledger) => ledger,
             None => {
@@ -261,6 +278,11 @@ impl NodeBuilder {
         }
         if let Some(database) = &self.database {
             ledger.write_through(Arc::clone(database));
+            if let Some(begun) = fetched_at {
+                ledger.record_refresh(begun, Refresh::Done);
+            } else if !self.is_cache_current {
+                date_cache_by_last_entry(&ledger);
+            }
         }
         if let Some(heads) = &self.pinned_heads
             && !options.is_offline
@@ -307,6 +329,12 @@ impl NodeBuilder {
     /// Dates statements and entries `at`, whatever the clock says, and skips the checks of the clock.
     pub fn given_time(mut self, at: Option<Timestamp>) -> Self {
         self.options.given_time = at;
+        self
+    }
+
+    /// Vouches for a database's cache. The caller fetches the new entries itself, and gives up if that fails.
+    pub const fn cache_is_current(mut self) -> Self {
+        self.is_cache_current = true;
         self
     }
 

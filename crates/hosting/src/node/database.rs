@@ -3,8 +3,11 @@
 use std::path::Path;
 
 use super::{Node, NodeError};
+use crate::protocol::role::Reason;
+use crate::replica::Replica;
+use althing::ledger::Refresh;
 use althing::storage::{EntryStore as _, FileStore, LockTimeout, OpenError, OpenOptions, Upstream};
-use althing::{LedgerError, Timestamp};
+use althing::{Ledger, LedgerError, Timestamp};
 
 /// Opens the ledger in `dir` for writing, or begins an empty one.
 pub fn open_copy(dir: &Path, options: OpenOptions) -> Result<FileStore, OpenError> {
@@ -31,38 +34,108 @@ pub fn fetch_database(
     }
 }
 
+/// Fetches the ledger if the cache has no entries yet. Returns whether it did.
+pub(super) fn fill_empty_cache(
+    replica: &mut Replica,
+    database: &dyn Upstream,
+) -> Result<bool, NodeError> {
+    let dir = replica.settings.dir.clone();
+    if replica.copy.existing()?.is_some() {
+        return Ok(false);
+    }
+
+    if let Err(error) = database.check() {
+        let reason = Reason::Guarded {
+            code: error.code(),
+            hint: "the first start needs the database: check that it is reachable, and that `althing init` or `althing import` has put a ledger there",
+        };
+        return Err(reason.because(error));
+    }
+    let is_fetched =
+        fetch_database(&dir, database, replica.settings.wait).map_err(LedgerError::from)?;
+
+    if replica.copy.existing()?.is_some() {
+        return Ok(is_fetched);
+    }
+    if !is_fetched {
+        let in_use = OpenError::InUse {
+            path: dir,
+            pid: None,
+        };
+        return Err(LedgerError::from(in_use).into());
+    }
+    let reason = Reason::Guarded {
+        code: "ledger.not-found",
+        hint: "found a group there with `althing init`, or copy a ledger there with `althing import`",
+    };
+    Err(reason.because(format!("{} has no ledger yet", database.name())))
+}
+
+/// Until the database has been read, a cache is only known to be complete up to its last entry.
+pub(super) fn date_cache_by_last_entry(ledger: &Ledger) {
+    let complete_at = match ledger.last_view() {
+        Some(view) if view.state.now <= ledger.now() => view.state.now,
+        // A date in the future proves nothing.
+        _ => Timestamp::EARLIEST,
+    };
+    ledger.record_refresh(complete_at, Refresh::Done);
+}
+
+fn outcome_of(fetched: &Result<bool, OpenError>) -> Refresh {
+    match fetched {
+        Ok(true) => Refresh::Done,
+        Ok(false) | Err(OpenError::InUse { .. }) => Refresh::Busy,
+        Err(error) => Refresh::Failed(error.to_string()),
+    }
+}
+
+/// Catches up through `cache`, which stays open between calls because reopening would read all of it.
+fn refresh(
+    cache: &mut Option<FileStore>,
+    dir: &Path,
+    database: &dyn Upstream,
+    wait: LockTimeout,
+) -> Result<bool, OpenError> {
+    cache.take_if(|store| store.resume(wait).is_err());
+    let store = match cache {
+        Some(store) => store,
+        None => cache.insert(FileStore::open_with(dir, OpenOptions::from(wait))?),
+    };
+
+    let caught_up = store.catch_up(database);
+    store.release();
+    caught_up?;
+    Ok(true)
+}
+
 impl Node {
-    /// As [`fetch_database`], if there is anything to do. A server's writer does that itself.
-    pub(crate) fn fetch_database(&self) -> Result<bool, LedgerError> {
+    /// As [`fetch_database`], if there is anything to do. The outcome shows in the node's health. A server's writer does
+    /// all that itself.
+    pub(crate) fn fetch_database(&self) -> Result<(), LedgerError> {
         let Some(database) = &self.database else {
-            return Ok(true);
+            return Ok(());
         };
         if self.server.is_some() || self.options.is_offline {
-            return Ok(true);
+            return Ok(());
         }
-        Ok(fetch_database(
-            self.dir(),
-            database.as_ref(),
-            self.settings.wait,
-        )?)
+
+        let begun = self.ledger.now();
+        let fetched = fetch_database(self.dir(), database.as_ref(), self.settings.wait);
+        self.ledger.record_refresh(begun, outcome_of(&fetched));
+        fetched?;
+        Ok(())
     }
 
     /// Keeps the cache of a database up to date for as long as the ledger is open. A server's writer does that itself.
-    pub(crate) fn follow_database(&self, as_of: Timestamp) -> Result<(), NodeError> {
+    pub(crate) fn follow_database(&self) -> Result<(), NodeError> {
         let Some(database) = self.database.clone().filter(|_| self.server.is_none()) else {
             return Ok(());
         };
-        let (dir, wait, mut cache) = (self.dir().to_owned(), self.settings.wait, None);
-        Ok(self.ledger.refresh_since(as_of, move || {
-            // Reopening would read the whole cache each time.
-            let mut store = cache.take();
-            store.take_if(|store: &mut FileStore| store.resume(wait).is_err());
-            cache = store.or_else(|| FileStore::open_with(&dir, OpenOptions::from(wait)).ok());
-            cache.as_mut().is_some_and(|store| {
-                let caught_up = store.catch_up(database.as_ref());
-                store.release();
-                caught_up.is_ok()
-            })
+        let dir = self.dir().to_owned();
+        let wait = self.settings.wait;
+        let mut cache = None;
+        Ok(self.ledger.refresh_in_background(move || {
+            outcome_of(&refresh(&mut cache, &dir, database.as_ref(), wait))
         })?)
     }
 }

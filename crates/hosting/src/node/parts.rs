@@ -46,7 +46,7 @@ impl<'a> Replication<'a> {
 
     /// As [`Node::follow`], for a command that has just synced and must not wait for a hung host twice.
     pub fn follow_after_sync(node: &Arc<Node>) -> Result<Follower, NodeError> {
-        node.start_following(node.ledger().now(), |_| {})
+        node.start_following(|_| {})
     }
 
     /// Makes one exchange with every peer, and with former hosts too if `asks_everyone`.

@@ -154,6 +154,12 @@ impl Node {
     /// # Errors
     /// As [`sync`](Self::sync).
     pub fn step(&self) -> Result<Option<CopyError>, NodeError> {
+        self.fetch_database()?;
+        self.step_with_host()
+    }
+
+    /// As [`step`](Self::step), for a follower, which reads a database on another thread.
+    pub(crate) fn step_with_host(&self) -> Result<Option<CopyError>, NodeError> {
         let mut replica = lock(&self.follower);
         if let Some(server) = &self.server {
             lock(&self.gate)

@@ -17,6 +17,7 @@ mod access;
 mod address;
 mod hostile;
 mod machines;
+mod node;
 mod processes;
 mod program;
 mod rows;
