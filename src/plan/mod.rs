@@ -14,6 +14,8 @@ mod past;
 mod planner;
 mod prospect;
 
+use std::sync::{Arc, Mutex};
+
 use serde::Serialize;
 
 use crate::authorization::VoteBrief;
@@ -23,7 +25,7 @@ use crate::model_files::ModelFiles;
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
 use crate::values::digest::Digest;
-use crate::values::id::{NodeId, ProposalId};
+use crate::values::id::{LedgerId, NodeId, ProposalId};
 use crate::values::label::Prose;
 use crate::values::time::Timestamp;
 
@@ -44,6 +46,13 @@ pub struct Plan {
     /// What the member asked for.
     #[serde(skip)]
     pub intent: Intent,
+    /// The group.
+    #[serde(skip)]
+    pub ledger: LedgerId,
+    /// The vote that committing the plan has opened. Clones share it, so that none of them opens a second one.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub opened: Arc<Mutex<Option<ProposalId>>>,
     /// The member.
     pub member: NodeId,
     /// When the plan was made.

@@ -131,6 +131,8 @@ impl<'a> Planner<'a> {
     pub fn plan(&mut self, intent: &Intent) -> Result<Plan, PlanError> {
         let mut plan = Plan {
             intent: intent.clone(),
+            ledger: self.ledger.ledger,
+            opened: std::sync::Arc::default(),
             member: self.member,
             at: self.now,
             steps: Vec::new(),

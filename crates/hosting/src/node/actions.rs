@@ -11,11 +11,14 @@ mod stop;
 mod stop_outcome;
 
 use super::{Node, NodeError};
+use crate::lock;
 use crate::protocol::role::Reason;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan};
+use althing::rules::statements::{hash_of, id_of};
+use althing::storage::AppendError;
 use althing::values::label::Prose;
-use althing::{Command, Decision, NodeId, ProposalBuilder, ProposalId};
+use althing::{Command, Decision, LedgerError, NodeId, ProposalBuilder, ProposalId};
 
 pub use committed::{AlsoSigned, Committed, Submission};
 pub use stop::StopRequest;
@@ -87,9 +90,59 @@ impl Node {
     /// As [`prepare`](Self::prepare) and [`submit`](Self::submit). The code `plan.changed` means that the plan now has
     /// other drafts, affects other grants or has a new objection: prepare it again, and show that. A stop is never
     /// refused for this. Statements that are kept for the host are not an error: see [`Committed::kept`].
+    ///
+    /// A plan is refused with `plan.other-group` or `plan.other-member` if it was prepared for someone else, and with
+    /// `plan.committed` if it has already opened a vote.
     pub fn commit(&self, key: &mut JournaledKey, plan: &Plan) -> Result<Committed, NodeError> {
-        let current = Plans::of(self).renew(key, plan)?;
-        Plans::of(self).carry_out(key, &current, |_| Ok(()))
+        let plans = Plans::of(self);
+
+        // Held to the end, so that two threads can't both open the vote.
+        let mut opened = lock(&plan.opened);
+        if let Some(vote) = *opened {
+            let reason = Reason::Guarded {
+                code: "plan.committed",
+                hint: "look that vote up; only a new plan can open another",
+            };
+            return Err(reason.because(format!(
+                "this plan has already been submitted as the proposal {}, so nothing was signed",
+                vote.short()
+            )));
+        }
+
+        let current = plans.renew(key, plan)?;
+        let mut proposed = None;
+        let committed = plans.carry_out(key, &current, |command| {
+            if let Command::Propose(signed) = command {
+                proposed = Some(id_of(&hash_of(&signed.statement)));
+            }
+            Ok(())
+        });
+
+        // A stop joins the vote that is open, so it is safe to repeat.
+        if let Some(vote) = proposed
+            && !plan.intent.is_stop()
+            && self.may_have_opened(vote, &committed)
+        {
+            *opened = Some(vote);
+        }
+        committed
+    }
+
+    /// A commit can fail after its proposal was recorded. Any other failure leaves the plan free to be tried again.
+    fn may_have_opened(&self, vote: ProposalId, outcome: &Result<Committed, NodeError>) -> bool {
+        let Err(error) = outcome else {
+            return true;
+        };
+        if let NodeError::Ledger(error) = error
+            && matches!(
+                **error,
+                LedgerError::Append(AppendError::DurabilityUnknown(_))
+            )
+        {
+            return true;
+        }
+        let known = Plans::of(self).known_votes(self.ledger.now());
+        known.is_ok_and(|state| state.proposals.get(vote).is_some())
     }
 
     /// Prepares and commits a proposal in one step. Proposing does not count as approving.
@@ -137,10 +190,40 @@ impl Plans<'_> {
         Ok(key.member(&view.state.settled(self.node.ledger.now()))?)
     }
 
+    /// Refuses a plan that was prepared for another group or another member.
+    fn check_owner(self, key: &JournaledKey, plan: &Plan) -> Result<(), NodeError> {
+        let state = &self.node.latest_view()?.state;
+        if plan.ledger != state.ledger {
+            let reason = Reason::Guarded {
+                code: "plan.other-group",
+                hint: "commit it on a node of the group that it was prepared for",
+            };
+            return Err(reason.because(format!(
+                "this plan is for the ledger {}, but this node has the ledger {}, so nothing was signed",
+                plan.ledger, state.ledger
+            )));
+        }
+
+        let member = self.member_of(key)?;
+        if member != plan.member {
+            let reason = Reason::Guarded {
+                code: "plan.other-member",
+                hint: "commit it with the key of the member that it was prepared for",
+            };
+            return Err(reason.because(format!(
+                "this plan is for {}, but the key belongs to {}, so nothing was signed",
+                state.members.name_of(plan.member),
+                state.members.name_of(member)
+            )));
+        }
+        Ok(())
+    }
+
     /// Prepares a plan again after the member has read it. Fails with `plan.changed` if the member has to read it again.
     pub fn renew(self, key: &JournaledKey, shown: &Plan) -> Result<Plan, NodeError> {
-        let current = self.node.prepare_for(key, &shown.intent)?;
-        if current.member == shown.member && current.is_covered_by(shown) {
+        self.check_owner(key, shown)?;
+        let current = self.node.prepare(shown.member, &shown.intent)?;
+        if current.is_covered_by(shown) {
             return Ok(current);
         }
         let reason = Reason::Guarded {
