@@ -39,6 +39,7 @@
 //! the state's containers. [`tree_head`], [`record`] and [`consensus`] are for checkpoints, receipts and clusters.
 
 pub mod action;
+mod command_json;
 pub mod consensus;
 mod describe;
 pub mod event;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::effect::{check_keys, effect, present};
 use crate::rules::action::{Action, Matter};
@@ -25,7 +25,10 @@ use crate::values::time::{Seconds, Timestamp};
 use crate::values::weight::TotalWeight;
 
 /// A request to record something. It is sent between machines as JSON.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+///
+/// It also survives a round trip through `serde_json::Value`. To parse text that has been reformatted, use
+/// [`from_reformatted`](Self::from_reformatted).
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Command {
@@ -44,6 +47,8 @@ pub enum Command {
     /// Fail over to another host.
     ChangeHost(Box<HostElection>),
     /// Commit a hash of the state to the chain, for receipts. Only the host does this.
+    ///
+    /// It has no JSON form, because it is unsigned and must never be accepted from outside.
     #[serde(skip)]
     RecordState,
 }

@@ -238,3 +238,43 @@ fn a_command_travels_as_json() {
         assert_eq!(serde_json::from_str::<Command>(&text).unwrap(), command);
     }
 }
+
+#[test]
+fn every_signed_command_survives_a_json_value_while_text_stays_strict() {
+    let history = story().history;
+    let mut commands = Vec::from_iter(
+        history
+            .iter()
+            .filter_map(|it| Command::that_causes(&it.event)),
+    );
+    commands.retain(|command| *command != Command::RecordState);
+
+    // Canonical JSON and `Value` sort these two names differently.
+    let mut group = TestGroup::of(&[1]);
+    let mut proposal = group.draft(0, actions::authorize("triage"));
+    for name in ["\u{ff5e}", "\u{1f600}"] {
+        proposal.parameters.insert(name.to_owned(), json!(1));
+    }
+    commands.push(Command::Propose(group.signers[0].sign(proposal)));
+
+    let mut variants = std::collections::BTreeSet::new();
+    for command in commands {
+        let value = serde_json::to_value(&command).unwrap();
+        variants.extend(value.as_object().unwrap().keys().cloned());
+
+        let reformatted = serde_json::to_string_pretty(&value).unwrap();
+        let text = serde_json::from_str::<Command>(&reformatted);
+        let stream = serde_json::from_reader::<_, Command>(reformatted.as_bytes());
+        // Evidence of two heads or consensus messages has no statement whose text could matter.
+        if reformatted.contains("\"statement\"") {
+            assert!(text.is_err() && stream.is_err(), "{reformatted}");
+        }
+        assert_eq!(serde_json::from_value::<Command>(value).unwrap(), command);
+    }
+    assert_eq!(variants.len(), 7, "{variants:?}");
+
+    for unsigned in [json!("record_state"), json!({"record_state": null})] {
+        assert!(Command::from_reformatted(&unsigned.to_string()).is_err());
+        assert!(serde_json::from_value::<Command>(unsigned).is_err());
+    }
+}
