@@ -46,6 +46,14 @@ pub(crate) enum Message {
 /// A script for members with the behaviour `custom`.
 pub type Adversary = dyn Fn(&mut Turn<'_>) + Sync;
 
+impl std::fmt::Debug for Turn<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Turn")
+            .field("now", &self.now)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Turn<'_> {
     /// A random number below `limit`.
     pub fn below(&mut self, limit: u64) -> u64 {

@@ -56,6 +56,16 @@ impl World<'_> {
         }
     }
 
+    /// The scenario's host rules, and then the caller's adversary, which counts as called once it is reached.
+    fn host_adversaries(&self) -> impl Iterator<Item = &dyn HostAdversary> {
+        self.host_attacks.iter().enumerate().map(|(index, attack)| {
+            if index >= self.setup.host.len() {
+                self.calls.host.set(true);
+            }
+            *attack
+        })
+    }
+
     /// A statement reaches the host.
     pub(crate) fn receive(&mut self, from: usize, command: Command) {
         let now = self.now;
@@ -65,11 +75,11 @@ impl World<'_> {
             return;
         }
         let turn = self.host_turn(from);
-        let mut actions = self
-            .host_attacks
-            .iter()
-            .map(|attack| attack.receive(&turn, &command));
-        let until = match actions.find(|action| *action != HostAction::Record) {
+        let action = self
+            .host_adversaries()
+            .map(|attack| attack.receive(&turn, &command))
+            .find(|action| *action != HostAction::Record);
+        let until = match action {
             Some(HostAction::Censor) => None,
             Some(HostAction::DelayUntil(until)) if until > now => Some(until),
             _ => return self.record(from, &command),
@@ -88,8 +98,7 @@ impl World<'_> {
     pub(crate) fn visible(&self, member: usize, known: usize) -> usize {
         let (turn, entries) = (self.host_turn(member), &self.history_for(member).entries);
         let is_hidden = |index: &usize| {
-            self.host_attacks
-                .iter()
+            self.host_adversaries()
                 .any(|attack| attack.hides(&turn, &entries[*index]))
         };
         (known..entries.len())

@@ -81,7 +81,7 @@ pub use witness::Heard;
 
 use crate::scenario::expect;
 use crate::setup::Setup;
-use crate::world::World;
+use crate::world::{AdversaryCalls, World};
 
 /// Runs a scenario in [`Mode::Rules`].
 ///
@@ -198,7 +198,8 @@ impl<'f> Simulation<'f> {
     /// Runs a scenario in [`Mode::Rules`]. The first violated invariant ends the run, and is in the report.
     ///
     /// # Errors
-    /// [`ScenarioError`] if the scenario is invalid.
+    /// [`ScenarioError`] if the scenario is invalid, or if the run found no violation and never called one of the
+    /// adversaries.
     pub fn run(&self, scenario: &Scenario, seed: u64) -> Result<Report, ScenarioError> {
         self.play(scenario, &Setup::of(Mode::Rules), seed)
     }
@@ -219,7 +220,37 @@ impl<'f> Simulation<'f> {
         self.validate(scenario, mode)?;
         let mut world = World::new(self, (scenario, setup, mode), seed)?;
         world.play()?;
-        Ok(Report::new(scenario, seed, world))
+
+        let calls = std::mem::take(&mut world.calls);
+        let report = Report::new(scenario, seed, world);
+        // A breach can end the run before an adversary's first turn, and is worth reporting anyway.
+        if report.breach.is_none() {
+            self.check_calls(&calls)?;
+        }
+        Ok(report)
+    }
+
+    /// Refuses a run that never called an adversary, because its clean report would prove nothing.
+    fn check_calls(&self, calls: &AdversaryCalls) -> Result<(), ScenarioError> {
+        let custom_member = "a member with the behaviour \"custom\" that takes part in the run";
+        expect(
+            self.adversary.is_none() || calls.member.get(),
+            "members",
+            custom_member,
+            "that the adversary was never called",
+        )?;
+        expect(
+            self.rounds.is_none() || calls.round.get(),
+            "members",
+            custom_member,
+            "that the round adversary was never called",
+        )?;
+        expect(
+            self.host.is_none() || calls.host.get(),
+            "votes",
+            "a statement that reaches the host",
+            "that the host adversary was never called",
+        )
     }
 
     /// Refuses a script that the run would ignore, and a scenario that lacks one.

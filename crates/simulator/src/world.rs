@@ -1,5 +1,6 @@
 //! The run of a scenario: members that wake a few times a day, and messages between them.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 
 use althing::{Ballot, Command, ProposalStatus, Timestamp};
@@ -63,6 +64,14 @@ pub(crate) const fn day_of(time: Timestamp) -> u64 {
     time.as_micros().saturating_sub(START.as_micros()) / DAY
 }
 
+/// Which of the caller's adversaries have been called.
+#[derive(Default)]
+pub(crate) struct AdversaryCalls {
+    pub(crate) member: Cell<bool>,
+    pub(crate) round: Cell<bool>,
+    pub(crate) host: Cell<bool>,
+}
+
 pub(crate) struct World<'s> {
     pub(crate) scenario: &'s Scenario,
     pub(crate) setup: &'s Setup,
@@ -88,6 +97,7 @@ pub(crate) struct World<'s> {
     pub(crate) checker: Checker<'s>,
     pub(crate) trace: Trace,
     pub(crate) host_attacks: Vec<&'s dyn HostAdversary>,
+    pub(crate) calls: AdversaryCalls,
     /// The last day on which a vote is proposed, or a fault begins or ends.
     pub(crate) last_day: u64,
     /// The commands that the host is holding, and until when.
@@ -156,6 +166,7 @@ impl<'s> World<'s> {
             ),
             trace: Trace::default(),
             host_attacks: attacks.chain(simulation.host).collect(),
+            calls: AdversaryCalls::default(),
             last_day: setup.last_day(scenario),
             delayed: Vec::new(),
             withheld: Vec::new(),
@@ -503,6 +514,9 @@ impl<'s> World<'s> {
             random: &mut self.random,
             said: Vec::new(),
         };
+        if participant.behaviour == Behaviour::Custom {
+            self.calls.member.set(true);
+        }
         act(participant.behaviour, &mut turn, self.simulation.adversary);
         turn.said
     }

@@ -187,6 +187,7 @@ impl World<'_> {
             return Delivery::Send;
         }
         if let (Behaviour::Custom, Some(adversary)) = (member.behaviour, self.simulation.rounds) {
+            self.calls.round.set(true);
             return adversary(&Outgoing {
                 from: member.name.as_str(),
                 to: self.members[to].name.as_str(),

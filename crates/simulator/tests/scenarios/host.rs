@@ -202,6 +202,29 @@ fn custom_behaviour_needs_an_adversary() {
 }
 
 #[test]
+fn an_adversary_that_is_never_called_is_an_error() {
+    struct Honest;
+    impl HostAdversary for Honest {}
+
+    let simulation = Simulation::default();
+    let with_member = simulation.with_adversary(&|_| ());
+    let with_rounds = simulation.with_round_adversary(&|_| althing_simulator::Delivery::Send);
+    let with_host = simulation.with_host(&Honest);
+    for (simulation, mode, votes, expected) in [
+        (with_member, "rules", GRANT, "the adversary"),
+        (with_rounds, "cluster", GRANT, "the round adversary"),
+        (with_host, "rules", "", "the host adversary"),
+    ] {
+        let file = format!("mode = '{mode}'\n{GROUP}{votes}").parse().unwrap();
+        let error = simulation.run_file(&file, 0).unwrap_err().to_string();
+        assert!(
+            error.ends_with(&format!("{expected} was never called")),
+            "{error}"
+        );
+    }
+}
+
+#[test]
 fn errors_name_the_line_and_field() {
     for (text, expected) in [
         (
