@@ -64,6 +64,22 @@ pub use reader::{LedgerReader, UnreadLedger};
 pub use upstream::{Upstream, UpstreamBatch, UpstreamError};
 
 /// A chain of batches that can be appended to and read from its first line.
+///
+/// An implementation must meet these requirements, which `testing::stores::suite` checks under the same numbers:
+///
+/// 1. A new store has the head [`Head::GENESIS`] and no bytes.
+/// 2. After an append, the head is the batch's head, and the reader returns the bytes of all batches, unchanged and in
+///    order.
+/// 3. If `expected` is not the head, the append fails with [`AppendError::HeadMoved`] and stores nothing.
+/// 4. The same holds if the batch's [`previous`](EncodedBatch::previous) is not the head.
+/// 5. If the batch starts before the time of the last entry, the append fails with [`AppendError::Time`] and stores
+///    nothing.
+/// 6. After [`release`](Self::release) and [`resume`](Self::resume), appends work again.
+///
+/// The suite can't check that an append is atomic, and durable before it returns. It must be both.
+///
+/// A store gives you a [`LedgerWriter`](crate::ledger::LedgerWriter). To run a `Node` on your own storage, implement
+/// [`Upstream`] instead.
 pub trait EntryStore {
     /// The last acknowledged line.
     fn head(&self) -> &Head;

@@ -1,7 +1,7 @@
 //! A conformance suite for implementations of [`EntryStore`].
 
 use crate::chain::line::{EncodedBatch, Head, NewEntry, encode_batch};
-use crate::storage::EntryStore;
+use crate::storage::{EntryStore, LockTimeout};
 use crate::values::time::Timestamp;
 
 /// A placeholder entry for line `number`, valid only for the hash chain.
@@ -62,64 +62,135 @@ pub fn contents(ledger: &impl EntryStore) -> Vec<u8> {
     bytes
 }
 
-/// Tests a store against the trait's contract. `make` returns a new, empty store each time.
+/// Tests a store against the requirements of [`EntryStore`]. `make` returns a new, empty store each time.
 ///
 /// # Panics
-/// If the store breaks the contract.
+/// If the store breaks a requirement. The message says which one, and what the store did instead.
+#[track_caller]
 pub fn suite<L: EntryStore>(mut make: impl FnMut() -> L) {
-    starts_empty(make());
-    keeps_what_is_appended(make());
-    refuses_a_moved_head(make());
-    refuses_a_batch_that_continues_another_head(make());
-    refuses_a_batch_before_its_head(make());
-    goes_on_after_others_had_their_turn(make());
+    let requirements: [(&str, Check<L>); 6] = [
+        ("a new store is empty", starts_empty),
+        ("appended bytes are kept unchanged", keeps_what_is_appended),
+        (
+            "an append that expects another head is refused",
+            refuses_a_moved_head,
+        ),
+        (
+            "a batch that continues another head is refused",
+            refuses_a_batch_that_continues_another_head,
+        ),
+        (
+            "a batch dated before the last entry is refused",
+            refuses_a_batch_before_its_head,
+        ),
+        (
+            "appends work again after release and resume",
+            resumes_after_release,
+        ),
+    ];
+    for (number, (requirement, check)) in (1..).zip(requirements) {
+        if let Err(found) = check(&mut make()) {
+            panic!("the store breaks requirement {number} of EntryStore ({requirement}): {found}");
+        }
+    }
 }
 
-fn starts_empty(ledger: impl EntryStore) {
-    assert_eq!(*ledger.head(), Head::GENESIS);
-    assert_eq!(contents(&ledger), b"");
+/// The error says what the store did wrong.
+type Checked = Result<(), String>;
+
+type Check<L> = fn(&mut L) -> Checked;
+
+fn starts_empty(store: &mut impl EntryStore) -> Checked {
+    expect_batches(store, &[])
 }
 
-fn keeps_what_is_appended(mut ledger: impl EntryStore) {
-    fill(&mut ledger, &[1, 3, 2]);
-    assert_eq!(ledger.head().seq, 6);
-    assert_eq!(contents(&ledger), batches(&[1, 3, 2]).concat());
+fn keeps_what_is_appended(store: &mut impl EntryStore) -> Checked {
+    for size in [1, 3, 2] {
+        append(store, size)?;
+    }
+    expect_batches(store, &[1, 3, 2])
 }
 
-fn refuses_a_moved_head(mut ledger: impl EntryStore) {
+fn refuses_a_moved_head(store: &mut impl EntryStore) -> Checked {
+    append(store, 1)?;
     let late = batch(&Head::GENESIS, 2);
-    fill(&mut ledger, &[1]);
-    let before = (*ledger.head(), contents(&ledger));
-    let error = ledger.append(&Head::GENESIS, &late).unwrap_err();
-    assert_eq!(error.code(), "ledger.head-moved");
-    assert_eq!((*ledger.head(), contents(&ledger)), before);
-    fill(&mut ledger, &[2]);
+    expect_refusal(store, &Head::GENESIS, &late, "ledger.head-moved")?;
+    expect_batches(store, &[1])?;
+
+    // A refusal must not keep the store from taking the next batch.
+    append(store, 2)
 }
 
-fn refuses_a_batch_that_continues_another_head(mut ledger: impl EntryStore) {
-    fill(&mut ledger, &[1]);
-    let head = *ledger.head();
-    let error = ledger.append(&head, &batch(&Head::GENESIS, 1)).unwrap_err();
-    assert_eq!(error.code(), "ledger.head-moved");
-    assert_eq!(contents(&ledger), batches(&[1]).concat());
+fn refuses_a_batch_that_continues_another_head(store: &mut impl EntryStore) -> Checked {
+    append(store, 1)?;
+    let head = *store.head();
+    expect_refusal(store, &head, &batch(&Head::GENESIS, 1), "ledger.head-moved")?;
+    expect_batches(store, &[1])
 }
 
 /// It would be a line that no verifier accepts.
-fn refuses_a_batch_before_its_head(mut ledger: impl EntryStore) {
-    fill(&mut ledger, &[2]);
-    let head = *ledger.head();
+fn refuses_a_batch_before_its_head(store: &mut impl EntryStore) -> Checked {
+    append(store, 2)?;
+    let head = *store.head();
     let early = encode_batch(&head, &[entry(1)]).unwrap();
-    let error = ledger.append(&head, &early).unwrap_err();
-    assert_eq!(error.code(), "ledger.time");
-    assert_eq!(contents(&ledger), batches(&[2]).concat());
+    expect_refusal(store, &head, &early, "ledger.time")?;
+    expect_batches(store, &[2])
 }
 
-fn goes_on_after_others_had_their_turn(mut ledger: impl EntryStore) {
-    fill(&mut ledger, &[2]);
-    ledger.release();
-    let appended = ledger.resume(crate::storage::LockTimeout::No).unwrap();
-    assert!(appended.is_none(), "nobody else wrote");
-    drop(appended);
-    fill(&mut ledger, &[1]);
-    assert_eq!(contents(&ledger), batches(&[2, 1]).concat());
+fn resumes_after_release(store: &mut impl EntryStore) -> Checked {
+    append(store, 2)?;
+    store.release();
+    match store.resume(LockTimeout::No) {
+        Ok(None) => {}
+        Ok(Some(_)) => return Err("resume returned bytes, although nobody else wrote".to_owned()),
+        Err(error) => return Err(format!("resume failed: {error}")),
+    }
+
+    append(store, 1)?;
+    expect_batches(store, &[2, 1])
+}
+
+fn append(store: &mut impl EntryStore, size: u64) -> Checked {
+    let head = *store.head();
+    store
+        .append(&head, &batch(&head, size))
+        .map_err(|error| format!("a valid append failed: {error}"))
+}
+
+fn expect_refusal(
+    store: &mut impl EntryStore,
+    expected: &Head,
+    batch: &EncodedBatch,
+    code: &str,
+) -> Checked {
+    match store.append(expected, batch) {
+        Err(error) if error.code() == code => Ok(()),
+        Err(error) => Err(format!("expected {code}, found {}: {error}", error.code())),
+        Ok(()) => Err(format!("expected {code}, but the append succeeded")),
+    }
+}
+
+/// Checks that the store holds exactly the batches of the given sizes.
+fn expect_batches(store: &impl EntryStore, sizes: &[u64]) -> Checked {
+    let head = sizes
+        .iter()
+        .fold(Head::GENESIS, |head, size| *batch(&head, *size).head());
+    if *store.head() != head {
+        return Err(format!("expected the head {head}, found {}", store.head()));
+    }
+
+    let mut bytes = Vec::new();
+    store
+        .reader()
+        .and_then(|mut reader| reader.read_to_end(&mut bytes))
+        .map_err(|error| format!("reading failed: {error}"))?;
+    let appended = batches(sizes).concat();
+    if bytes != appended {
+        return Err(format!(
+            "expected to read {:?}, found {:?}",
+            String::from_utf8_lossy(&appended),
+            String::from_utf8_lossy(&bytes)
+        ));
+    }
+    Ok(())
 }

@@ -1,6 +1,7 @@
 //! A ledger in your own store: `cargo run --example own_store`.
 //!
 //! The rows are in memory here. In a database, `append` is one transaction that compares the head and inserts a row.
+//! This gives you a `LedgerWriter`. To run a `Node` on your own storage, implement `Upstream` instead.
 
 use std::io::{self, Cursor, Read};
 use std::sync::Arc;
@@ -9,33 +10,58 @@ use althing::chain::line::EncodedBatch;
 use althing::ledger::LedgerWriter;
 use althing::storage::{AppendError, EntryStore};
 use althing::testing::{StandInVerifier, TestGroup, actions};
-use althing::{Event, Head};
+use althing::{Event, Head, Timestamp};
 
-/// One row for each batch: its last entry, and its bytes exactly as they were given.
 #[derive(Clone, Default)]
 struct Table {
-    rows: Vec<(Head, Vec<u8>)>,
+    rows: Vec<Row>,
+}
+
+/// One batch of entries.
+#[derive(Clone)]
+struct Row {
+    head: Head,
+    last_timestamp: Timestamp,
+    /// Exactly as they were given, because the hash chain covers these bytes.
+    bytes: Vec<u8>,
 }
 
 impl EntryStore for Table {
     fn head(&self) -> &Head {
-        self.rows.last().map_or(&Head::GENESIS, |(head, _)| head)
+        self.rows.last().map_or(&Head::GENESIS, |row| &row.head)
     }
 
     fn append(&mut self, expected: &Head, batch: &EncodedBatch) -> Result<(), AppendError> {
         // Otherwise two writers could fork the history.
-        if expected != self.head() {
-            return Err(AppendError::HeadMoved {
-                expected: *expected,
-                found: *self.head(),
+        for continued in [expected, batch.previous()] {
+            if continued != self.head() {
+                return Err(AppendError::HeadMoved {
+                    expected: *continued,
+                    found: *self.head(),
+                });
+            }
+        }
+
+        // A replay would refuse the ledger if its time ran backwards.
+        if let Some(last) = self.rows.last()
+            && batch.first_timestamp() < last.last_timestamp
+        {
+            return Err(AppendError::Time {
+                head: last.last_timestamp,
+                found: batch.first_timestamp(),
             });
         }
-        self.rows.push((*batch.head(), batch.bytes().to_vec()));
+
+        self.rows.push(Row {
+            head: *batch.head(),
+            last_timestamp: batch.last_timestamp(),
+            bytes: batch.bytes().to_vec(),
+        });
         Ok(())
     }
 
     fn reader(&self) -> io::Result<Box<dyn Read + '_>> {
-        let bytes = self.rows.iter().flat_map(|(_, bytes)| bytes).copied();
+        let bytes = self.rows.iter().flat_map(|row| &row.bytes).copied();
         Ok(Box::new(Cursor::new(Vec::from_iter(bytes))))
     }
 }
@@ -64,4 +90,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert_eq!(restarted.state().hash(), group.state.hash());
     println!("replayed {} entries", restarted.head().seq);
     Ok(())
+}
+
+#[test]
+fn the_table_meets_the_requirements_of_a_store() {
+    althing::testing::stores::suite(Table::default);
 }
