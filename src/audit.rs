@@ -153,14 +153,63 @@ pub struct AuditEntry {
     pub details: Value,
 }
 
-/// Converts a stream of ledger entries, starting with the founding.
+/// Converts a stream of ledger entries.
+///
+/// An audit entry draws on earlier entries, such as the proposal that a vote is on. So the default log has to start with
+/// the founding. To start after a cursor, use [`resume`](Self::resume).
 #[derive(Debug, Default)]
 pub struct AuditLog {
     state: Option<State>,
 }
 
+/// An [`AuditLog`] was given an entry that is not the next one.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the audit log expected entry {expected}, found entry {found}: give it every entry from the founding, or start it with `AuditLog::resume`"
+)]
+pub struct AuditGap {
+    expected: u64,
+    found: u64,
+}
+
 impl AuditLog {
+    /// Returns a log that continues after `cursor`, for a subscription from the same cursor. It reads the history up to
+    /// there.
+    ///
+    /// # Errors
+    /// [`LedgerError::OtherHistory`] if the ledger does not have that entry, or if the ledger can't be read.
+    pub fn resume(ledger: &Ledger, cursor: Head) -> Result<Self, Arc<LedgerError>> {
+        let mut log = Self::default();
+        let mut history = ledger.subscribe(Head::GENESIS).read_only();
+        let mut head = Head::GENESIS;
+        while head.seq < cursor.seq
+            && let Some(entry) = history.next_within(Duration::ZERO)?
+        {
+            log.read(&entry);
+            head = entry.head();
+        }
+
+        if head != cursor {
+            return Err(LedgerError::OtherHistory(cursor).into());
+        }
+        Ok(log)
+    }
+
     /// Converts the next entry. The founding gives one audit entry per founder.
+    ///
+    /// # Errors
+    /// [`AuditGap`] if an entry was skipped or repeated. The log is then unchanged.
+    pub fn try_read(&mut self, entry: &Entry) -> Result<Vec<AuditEntry>, AuditGap> {
+        let expected = self.state.as_ref().map_or(0, |state| state.entries) + 1;
+        if entry.seq != expected {
+            let found = entry.seq;
+            return Err(AuditGap { expected, found });
+        }
+        Ok(self.read(entry))
+    }
+
+    /// Prefer [`try_read`](Self::try_read). This does the same without checking the order, so a log that has missed the
+    /// founding returns nothing.
     pub fn read(&mut self, entry: &Entry) -> Vec<AuditEntry> {
         let at = entry.timestamp;
         if let Event::LedgerCreated(genesis) = &entry.event {

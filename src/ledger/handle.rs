@@ -86,6 +86,15 @@ pub struct LedgerOptions {
     pub observer: Arc<dyn LedgerObserver>,
 }
 
+impl std::fmt::Debug for LedgerOptions {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("LedgerOptions")
+            .field("wait", &self.wait)
+            .field("checked", &self.checked)
+            .finish_non_exhaustive()
+    }
+}
+
 impl Default for LedgerOptions {
     /// ML-DSA, the machine's clock, and nobody who is told.
     fn default() -> Self {

@@ -100,6 +100,7 @@ impl NoSuchPoint {
 }
 
 /// A replay that stops at a given point. The caller supplies the lines one at a time.
+#[derive(Debug)]
 pub struct PastReplay<'v> {
     replay: Replay<'v>,
     at: HistoryPoint,

@@ -69,6 +69,14 @@ impl DecodedLine {
     }
 }
 
+impl std::fmt::Debug for Replay<'_> {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Replay")
+            .field("offset", &self.offset)
+            .finish_non_exhaustive()
+    }
+}
+
 impl<'v> Replay<'v> {
     /// Starts a replay at the first line of a ledger.
     #[must_use]

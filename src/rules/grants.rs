@@ -105,7 +105,7 @@ named_enum! {
 }
 
 /// The result of checking whether a subject may act.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Verdict {
     /// Why it is allowed or denied.
     pub reason: CheckReason,

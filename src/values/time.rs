@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use chrono::{DateTime, Datelike as _, NaiveDate, Timelike as _};
+use chrono::{DateTime, Datelike as _, NaiveDate, Timelike as _, Utc};
 use serde::{Deserialize, Serialize};
 
 /// A UTC instant with microseconds, written in exactly 27 bytes: `2026-05-04T09:30:00.000000Z` (TEXT-3).
@@ -79,6 +79,31 @@ impl Timestamp {
     }
 }
 
+impl From<Timestamp> for DateTime<Utc> {
+    fn from(timestamp: Timestamp) -> Self {
+        // Every timestamp is within chrono's range.
+        Self::from_timestamp_micros(timestamp.0.cast_signed()).unwrap_or_default()
+    }
+}
+
+/// Rounds down to a whole microsecond.
+impl TryFrom<DateTime<Utc>> for Timestamp {
+    type Error = TimestampRangeError;
+
+    fn try_from(instant: DateTime<Utc>) -> Result<Self, Self::Error> {
+        u64::try_from(instant.timestamp_micros())
+            .ok()
+            .and_then(Self::from_micros)
+            .ok_or(TimestampRangeError)
+    }
+}
+
+/// The instant is outside the range of a [`Timestamp`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("expected an instant in the years 1970 to 9999")]
+#[non_exhaustive]
+pub struct TimestampRangeError;
+
 /// The text is not an instant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("expected a UTC instant such as 2026-05-04T09:30:00.000000Z")]
@@ -93,11 +118,7 @@ pub struct ParseSecondsError;
 
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // In range by construction; a value outside it would print as the epoch.
-        let instant = i64::try_from(self.0)
-            .ok()
-            .and_then(DateTime::from_timestamp_micros)
-            .unwrap_or_default();
+        let instant = DateTime::<Utc>::from(*self);
         // Digit by digit, because this runs once for every line that is written.
         let mut text = *b"0000-00-00T00:00:00.000000Z";
         for (end, value) in [

@@ -3,14 +3,18 @@
 use std::time::Duration;
 
 use althing::Decision::Approve;
-use althing::audit::{self, AuditFilter, AuditOperation};
+use althing::audit::{self, AuditFilter, AuditLog, AuditOperation};
 use althing::authorization::Installation;
+use althing::chain::line::EncodedBatch;
 use althing::rules::grants::{CheckReason, Grants};
-use althing::testing::{TestGroup, actions, options_at};
+use althing::storage::{AppendError, EntryStore};
+use althing::testing::{TestGroup, actions, options_at, stores};
 use althing::{
     Context, Founder, Founding, GrantKind, Head, KeyStore, Ledger, Proposal, ProposalStatus,
-    Refusal, Seconds, Subscription,
+    Refusal, Seconds, Subscription, Timestamp,
 };
+use chrono::{DateTime, Utc};
+use serde_json::json;
 
 #[test]
 fn builders_found_a_group_and_decide() {
@@ -175,6 +179,134 @@ fn audit_entries_are_filtered_and_exported() {
     let json: serde_json::Value = serde_json::from_str(&audit::to_json(&entries)).unwrap();
     assert_eq!(json[12]["operation"], "authorization_revoked");
     assert_eq!(json[12]["subject_id"], "urn:model:triage");
+}
+
+#[test]
+fn an_audit_log_resumes_after_any_cursor_and_refuses_a_gap() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    group.pass(&[0, 1], actions::authorize("triage"));
+    group.pass(&[1, 2], actions::revoke("triage"));
+    drop(group.writer_in(dir.path()));
+    let ledger = Ledger::open_with(dir.path(), options_at(group.now)).unwrap();
+    let entries = group.entries();
+    let mut whole = AuditLog::default();
+    let expected = Vec::from_iter(entries.iter().map(|entry| whole.read(entry)));
+
+    let mut cursor = Head::GENESIS;
+    for (index, next) in entries.iter().enumerate() {
+        let mut log = AuditLog::resume(&ledger, cursor).unwrap();
+        let rest = entries[index..]
+            .iter()
+            .map(|entry| log.try_read(entry).unwrap());
+        assert_eq!(Vec::from_iter(rest), expected[index..]);
+        cursor = next.head();
+    }
+
+    let mut log = AuditLog::default();
+    let gap = log.try_read(&entries[2]).unwrap_err().to_string();
+    assert!(gap.contains("expected entry 1, found entry 3"), "{gap}");
+    log.try_read(&entries[0]).unwrap();
+    assert!(log.try_read(&entries[0]).is_err());
+    assert!(log.try_read(&entries[2]).is_err());
+
+    for seq in [2, cursor.seq + 1] {
+        let error = AuditLog::resume(&ledger, Head { seq, ..cursor }).unwrap_err();
+        assert_eq!(error.code(), "ledger.other-history");
+    }
+}
+
+/// Takes any batch, as long as the caller knows the head.
+#[derive(Default)]
+struct Careless {
+    head: Head,
+    bytes: Vec<u8>,
+}
+
+impl EntryStore for Careless {
+    fn head(&self) -> &Head {
+        &self.head
+    }
+
+    fn append(&mut self, expected: &Head, batch: &EncodedBatch) -> Result<(), AppendError> {
+        if *expected != self.head {
+            return Err(AppendError::HeadMoved {
+                expected: *expected,
+                found: self.head,
+            });
+        }
+        self.head = *batch.head();
+        self.bytes.extend_from_slice(batch.bytes());
+        Ok(())
+    }
+
+    fn reader(&self) -> std::io::Result<Box<dyn std::io::Read + '_>> {
+        Ok(Box::new(self.bytes.as_slice()))
+    }
+}
+
+#[test]
+#[should_panic(
+    expected = "requirement 4 of EntryStore (a batch that continues another head is refused): expected ledger.head-moved, but the append succeeded"
+)]
+fn the_suite_names_the_requirement_that_a_store_breaks() {
+    stores::suite(Careless::default);
+}
+
+#[test]
+fn an_answer_and_its_verdict_serialize() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut group = TestGroup::of(&[1]);
+    let grant = group.pass(&[0], actions::authorize("triage"));
+    drop(group.writer_in(dir.path()));
+    let ledger = Ledger::open_with(dir.path(), options_at(group.now)).unwrap();
+    let context = Context::default();
+    let ask = |model| {
+        let subject = actions::model(model);
+        let question = althing::authorization::Question::new(GrantKind::Model, &subject, &context);
+        serde_json::to_value(ledger.authorize(question).unwrap()).unwrap()
+    };
+
+    assert_eq!(
+        ask("triage"),
+        json!({
+            "allowed": true,
+            "reason": "granted",
+            "kind": "model",
+            "verdict": {"reason": "granted", "grant": grant, "outside": [], "obligations": {}, "fresh_within": null},
+            "local_denial": null,
+            "entry": group.state.entries,
+            "at": group.now,
+            "host_age_seconds": null,
+            "overridden": false,
+        })
+    );
+    assert_eq!(ask("other")["allowed"], false);
+}
+
+#[test]
+fn options_can_be_printed() {
+    let options = althing::ledger::LedgerOptions::default();
+    assert!(format!("{options:?}").contains("checked: None"));
+}
+
+#[test]
+fn timestamps_convert_to_and_from_chrono() {
+    for timestamp in [Timestamp::EARLIEST, Timestamp::MAX] {
+        let instant = DateTime::<Utc>::from(timestamp);
+        assert_eq!(Timestamp::try_from(instant), Ok(timestamp));
+    }
+
+    let convert = |instant: DateTime<Utc>| Timestamp::try_from(instant).ok();
+    assert_eq!(
+        convert("2026-05-04T09:30:00.123456789Z".parse().unwrap()),
+        "2026-05-04T09:30:00.123456Z".parse().ok()
+    );
+    assert_eq!(
+        convert("1969-12-31T23:59:59.999999999Z".parse().unwrap()),
+        None
+    );
+    assert_eq!(convert(DateTime::<Utc>::MAX_UTC), None);
 }
 
 #[test]

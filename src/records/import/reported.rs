@@ -182,6 +182,14 @@ pub struct PredictionLog {
     indexed: u64,
 }
 
+impl std::fmt::Debug for PredictionLog {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("PredictionLog")
+            .field("dir", &self.dir)
+            .finish_non_exhaustive()
+    }
+}
+
 impl PredictionLog {
     /// Opens or creates the records in a ledger's directory. The ledger need not be founded yet.
     ///

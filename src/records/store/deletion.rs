@@ -48,6 +48,15 @@ pub struct RecordDeletion {
     pub until: Option<Timestamp>,
 }
 
+impl std::fmt::Debug for RecordDeletion {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("RecordDeletion")
+            .field("records", &self.records)
+            .field("until", &self.until)
+            .finish_non_exhaustive()
+    }
+}
+
 impl RecordDeletion {
     /// Finds the files in which every record was recorded before a time, and verifies the log as [`verify`](crate::records::verify) does.
     ///
