@@ -23,8 +23,10 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     assert!(!group.allows("triage")?);
 
     for entry in group.audit_log() {
+        let topic = entry.kind.map_or("founding", |kind| kind.name());
         let member = entry.actor_did.map(|id| group.state().members.name_of(id));
-        println!("{:21}  {}", entry.operation, member.unwrap_or_default());
+        let member = member.unwrap_or_default();
+        println!("{topic:16} {:22} {member}", entry.operation);
     }
 
     // Anyone who replays the bytes gets the same state. One changed byte is refused.
@@ -37,6 +39,6 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     bytes[middle] ^= 1;
     let refused = replay(&bytes[..], &MlDsaVerifier).err();
     let error = refused.ok_or("a changed byte was accepted")?;
-    println!("With one byte changed: {error}");
+    println!("With one byte changed, entry {} is refused.", error.seq);
     Ok(())
 }
