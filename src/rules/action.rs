@@ -238,6 +238,7 @@ impl MemberChange {
         self.properties() == [false; 4]
     }
 
+    /// Returns whether both changes set the same property of the same member.
     fn concerns_what(&self, other: &Self) -> bool {
         let pairs = self.properties().into_iter().zip(other.properties());
         self.node == other.node && pairs.into_iter().any(|both| both == (true, true))

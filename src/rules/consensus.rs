@@ -93,6 +93,7 @@ impl ConsensusPlace {
         let mut bytes = Vec::with_capacity(160);
         bytes.extend(DOMAIN.as_bytes());
         bytes.push(b'\n');
+
         bytes.extend(self.ledger.digest().as_bytes());
         bytes.push(match self.step {
             ConsensusStep::Propose => 0,
@@ -106,6 +107,7 @@ impl ConsensusPlace {
             let earlier = choice.earlier_round.map(u32::to_be_bytes);
             push_optional(&mut bytes, earlier.as_ref());
         }
+
         bytes.extend(self.node.digest().as_bytes());
         bytes
     }
@@ -168,7 +170,7 @@ impl SignedChoice {
         }
     }
 
-    /// Returns whether it is what can be said in a step: only votes are for nothing, only proposals name an
+    /// Returns whether the choice is well-formed for `step`: only votes can be nil, and only proposals can name an
     /// earlier round.
     const fn fits(&self, step: ConsensusStep) -> bool {
         match step {

@@ -1,4 +1,8 @@
-//! The events that a ledger records.
+//! The events that a ledger records, and their encoding in a ledger line.
+//!
+//! There are two kinds. A command causes an event such as `VoteCast`, through [`decide`](super::decide()). Decisions
+//! and their effects, such as `ConsensusReached` and `AuthorizationGranted`, need no command, and come from
+//! [`due`](super::due()). [`Event::is_cause`] tells the two apart.
 
 use std::collections::BTreeSet;
 
@@ -100,14 +104,14 @@ pub enum Event {
         grant_ids: BTreeSet<GrantId>,
         /// Their kind.
         kind: GrantKind,
-        /// The decision.
+        /// The proposal that passed.
         proposal_id: ProposalId,
         /// Their subject.
         subject: Subject,
     },
     /// A freeze began.
     FreezeImposed {
-        /// The decision.
+        /// The proposal that passed.
         proposal_id: ProposalId,
         /// The frozen subjects.
         target: FreezeTarget,
@@ -116,7 +120,7 @@ pub enum Event {
     },
     /// A freeze ended early.
     FreezeLifted {
-        /// The decision.
+        /// The proposal that passed.
         proposal_id: ProposalId,
         /// The subjects that are no longer frozen.
         target: FreezeTarget,
@@ -125,35 +129,35 @@ pub enum Event {
     NodeAdded {
         /// The member.
         member: Box<NewMember>,
-        /// The decision.
+        /// The proposal that passed.
         proposal_id: ProposalId,
     },
     /// A member's weight, name, roles or domain changed.
     NodeChanged {
         /// The change.
         change: MemberChange,
-        /// The decision.
+        /// The proposal that passed.
         proposal_id: ProposalId,
     },
     /// A member was removed.
     NodeRemoved {
         /// The member.
         node: NodeId,
-        /// The decision.
+        /// The proposal that passed.
         proposal_id: ProposalId,
     },
     /// The group replaced a member's keys.
     KeyReplaced {
         /// The keys.
         keys: Box<MemberKeys>,
-        /// The decision.
+        /// The proposal that passed.
         proposal_id: ProposalId,
     },
     /// The policy was replaced.
     PolicyUpdated {
         /// The policy.
         policy: Policy,
-        /// The decision.
+        /// The proposal that passed.
         proposal_id: ProposalId,
     },
 }
@@ -230,6 +234,7 @@ impl Event {
         if let Some(event) = Self::read_signed(operation, data) {
             return Ok(event);
         }
+
         let wrong = |problem: String| EventError::Data {
             operation: operation.to_owned(),
             problem,
@@ -242,14 +247,16 @@ impl Event {
                 }
                 None => wrong(error.to_string()),
             })?;
+
+        // Deserializing accepts reformatted JSON, so the event is written again and compared with the line.
         let has_one_text = event.write().is_ok_and(|(_, again)| again == data);
         has_one_text
             .then_some(event)
             .ok_or_else(|| wrong("a value is not in canonical form".to_owned()))
     }
 
-    /// The fast path for ballots and proposals, which make up most of a ledger. Signatures and
-    /// statements have one text each, so they need not be written again for comparison.
+    /// The fast path for ballots, proposals and anchors, which make up most of a ledger. Parsing a signature or a
+    /// statement already rejects non-canonical text, so these events need not be written again for comparison.
     fn read_signed(operation: &str, data: &str) -> Option<Self> {
         match operation {
             "vote_cast" => Signed::read_canonical(data).map(Self::VoteCast),
@@ -266,12 +273,13 @@ impl Event {
     pub fn write(&self) -> Result<(&'static str, String), String> {
         let text = serde_json::to_string(self).map_err(|error| error.to_string())?;
         let operation = self.operation();
+        // Cut the data out of `{"operation":"…","data":…}`.
         let start = "{\"operation\":\"\",\"data\":".len() + operation.len();
         let data = text.get(start..text.len() - 1).unwrap_or_default();
         Ok((operation, data.to_owned()))
     }
 
-    /// The stable name.
+    /// The event's stable name in a ledger line, such as `vote_cast`.
     #[must_use]
     pub const fn operation(&self) -> &'static str {
         match self {
@@ -299,7 +307,7 @@ impl Event {
         }
     }
 
-    /// The proposal that it is about.
+    /// The proposal that the event concerns, if any.
     #[must_use]
     pub fn proposal(&self) -> Option<ProposalId> {
         match self {
@@ -344,7 +352,8 @@ impl Event {
         }
     }
 
-    /// Returns whether somebody caused it. Everything else follows from state and time.
+    /// Returns whether a command caused the event. All other events, except the founding, follow from the state and the
+    /// time.
     #[must_use]
     pub const fn is_cause(&self) -> bool {
         matches!(

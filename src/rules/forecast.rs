@@ -1,7 +1,7 @@
-//! What becomes of some subjects if nobody signs anything more.
+//! Predicts the state for some subjects if no member signs anything more.
 //!
-//! Running thousands of open votes to their deadlines takes too long for one answer. So a forecast runs only those
-//! that can affect its subjects, and is true only of them.
+//! Running thousands of open votes to their deadlines takes too long for one answer. So a forecast runs only the votes
+//! that can affect its subjects, and is accurate only for those subjects.
 
 use std::collections::BTreeSet;
 
@@ -22,7 +22,7 @@ impl State {
             .into_owned()
     }
 
-    /// A copy in which no other votes are ever decided.
+    /// Returns a clone in which only `votes` are ever decided.
     pub(crate) fn with_open_votes(&self, votes: impl IntoIterator<Item = ProposalId>) -> Self {
         let mut copy = self.clone();
         copy.proposals.keep_open(votes);

@@ -1,4 +1,6 @@
-//! The grants of one subject, indexed by their ends, so that a check skips those that are over.
+//! The grants of one subject, indexed by when they end, so that a check skips expired and revoked grants.
+//!
+//! A *position* is a grant's index among all grants, in the order in which they were issued.
 
 use super::grants::Grant;
 use super::paging::shared_map::SharedMap;
@@ -9,15 +11,16 @@ use crate::values::time::Timestamp;
 /// Later than any timestamp, in microseconds.
 const NEVER: u64 = u64::MAX;
 
-/// When each grant was given, keyed by an end and its position among all grants.
+/// Maps a grant's end, in microseconds, and its position to the time when it was issued.
 type ByEnd = SharedMap<(u64, usize), Timestamp>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct GrantIndex {
     /// Every grant the subject ever had, oldest first.
     pub(super) ids: Vec<GrantId>,
-    /// How many of them no decision has ended.
+    /// The number of grants that were neither revoked nor replaced.
     pub(super) standing: usize,
+    /// By the time of revocation or replacement, which is [`NEVER`] if there was none.
     by_revocation: ByEnd,
     /// By expiry or revocation, whichever comes first.
     by_end: ByEnd,
@@ -31,7 +34,7 @@ pub(super) fn expiry(grant: &Grant) -> u64 {
     grant.expires_at.map_or(NEVER, Timestamp::as_micros)
 }
 
-/// The positions of the grants that were given by `at` and end after it.
+/// The positions of the grants that were issued by `at` and end after it.
 fn spanning(grants: &ByEnd, at: Timestamp) -> impl Iterator<Item = usize> {
     grants
         .iter()
@@ -62,7 +65,7 @@ impl GrantIndex {
         }
     }
 
-    /// The positions of the grants that no decision has ended, oldest first.
+    /// The positions of the grants that were neither revoked nor replaced, oldest first.
     pub(super) fn standing(&self) -> impl Iterator<Item = usize> {
         let grants = self.by_revocation.after((NEVER - 1, usize::MAX));
         grants.map(|((_, position), _)| *position)

@@ -1,4 +1,7 @@
 //! Grants, freezes, and the check of whether a subject may act in a given context.
+//!
+//! [`Grants::check`] is the entry point. Ended grants and freezes are kept with their times, so it can also answer for
+//! a moment in the past.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,7 +38,8 @@ pub struct Grants {
     #[serde(skip)]
     pub(super) spellings: Spellings,
     freezes: SharedMap<FreezeTarget, Freeze>,
-    /// Those that were lifted or replaced, for questions about the past: by their end and their order.
+    /// The freezes that were lifted or replaced, for queries about the past. The key is the freeze's end and the order
+    /// in which it was moved here.
     #[serde(skip)]
     past_freezes: SharedMap<(Timestamp, usize), (FreezeTarget, Freeze)>,
     /// The models whose revocation ended no grant, as happens when the grant is under another spelling.
@@ -99,7 +103,8 @@ named_enum! {
         OutOfScope = "out-of-scope",
         /// The grant is valid for this context.
         Granted = "granted",
-        /// The subject is frozen, regardless of its grants.
+        /// The subject is frozen. If it has no grant, or the grant has ended, has not started or does not cover the
+        /// context, that reason is given instead.
         Frozen = "frozen",
     }
 }
@@ -145,7 +150,7 @@ impl Grants {
     /// line.
     pub const MAX_GRANTS: usize = 1_000;
 
-    /// Grants and freezes that a receipt shows.
+    /// Builds the grants and freezes that a receipt contains, so that the receipt can use the ordinary check.
     pub(crate) fn held<'a>(
         freezes: &BTreeMap<FreezeTarget, Timestamp>,
         held: impl Iterator<Item = &'a HeldGrant>,
@@ -162,6 +167,8 @@ impl Grants {
             };
             grants.give(it.grant_id, grant);
         }
+
+        // A receipt has only the end of each freeze, and a check does not need its proposal or its start.
         for (target, until) in freezes {
             let freeze = Freeze {
                 by: GrantId::from_uuid(uuid::Uuid::nil()),
@@ -173,7 +180,7 @@ impl Grants {
         grants
     }
 
-    /// Does what an event says of grants, and nothing else.
+    /// Applies an event that changes grants or freezes, and ignores any other event.
     pub(crate) fn apply(&mut self, at: Timestamp, event: &Event) {
         match event {
             Event::AuthorizationGranted {
@@ -357,6 +364,7 @@ impl Grants {
         let Some((id, grant)) = index.and_then(|index| self.closest(index, context, at)) else {
             return Verdict::without_grant(CheckReason::NoGrant);
         };
+
         let closest = self.verdict_of(id, grant, context, at);
         if self.is_freeze_the_reason(closest.reason, subject, at) {
             return Verdict {
@@ -367,7 +375,8 @@ impl Grants {
         closest
     }
 
-    /// What will still be in the way when the freeze is over is said first.
+    /// Returns whether to report `Frozen` instead of `otherwise`. A problem with the grant itself is reported first,
+    /// because it will remain when the freeze ends.
     fn is_freeze_the_reason(
         &self,
         otherwise: CheckReason,
@@ -378,7 +387,7 @@ impl Grants {
             && self.is_frozen(subject, at)
     }
 
-    /// The reason that [`check`](Self::check) gives by this grant, in a context that it covers.
+    /// The reason that [`check`](Self::check) would give for this grant alone, in a context within its scope.
     pub(crate) fn reason_in_scope(&self, grant: &Grant, at: Timestamp) -> CheckReason {
         let reason = self.reason(grant, false, at);
         if self.is_freeze_the_reason(reason, &grant.terms.subject, at) {
@@ -430,7 +439,7 @@ impl Grants {
         of_grants.chain(of_freezes)
     }
 
-    /// The grant with the greatest [`CheckReason`]; of several, the newest.
+    /// The grant that comes closest to allowing the request: the newest of those with the greatest [`CheckReason`].
     fn closest(
         &self,
         index: &GrantIndex,
@@ -439,6 +448,7 @@ impl Grants {
     ) -> Option<(GrantId, &Grant)> {
         let mut best = None;
         for position in index.live(at) {
+            // A newer grant already allows the request, so this one need not be read.
             if best > Some((CheckReason::Granted, position)) {
                 continue;
             }
@@ -448,11 +458,13 @@ impl Grants {
                 .any(|grant| !grant.terms.scope.admits(context));
             best = best.max(Some((self.reason(grant, is_outside, at), position)));
         }
+
         // Any live grant outranks an expired one, which outranks a revoked one.
         let best = best.map(|(_, position)| position);
         if let Some(position) = best.or_else(|| index.newest_unrevoked(at)) {
             return self.all.at(position);
         }
+
         let mut revoked = index
             .ids
             .iter()
@@ -460,7 +472,7 @@ impl Grants {
         revoked.rfind(|(_, grant)| grant.granted_at <= at)
     }
 
-    /// The answer by one grant alone.
+    /// The verdict for one grant, ignoring the subject's other grants and any freeze on the subject itself.
     pub(crate) fn verdict(&self, id: GrantId, context: &Context, at: Timestamp) -> Verdict {
         self.get(id)
             .map_or(Verdict::without_grant(CheckReason::NoGrant), |grant| {
@@ -478,6 +490,7 @@ impl Grants {
             grant: Some(id),
             ..Verdict::without_grant(reason)
         };
+
         match reason {
             CheckReason::OutOfScope => verdict.outside = outside,
             CheckReason::Granted => {
@@ -495,6 +508,8 @@ impl Grants {
         verdict
     }
 
+    /// A grant's status, taking its parents and their freezes into account. `is_outside` says whether the context is
+    /// outside its scope or a parent's.
     fn reason(&self, grant: &Grant, is_outside: bool, at: Timestamp) -> CheckReason {
         let mut lineage = self.ancestry(grant).skip(1);
         let holds = |it: &Grant| {
@@ -513,6 +528,7 @@ impl Grants {
         let Some((_, grant)) = self.all.at(position) else {
             return;
         };
+
         let (subjects, subject) = (
             &mut self.by_subject[grant.kind as usize],
             &grant.terms.subject,
@@ -523,6 +539,7 @@ impl Grants {
         if let Some(index) = subjects.get_mut(subject) {
             index.make_mut().add(id, position, grant);
         }
+
         self.by_end.insert((expiry(grant), position), ());
         self.subjects.insert(position, Arc::new(subject.clone()));
     }
@@ -542,7 +559,7 @@ impl Grants {
         }
     }
 
-    /// Imposes a freeze; of two on one target the one that ends later counts.
+    /// Imposes a freeze. If the target already has one, the freeze that ends later is kept.
     fn freeze(&mut self, target: FreezeTarget, freeze: Freeze) {
         if let Some(before) = self.freezes.get(&target).copied() {
             if before.until >= freeze.until {
@@ -559,7 +576,7 @@ impl Grants {
         }
     }
 
-    /// Keeps a freeze that ended at `at`, or before.
+    /// Adds a freeze to `past_freezes`, as having ended at `at` or at its expiry, whichever is earlier.
     fn retire(&mut self, target: FreezeTarget, freeze: Freeze, at: Timestamp) {
         let until = at.min(freeze.until);
         let order = self.past_freezes.len();

@@ -19,7 +19,7 @@ use crate::values::weight::{TotalWeight, Weight};
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Members {
     all: IndexMap<NodeId, Arc<Member>>,
-    /// The hashes of all keys that were ever registered: none is taken twice.
+    /// The hashes of all keys that were ever registered, so that no key is registered twice (CON-18).
     used_keys: Arc<BTreeSet<Digest>>,
 }
 
@@ -42,12 +42,12 @@ pub struct Member {
     pub left_at: Option<Timestamp>,
     /// The number of times that the group replaced its keys.
     pub replacements: u32,
-    /// Its voting keys since the group replaced them, the present one last.
+    /// Its voting keys since the group last replaced them, ending with the current one.
     pub(super) voting_keys: Vec<PublicKey>,
-    /// The machine keys that it had before, since the group replaced them.
+    /// The machine keys that it has rotated away from since the group last replaced its keys.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) former_machine_keys: Vec<PublicKey>,
-    /// The vote in which its approval last carried a freeze by half of the weight or less.
+    /// When the last minority freeze that it approved was imposed (CON-23).
     pub(super) braked_at: Option<Timestamp>,
     pub(super) budget: DailyBudget,
 }
@@ -123,20 +123,20 @@ impl Member {
     }
 }
 
-/// The use of a recorded statement, by which it counts against the day's budget or doesn't (CON-16).
+/// The kinds of statement that the daily budget distinguishes (CON-16).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Expense {
-    /// A member's first ballot on a proposal.
+    /// A member's first ballot on a proposal. It is always free.
     FirstBallot,
-    /// A proposal to freeze.
+    /// A proposal to freeze. The first of the day is free.
     Freeze,
-    /// A proposal to end grants.
+    /// A proposal to revoke grants. The first of the day is free.
     Revocation,
-    /// Anything else.
+    /// Any other statement. It always counts.
     Other,
 }
 
-/// The statements of one member on one UTC day.
+/// How much of its budget a member has used on one UTC day.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub(super) struct DailyBudget {
     day: u64,
@@ -146,9 +146,10 @@ pub(super) struct DailyBudget {
 }
 
 impl DailyBudget {
-    /// The most statements of one member a day, besides those that are free.
+    /// The maximum number of statements per member and day, not counting the free ones.
     const STATEMENTS: u32 = 100;
 
+    /// The budget on the day of `at`, which starts afresh if that is a new day.
     fn on(self, at: Timestamp) -> Self {
         let day = at.as_micros() / (Seconds::DAY.get() * 1_000_000);
         if day == self.day {
@@ -242,7 +243,8 @@ impl Members {
         self.used_keys.contains(&key.fingerprint())
     }
 
-    /// Returns whether the group could also have this weight: sums stay exact in every language.
+    /// Returns whether the total weight stays within 2^53 − 1 if `weight` is added, or replaces that of `instead_of`.
+    /// JSON parsers in other languages round larger numbers.
     pub(super) fn has_room_for(&self, weight: Weight, instead_of: Option<NodeId>) -> bool {
         let others = self.iter().filter(|(node, _)| Some(*node) != instead_of);
         let weights = others.map(|(_, member)| member.weight);
@@ -261,7 +263,8 @@ impl Members {
             .insert(founder.node(), Arc::new(Member::new(founder, at)));
     }
 
-    /// Gives a member new keys. Its old keys go on standing for what they signed, unless the group replaced them.
+    /// Gives a member new keys. After its own rotation, the old keys are kept, because evidence signed with them is
+    /// still valid. After a replacement `by_group`, they are dropped.
     pub(super) fn change_keys(&mut self, keys: &MemberKeys, by_group: bool) {
         let hashes = std::iter::once(&keys.voting_key).chain(&keys.machine_key);
         let hashes = hashes.map(PublicKey::fingerprint);

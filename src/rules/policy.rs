@@ -1,4 +1,8 @@
 //! Voting thresholds: four built-in rules, and a group's additional requirements for grants.
+//!
+//! The [`Constitution`] has one [`Rule`] for each category of action. A group's [`Policy`] can add a [`Requirement`]
+//! for some grants, but can never relax a built-in rule. [`Constitution::rules`] combines the two, and
+//! [`tally`](super::tally) checks a vote against the result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -56,11 +60,13 @@ impl Default for Constitution {
             voting: Seconds::days(days),
             ..Rule::default()
         };
+
         let grants = Rule {
             assent: Fraction::new(2, 3).map(Share::at_least),
             approvers: 2,
             ..rule(more_than(1, 2), 7)
         };
+
         Self {
             brake: rule(more_than(1, 3), 1),
             recall: rule(more_than(1, 2), 1),
@@ -212,7 +218,8 @@ impl Requirement {
     }
 
     fn is_about(&self, action: &Action) -> bool {
-        // A strict requirement for production is not evaded by a grant for more than production (CON-3).
+        // Overlap is enough, so that a grant can't evade a requirement for production by covering more than production
+        // (CON-3).
         let granted = action.grants();
         granted.is_some_and(|(_, terms)| {
             self.kinds.contains(&action.kind()) && self.scope.overlaps(&terms.scope)

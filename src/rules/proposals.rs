@@ -1,4 +1,7 @@
 //! All proposals, with indexes that keep the cost of an event independent of how many there are.
+//!
+//! The indexes refer to a proposal by its position in the order of opening. Four of them (`passed`, `overtaken`,
+//! `unjudged` and `deadlines`) are the queues from which `due` takes the next event, in that order.
 
 mod lookup;
 
@@ -26,21 +29,23 @@ pub struct Proposals {
     /// The open proposals, by what could supersede them.
     #[serde(skip)]
     topics: SharedSet<(Topic, usize)>,
+    /// The proposal that has just passed, until its effect is applied.
     #[serde(skip)]
     passed: Option<usize>,
+    /// The open proposals that the last decision supersedes, until that is recorded.
     #[serde(skip)]
     overtaken: SharedSet<usize>,
     /// The open proposals that have the approvals to pass early.
     #[serde(skip)]
     passing: SharedSet<usize>,
-    /// Those of `passing` whose decision the last entries call for. The two differ only if a
-    /// failover came between a deciding vote and its decision, or a rule needs no approval at all.
+    /// The proposals in `passing` whose decision is due now. The two sets differ only if a failover came between a
+    /// deciding vote and its decision, or a rule needs no approval at all.
     #[serde(skip)]
     unjudged: SharedSet<usize>,
-    /// All proposals, by what they are looked up for.
+    /// All proposals, by the tags that [`lookup`] searches for.
     #[serde(skip)]
     tags: SharedSet<(lookup::Tag, usize)>,
-    /// Those that have ended, by the entry that ended them.
+    /// The proposals that have ended, by the entry that ended them.
     #[serde(skip)]
     ended: SharedMap<u64, usize>,
     /// The freezes and revocations that have passed.
@@ -65,6 +70,7 @@ enum Topic {
 }
 
 impl Topic {
+    /// The topic of the open proposals that a decision for `action` may supersede.
     fn of_decision(action: &Action) -> Option<Self> {
         match action {
             Action::EmergencyFreeze { target, .. } => Some(Self::Freeze(target.clone())),
@@ -78,6 +84,7 @@ impl Topic {
         }
     }
 
+    /// The topics under which an open proposal for `action` may be superseded.
     fn of_open(action: &Action) -> Vec<Self> {
         if let Some((kind, terms)) = action.grants() {
             let replaced = terms.replaces.iter().copied().map(Self::Grant);
@@ -118,19 +125,19 @@ impl Proposals {
         self.open.keys().filter_map(|place| self.at(*place))
     }
 
-    /// Those of the open ones that may be decided now.
+    /// The open proposals that are scheduled for an early decision, oldest first.
     pub(super) fn unjudged(&self) -> impl Iterator<Item = &ProposalState> {
         self.unjudged.keys().filter_map(|place| self.at(*place))
     }
 
-    /// Notes that nothing that went before decides any more.
+    /// Clears the scheduled decisions. They must directly follow the entry that caused them.
     pub(super) fn all_judged(&mut self) {
         if !self.unjudged.is_empty() {
             self.unjudged = SharedSet::default();
         }
     }
 
-    /// Calls for the decision of every proposal that can pass early.
+    /// Schedules a decision for every proposal that can pass early.
     pub(super) fn judge_all(&mut self) {
         self.unjudged.clone_from(&self.passing);
     }
@@ -147,7 +154,7 @@ impl Proposals {
         }
     }
 
-    /// Calls for the decision of one proposal, if it can pass early.
+    /// Schedules a decision for one proposal, if it can pass early.
     pub(super) fn judge(&mut self, id: ProposalId) {
         if let Some(place) = self.all.position(id)
             && self.passing.contains(&place)
@@ -160,12 +167,12 @@ impl Proposals {
         self.all.at(place).map(|(_, proposal)| proposal)
     }
 
-    /// The one that passed and is yet to be carried out.
+    /// The proposal that has passed and whose effect has not been applied yet.
     pub(super) fn passed(&self) -> Option<&ProposalState> {
         self.passed.and_then(|place| self.at(place))
     }
 
-    /// The first one that a later decision has ended, which is yet to be recorded.
+    /// The oldest proposal that the last decision supersedes and that is still open.
     pub(super) fn overtaken(&self) -> Option<&ProposalState> {
         self.overtaken
             .keys()
@@ -173,7 +180,7 @@ impl Proposals {
             .and_then(|place| self.at(*place))
     }
 
-    /// The open one whose deadline comes first, of several the one that was opened first.
+    /// The open proposal with the earliest deadline. On a tie, it is the one that was opened first.
     pub(super) fn first_due(&self) -> Option<&ProposalState> {
         let (_, place) = self.deadlines.keys().next()?;
         self.at(*place)
@@ -194,7 +201,8 @@ impl Proposals {
         }
     }
 
-    /// Leaves only these votes to be decided. The others stay as they are, so this is only for a forecast's copy.
+    /// Removes all other votes from the queues, so that only `ids` are ever decided. The others keep the status `Open`,
+    /// so use this only on a forecast's clone.
     pub(super) fn keep_open(&mut self, ids: impl IntoIterator<Item = ProposalId>) {
         let open = std::mem::take(&mut self.open);
         let passing = std::mem::take(&mut self.passing);
@@ -218,7 +226,8 @@ impl Proposals {
         }
     }
 
-    /// Keeps the votes open until `end` that ended while nobody wrote the ledger.
+    /// Moves every deadline that has passed by `now` to `end`. A failover uses this for the votes that ran out while
+    /// there was no host.
     pub(super) fn extend(&mut self, now: Timestamp, end: Timestamp) {
         let deadlines = self.deadlines.clone();
         for &(deadline, place) in deadlines
@@ -233,7 +242,8 @@ impl Proposals {
         }
     }
 
-    /// Ends an open proposal, or one that passed and can't be carried out. One that passed has to be carried out then.
+    /// Ends an open proposal. If it has passed, its effect becomes due. If that effect fails, this is called a second
+    /// time, with the status `Failed`.
     pub(super) fn end(&mut self, id: ProposalId, status: ProposalStatus, end: VoteEnd) {
         let Some(place) = self.all.position(id) else {
             return;
@@ -241,11 +251,13 @@ impl Proposals {
         let Some(proposal) = self.all.at_mut(place) else {
             return;
         };
+
         proposal.status = status;
         if let Some(earlier) = &proposal.ended {
             self.ended.remove(&earlier.entry);
         }
         self.ended.insert(end.entry, place);
+
         let action = &proposal.content.action;
         if status == ProposalStatus::Rejected {
             self.tags.insert((lookup::rejection_tag(action), place), ());
@@ -255,11 +267,14 @@ impl Proposals {
         } else {
             self.stops.remove(&place);
         }
+
+        // A proposal that fails after passing keeps the tally of its decision.
         let decision = proposal.ended.take().and_then(|ended| ended.decision);
         proposal.ended = Some(VoteEnd {
             decision: end.decision.or(decision),
             ..end
         });
+
         self.deadlines.remove(&(proposal.deadline, place));
         for topic in Topic::of_open(&proposal.content.action) {
             self.topics.remove(&(topic, place));
@@ -271,11 +286,12 @@ impl Proposals {
         self.passed = (status == ProposalStatus::Passed).then_some(place);
     }
 
-    /// Notes that the one that passed is carried out, and which older ones it ends.
+    /// Marks the passed proposal as executed, and queues the older proposals that it supersedes.
     pub(super) fn carried_out(&mut self) {
         let Some(newer) = self.passed.take() else {
             return;
         };
+
         let mut overtaken = SharedSet::default();
         if let Some(decision) = self.at(newer).map(|proposal| &proposal.content.action)
             && let Some(topic) = Topic::of_decision(decision)
@@ -293,6 +309,7 @@ impl Proposals {
         self.overtaken = overtaken;
     }
 
+    /// Stores a member's vote. After the decision, it is stored as a late vote, which has no effect (CON-10).
     pub(super) fn vote(&mut self, id: ProposalId, voter: NodeId, vote: CastVote) {
         if let Some(place) = self.all.position(id)
             && let Some(proposal) = self.all.at_mut(place)

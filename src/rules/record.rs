@@ -100,7 +100,8 @@ impl GroupSummary {
     }
 }
 
-/// Values like these hold no fractions, which is all that canonical JSON refuses.
+/// Returns the canonical JSON of a value. That fails only for numbers other than safe integers, which the state never
+/// contains.
 fn text_of<T: Serialize>(value: &T) -> String {
     let text = canonicalize(value).map(|text| text.get().to_owned());
     text.unwrap_or_default()

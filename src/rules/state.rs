@@ -1,4 +1,7 @@
 //! The state of a group, as derived from its history.
+//!
+//! A [`State`] begins with [`State::founded`], and [`State::apply`] advances it by one event. It describes the moment
+//! of the last entry, so use [`State::settled`] to ask about a later time, when more deadlines may have passed.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -130,7 +133,7 @@ pub struct Elector {
 }
 
 impl Elector {
-    /// Its last vote, whether it had an effect or not.
+    /// The member's last vote, whether it came before or after the decision.
     #[must_use]
     pub const fn last_vote(&self) -> Option<&CastVote> {
         match &self.late_vote {
@@ -148,13 +151,15 @@ pub struct CastVote {
     pub ballot: Signed<Ballot>,
     /// The entry that recorded it.
     pub entry: u64,
-    /// The number of times that the group had replaced the voter's keys.
+    /// How often the group had replaced the voter's keys when this vote was recorded. An approval stops counting after
+    /// another replacement (CON-19).
     pub replacements: u32,
     /// Whether the voter signed another ballot with the same timestamp. That counts as a rejection until it votes
     /// again.
     pub is_contradicted: bool,
 }
 
+/// Serializes a ballot as the hash of its statement, so that the state hash leaves out its text and signature.
 fn statement_hash<S: Serializer>(ballot: &Signed<Ballot>, out: S) -> Result<S::Ok, S::Error> {
     Digest::of(ballot.statement.as_str().as_bytes()).serialize(out)
 }
@@ -191,6 +196,7 @@ impl State {
         for founder in content.founders {
             members.admit(founder, at);
         }
+
         Self {
             constitution,
             entries: 1,

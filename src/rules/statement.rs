@@ -18,14 +18,14 @@ pub trait StatementContent: Serialize + DeserializeOwned + PartialEq {
     /// statement's bytes, so that a signature for one purpose is worthless for any other.
     const DOMAIN: &'static str;
 
-    /// The longest accepted text, in bytes (SIGN-1, SIGN-1).
+    /// The maximum length of the statement's text, in bytes (SIGN-1).
     const MAX_BYTES: usize;
 }
 
 /// The exact bytes of a statement, and the content that was read from them (SIGN-1).
 #[derive(Clone)]
 pub struct Statement<T> {
-    /// Shared by all copies.
+    /// The canonical text, which all clones share.
     raw: Arc<str>,
     content: T,
 }
@@ -89,7 +89,7 @@ impl<T: StatementContent> Statement<T> {
         Self::parse_canonical(text)
     }
 
-    /// As [`parse`](Self::parse), of a value within a text that was found canonical.
+    /// Like [`parse`](Self::parse), for text that is already known to be canonical JSON.
     fn parse_canonical(text: &str) -> Result<Self, StatementError> {
         Self::check_length(text)?;
         let wrong = |message| StatementError::Content {
@@ -97,8 +97,10 @@ impl<T: StatementContent> Statement<T> {
             message,
         };
         let content: T = serde_json::from_str(text).map_err(|error| wrong(error.to_string()))?;
-        // One content has one text: an absent member is not `null`, a set has one order. Ballots, which are most of a ledger,
-        // have their members in that order.
+
+        // Canonical JSON can still spell one value in two ways, such as `null` for an absent field or a set in another
+        // order, so the content must serialize to the same text. Plain serde is tried first, because it is faster and
+        // suffices for ballots, which make up most of a ledger.
         let is_written_so = serde_json::to_string(&content).is_ok_and(|again| again == text);
         if !is_written_so && canonical::canonicalize(&content).map_err(wrong)?.get() != text {
             return Err(wrong("a value is not in canonical form".to_owned()));

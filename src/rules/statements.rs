@@ -275,7 +275,7 @@ macro_rules! statements {
 statements! {
     Founding, "althing/founding/v1", 512 * 1024;
     Proposal, "althing/proposal/v1", 256 * 1024;
-    // A rationale of nothing but control characters takes six bytes for each.
+    // In the worst case, the rationale consists of control characters, and JSON escapes each as six bytes.
     Ballot, "althing/ballot/v1", 6 * Prose::MAX_BYTES + 4 * 1024;
     Withdrawal, "althing/withdrawal/v1", 4 * 1024;
     KeyClaim, "althing/key-claim/v1", 16 * 1024;

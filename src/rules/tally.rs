@@ -1,4 +1,10 @@
 //! Counts votes and finds the conditions that a proposal does not meet yet.
+//!
+//! Members and the policy can change during a vote, and that must never make a proposal easier to pass than it was at
+//! its opening. So approvals count with the smaller of a member's opening and current weights, the total is the larger
+//! of the two totals, and both the opening and the current rules apply (CON-6, CON-7).
+//!
+//! [`State::tally`] adds up the weights, and [`State::shortfalls`] compares them with the rules.
 
 use serde::{Deserialize, Serialize};
 
@@ -125,6 +131,7 @@ fn by(requirement: &Option<Slug>) -> String {
     named.map_or_else(String::new, |name| format!(" for {name}"))
 }
 
+/// Returns whether `weight` is more than half of `total`.
 pub(super) fn is_majority(weight: u64, total: u64) -> bool {
     u128::from(weight) * 2 > u128::from(total)
 }
@@ -150,14 +157,18 @@ impl State {
         both.is_some_and(|(elector, member)| elector.approves(member.replacements))
     }
 
+    /// Builds the tally from the given approvals, which may be hypothetical, and the rejections that were cast.
     fn count(&self, proposal: &ProposalState, mut approvals: Vec<(NodeId, u64)>) -> Tally {
         let electorate = proposal.electorate.values();
         let opening: u64 = electorate.clone().map(|elector| elector.weight.get()).sum();
         let total = opening.max(self.members.total_weight());
+
+        // A minority freeze does not count members who have recently supported another one (CON-23).
         let approve = approvals.iter().map(|(_, weight)| weight).sum();
         if proposal.is_brake() && !is_majority(approve, total) {
             approvals.retain(|(node, _)| self.may_brake(*node, proposal.opened_at));
         }
+
         let rejecting = electorate.clone().filter(|elector| elector.rejects());
         let voting = electorate.filter(|elector| elector.vote.is_some());
         Tally {
@@ -169,7 +180,7 @@ impl State {
         }
     }
 
-    /// The members that approve, each with the smaller of its weights then and now (CON-6).
+    /// The members that approve, each with the smaller of its opening and current weights (CON-6).
     fn approvals(&self, proposal: &ProposalState) -> Vec<(NodeId, u64)> {
         // This runs after each ballot, so members who can't be approving are not looked up.
         let electorate = proposal.electorate.iter();
@@ -179,6 +190,7 @@ impl State {
         })
     }
 
+    /// The electors that are still members and match `is_wanted`, each with the smaller of its two weights.
     fn weights_of<'a>(
         &self,
         electorate: impl Iterator<Item = (&'a NodeId, &'a Elector)>,
@@ -191,6 +203,7 @@ impl State {
         wanted.collect()
     }
 
+    /// Returns whether a member's approval counts towards a minority freeze whose vote opened at `opened_at` (CON-23).
     pub(crate) fn may_brake(&self, node: NodeId, opened_at: Timestamp) -> bool {
         let last = self.members.get(node).and_then(|member| member.braked_at);
         last.is_none_or(|last| last.saturating_add(Self::BRAKE_REST) <= opened_at)
@@ -239,6 +252,7 @@ impl State {
         found
     }
 
+    /// The conditions of one rule that `tally` does not meet.
     fn missing<'a>(
         &'a self,
         rule: &'a Rule,
@@ -255,6 +269,7 @@ impl State {
             requirement: requirement.clone(),
             total: tally.total,
         });
+
         let voted = tally.approve + tally.reject;
         let assent = rule.assent.filter(|it| !it.is_met(tally.approve, voted));
         let assent = assent.map(|expected| Shortfall::Assent {
@@ -263,6 +278,7 @@ impl State {
             rejecting: tally.reject,
             requirement: requirement.clone(),
         });
+
         let turnout = rule
             .turnout
             .filter(|it| !it.is_met(tally.turnout, tally.total));
@@ -271,12 +287,15 @@ impl State {
             found: tally.turnout,
             total: tally.total,
         });
+
+        // Capped, so that a group with fewer members than the rule asks for can still decide.
         let needed = rule.approvers.min(proposal.electorate.len());
         let approvers = (tally.approving.len() < needed).then(|| Shortfall::Approvers {
             expected: needed,
             found: tally.approving.len(),
             requirement: requirement.clone(),
         });
+
         let roles = rule.roles.iter().filter_map(|(role, expected)| {
             let holds = |node: &&NodeId| self.holds_role(proposal, **node, role);
             let found = tally.approving.iter().filter(holds).count();
@@ -287,6 +306,7 @@ impl State {
                 role: role.clone(),
             })
         });
+
         weight
             .into_iter()
             .chain(assent)
@@ -319,8 +339,8 @@ impl State {
 }
 
 impl ProposalState {
-    /// A cheap bound that spares most ballots the full count: a vote is never easier than at its
-    /// opening, so what falls short with the opening weights falls short today.
+    /// A cheap necessary condition for passing early, which spares most ballots the full count. A vote never gets
+    /// easier after its opening, so approvals that fall short at the opening weights also fall short now.
     fn might_pass_early(&self) -> bool {
         let (mut approve, mut total) = (0, 0);
         for elector in self.electorate.values() {
@@ -336,14 +356,15 @@ impl ProposalState {
         shares.flatten().all(|share| share.is_met(approve, total))
     }
 
+    /// Returns whether the proposal is for a freeze.
     pub(crate) const fn is_brake(&self) -> bool {
         matches!(self.content.action.matter(), Matter::Brake)
     }
 }
 
 impl Elector {
-    /// Returns whether its approval counts for a member whose keys the group has replaced so often: what was signed
-    /// before has to be given again (CON-19).
+    /// Returns whether the elector's vote is a valid approval. `replacements` is how often the group has replaced the
+    /// member's keys so far: an approval from before the last replacement must be cast again (CON-19).
     fn approves(&self, replacements: u32) -> bool {
         self.vote.as_ref().is_some_and(|vote| {
             vote.ballot.content().decision == Decision::Approve
@@ -352,7 +373,8 @@ impl Elector {
         })
     }
 
-    /// A rejection counts whatever became of the member since.
+    /// Returns whether the elector rejected or equivocated. Unlike an approval, this still counts after the member's
+    /// removal or the replacement of its keys.
     pub(crate) fn rejects(&self) -> bool {
         self.vote.as_ref().is_some_and(|vote| {
             vote.ballot.content().decision == Decision::Reject || vote.is_contradicted

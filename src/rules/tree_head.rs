@@ -53,7 +53,7 @@ impl FromStr for LedgerOrigin {
             ledger: LedgerId::from_digest(ledger),
             term,
         };
-        // A number has one text.
+        // Refuse other spellings of the term, such as `03` and `+3`.
         (term <= MAX_INTEGER && term.to_string() == number)
             .then_some(origin)
             .ok_or(ParseOriginError)
@@ -115,7 +115,7 @@ impl TreeHead {
     }
 }
 
-/// Appends a string behind its length in one byte. Node ids have 74 bytes, origins 92 at most.
+/// Appends a string, prefixed with its length in one byte. Node ids have 74 bytes, and origins at most 92.
 fn push_short(message: &mut Vec<u8>, text: &str) {
     message.push(u8::try_from(text.len()).unwrap_or(u8::MAX));
     message.extend(text.as_bytes());
@@ -192,7 +192,7 @@ mod tests {
         }
     }
 
-    /// The structure of C2SP tlog-cosignature, put together a second time.
+    /// Builds the structure of C2SP tlog-cosignature independently of the code under test.
     #[test]
     fn the_message_is_a_cosigned_message() {
         let (name, origin, root) = (

@@ -95,6 +95,7 @@ impl State {
         if self.members.iter().count() < 2 {
             return vetoes;
         }
+
         for requirement in &self.policy.requirements {
             for (role, needed) in &requirement.roles {
                 let members = self.members.iter().map(|(_, member)| member);
@@ -119,7 +120,7 @@ impl State {
         (self.members.present(host).is_none()).then_some(Remark::Host { name })
     }
 
-    /// Returns what an action would mean for the group beyond its own terms, and what looks like a mistake in them.
+    /// Returns the warnings for an action's preview: its consequences for the group, and likely mistakes in its terms.
     pub(in crate::rules) fn warnings(&self, action: &Action) -> Vec<String> {
         [self.consequences(action), self.spelling_warnings(action)].concat()
     }
@@ -137,6 +138,7 @@ impl State {
                 }
                 _ => false,
             });
+
             let stopped = stopped.map(|it| it.to_string());
             let uncounted = terms.scope.obligations().map(|(key, _)| {
                 format!("Althing does not count or add up {key}. It only checks a number that the caller states in one request; the application must enforce totals and rates.")
@@ -147,11 +149,13 @@ impl State {
                 .chain(terms.expires_at.and_then(midnight_expiry))
                 .collect();
         }
+
         if let Some(subject) = stopped_by(action).filter(|it| self.never_heard_of(it)) {
             let warning =
                 format!("The group never granted anything to {subject}. Check the spelling.");
             return vec![warning];
         }
+
         let new = self.lint_after(action).into_iter();
         new.map(|it| format!("If this passes: {it}")).collect()
     }
@@ -180,7 +184,8 @@ impl State {
         kinds.all(|kind| self.grants.of(*kind, subject).is_empty())
     }
 
-    /// Returns the values that no requirement knows, where others of the same key have one: perhaps they are misspelt.
+    /// Warns of possible misspellings: scope values that no requirement lists, although requirements list other values
+    /// for the same key.
     fn unknown_values(&self, terms: &GrantTerms) -> Vec<String> {
         let values = |wanted: &ScopeKey| -> BTreeSet<&str> {
             let scopes = self.policy.requirements.iter().map(|it| &it.scope);
@@ -192,6 +197,7 @@ impl State {
             });
             values.flatten().collect()
         };
+
         let mut unknown = Vec::new();
         for (key, dimension) in terms.scope.dimensions() {
             let known: Vec<&str> = values(key).into_iter().collect();
@@ -211,7 +217,7 @@ impl State {
         unknown
     }
 
-    /// Returns all that one member can do, or stop, alone.
+    /// Returns the remarks about what one member can pass or block alone. `others` is the number of other members.
     fn power(member: &Member, others: usize, total_weight: u64) -> Vec<Remark> {
         let name = member.name.to_string();
         let total = u128::from(total_weight);
@@ -220,6 +226,7 @@ impl State {
         if others == 0 {
             return remarks;
         }
+
         if 2 * weight > total {
             let share = percent(member.weight.get(), total_weight);
             let name = name.clone();

@@ -17,11 +17,13 @@ use crate::values::scope::{Scope, ScopeDimension, ScopeKey};
 pub(in crate::rules) struct Spellings(SharedMap<Arc<str>, usize>);
 
 impl Spellings {
-    /// Keys and values cannot contain a line feed.
+    /// The start of the map key that all look-alikes of `value` share. Line feeds are safe separators, because scope
+    /// keys and values cannot contain them.
     fn prefix(key: &ScopeKey, value: &str) -> String {
         format!("{key}\n{}\n", fold(value))
     }
 
+    /// Adds `change` to the count of each value in `scope`.
     pub(in crate::rules) fn count(&mut self, scope: &Scope, change: isize) {
         for (key, value) in values(&[scope]) {
             let entry: Arc<str> = (Self::prefix(key, value) + value).into();
@@ -39,6 +41,7 @@ impl Spellings {
         }
     }
 
+    /// The values of `key` in unrevoked grants that equal `value`, ignoring case and spaces.
     fn like<'a>(&'a self, key: &ScopeKey, value: &str) -> impl Iterator<Item = &'a str> {
         let prefix = Self::prefix(key, value);
         let entries = self.0.after(prefix.as_str().into());
@@ -96,6 +99,7 @@ fn list_warnings(proposed: &[&Scope], required: &[&Scope]) -> Vec<String> {
         if !value.contains([',', ';']) || required.contains(&(key, value)) {
             continue;
         }
+
         let (mut missed, mut pairs) = (None, Vec::new());
         let parts = value.split([',', ';']).map(str::trim);
         for part in parts.filter(|part| !part.is_empty()) {
@@ -106,6 +110,7 @@ fn list_warnings(proposed: &[&Scope], required: &[&Scope]) -> Vec<String> {
             missed = missed.or(listed);
             pairs.push(format!("{key}={}", listed.unwrap_or(part)));
         }
+
         let consequence = match missed {
             Some(missed) => format!(", so the requirements for {missed:?} do not apply to it"),
             // A distinguished name, such as `cn=a,ou=b`, is not a list.

@@ -146,6 +146,7 @@ impl State {
             }
             Action::UpdatePolicy { policy } => self.new_policy(policy),
         };
+
         changes.retain(|row| row.today != row.after);
         Preview {
             sentence,
@@ -166,6 +167,7 @@ impl State {
         for limit in limits(&terms.scope) {
             let _ = write!(sentence, ", {limit}");
         }
+
         if let Some(start) = terms.not_before {
             let _ = write!(sentence, ", from {start}");
         }
@@ -186,6 +188,7 @@ impl State {
             );
         }
         sentence.push('.');
+
         for grant in &terms.replaces {
             let whose = self
                 .grants
@@ -226,6 +229,7 @@ impl State {
                 vec![],
             );
         };
+
         let total = self.members.total_weight();
         let mut sentence = format!("Update the details of {name}.");
         let mut changes = Vec::new();
@@ -239,6 +243,7 @@ impl State {
             changes.push(row("its weight", member.weight, weight));
             changes.push(row("total weight", total, after));
         }
+
         if let Some(new) = &change.name {
             changes.push(row("its name", &member.name, new));
         }
@@ -268,11 +273,13 @@ impl State {
             all.find(|it| it.name == *name)
                 .map_or_else(|| NOTHING.to_owned(), ToString::to_string)
         };
+
         let all = &names(&self.policy) | &names(policy);
         let rows = all
             .iter()
             .map(|name| row(name.as_str(), find(&self.policy, name), find(policy, name)));
         let changes: Vec<PreviewedChange> = rows.filter(|it| it.today != it.after).collect();
+
         let sentence = match changes.len() {
             0 => "The policy stays as it is.".to_owned(),
             1 => "One requirement for grants changes.".to_owned(),
@@ -357,6 +364,7 @@ impl fmt::Display for Rule {
         for (role, count) in &self.roles {
             approval.push(format!("{count} with the role {role}"));
         }
+
         let mut needs = Vec::new();
         if !approval.is_empty() {
             needs.push(format!("approval by {}", approval.join(", by ")));

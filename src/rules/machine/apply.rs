@@ -1,4 +1,7 @@
-//! Applies events to the state. The rules have already validated them.
+//! Applies events to the state. The events come from `decide` or `due`, so nothing is validated here and nothing fails.
+//!
+//! Applying an event also updates the indexes from which `due` reads the next event, so that `due` never has to go
+//! through all open votes.
 
 use std::sync::Arc;
 
@@ -24,8 +27,9 @@ impl State {
         if event.is_cause() {
             self.proposals.all_judged();
         }
+
         match event {
-            // The state begins with it.
+            // The founding is applied by `State::founded`, and a state record changes nothing.
             Event::LedgerCreated(_) | Event::StateRecorded(_) => {}
             Event::ProposalCreated(signed) => self.open(signed),
             Event::VoteCast(signed) => self.cast(signed),
@@ -52,6 +56,7 @@ impl State {
                 self.former_hosts.insert(self.term, self.host.node);
                 self.host = change.host.clone();
                 self.term = change.term;
+                // Nobody could vote without a host, so votes whose deadline has passed get another day (CON-28).
                 self.proposals.extend(at, at.saturating_add(Seconds::DAY));
             }
             Event::ConsensusReached(consensus) => {
@@ -73,6 +78,7 @@ impl State {
                 let failure = Some(reason.clone());
                 self.end(*proposal_id, ProposalStatus::Failed, None, failure);
             }
+            // Every other event is the effect of the proposal that has just passed.
             effect => {
                 if self.carry_out(effect) {
                     let open: Vec<_> = self.proposals.open().map(|proposal| proposal.id).collect();
@@ -84,6 +90,7 @@ impl State {
         }
     }
 
+    /// Ends a vote, and keeps its preview, which can't be recomputed once the state has moved on.
     fn end(
         &mut self,
         proposal: ProposalId,
@@ -103,7 +110,8 @@ impl State {
         self.proposals.end(proposal, status, end);
     }
 
-    /// Works out whether a proposal can pass early, once for each change and not for each check.
+    /// Works out whether a proposal can pass early. The result is stored, so that `due` need not count every open vote
+    /// each time that it is called.
     fn recount(&mut self, id: ProposalId) {
         let is_passing = self.proposals.get(id).is_some_and(|proposal| {
             proposal.status == ProposalStatus::Open && self.is_decided_early(proposal)
@@ -111,7 +119,8 @@ impl State {
         self.proposals.set_passing(id, is_passing);
     }
 
-    /// Returns whether members or the policy changed, which every open vote depends on.
+    /// Applies the effect of a passed proposal. Returns whether the open votes must be recounted, as they must after a
+    /// change to the members or the policy, and after a minority freeze.
     pub(in crate::rules) fn carry_out(&mut self, effect: &Event) -> bool {
         let now = self.now;
         match effect {
@@ -153,9 +162,11 @@ impl State {
         }
     }
 
+    /// Opens a vote. Its electorate is the current members, with their current weights and roles (CON-6).
     fn open(&mut self, signed: &Signed<Proposal>) {
         let content = signed.content().clone();
         self.spend(content.proposer, expense(&content.action));
+
         let hash = hash_of(&signed.statement);
         let (rules, deadline) = self.terms_of_vote(&content, self.now);
         let electorate = self.members.iter().map(|(node, member)| {
@@ -167,6 +178,7 @@ impl State {
             };
             (node, elector)
         });
+
         let proposal = ProposalState {
             id: id_of(&hash),
             hash,
@@ -179,6 +191,7 @@ impl State {
             status: ProposalStatus::Open,
             ended: None,
         };
+
         self.proposals.add(proposal);
         self.recount(id_of(&hash));
     }
@@ -201,6 +214,7 @@ impl State {
         self.note_vote(signed, false);
     }
 
+    /// Stores a ballot, and schedules the proposal's decision if it can now pass early.
     fn note_vote(&mut self, signed: &Signed<Ballot>, is_contradicted: bool) {
         let voter = signed.content().voter;
         let member = self.members.get(voter);
@@ -241,8 +255,8 @@ impl State {
         }
     }
 
-    /// Whose approval carried a freeze by half of the weight or less can't do so again for a while (CON-23).
-    /// Returns whether that was so.
+    /// Called when a freeze is imposed. If half of the weight or less approved it, starts the period in which its
+    /// approvers can't support another minority freeze (CON-23). Returns whether it was a minority freeze.
     fn note_brake(&mut self) -> bool {
         let Some(proposal) = self.proposals.passed() else {
             return false;

@@ -1,4 +1,7 @@
-//! Validates commands. The first rule that refuses a command determines the error.
+//! Validates a command against the state, and returns the event that it causes. Nothing here changes the state.
+//!
+//! The first rule that refuses a command determines the error, so the order of the checks matters. Replay decides each
+//! recorded command again, so a host can't record what the rules would refuse.
 
 use std::collections::BTreeSet;
 
@@ -73,7 +76,7 @@ impl Command {
 }
 
 impl Command {
-    /// The timestamp in its signed statement, if it has one.
+    /// The timestamp in the command's signed statement, if it has one.
     #[must_use]
     pub const fn dated(&self) -> Option<Timestamp> {
         match self {
@@ -115,6 +118,7 @@ pub fn decide(
         let last = state.now;
         return Err(Refusal::Time { last, found: at });
     }
+
     match command {
         Command::Propose(signed) => rules.propose(signed),
         Command::Vote(signed) => rules.vote(signed),
@@ -127,6 +131,7 @@ pub fn decide(
     }
 }
 
+/// The inputs that the checks of every command share. `at` is the time of the new entry.
 struct Rules<'a> {
     state: &'a State,
     at: Timestamp,
@@ -134,7 +139,7 @@ struct Rules<'a> {
 }
 
 impl Rules<'_> {
-    /// Returns the signer of a statement for this group: a member, or one that left (SIGN-2).
+    /// Checks a statement's ledger, signature and date, and returns its signer, who may be a former member (SIGN-2).
     fn signer<T: StatementContent>(
         &self,
         signed: &Signed<T>,
@@ -155,7 +160,7 @@ impl Rules<'_> {
         Ok(member)
     }
 
-    /// No statement is dated later than its entry.
+    /// Refuses a statement that is dated later than its entry.
     fn check_date(&self, said_at: Timestamp) -> Result<(), Refusal> {
         if said_at > self.at {
             return Err(Refusal::FromTheFuture {
@@ -166,7 +171,7 @@ impl Rules<'_> {
         Ok(())
     }
 
-    /// As [`signer`](Self::signer), who must be a member.
+    /// Like [`signer`](Self::signer), but also refuses a former member.
     fn member<T: StatementContent>(
         &self,
         signed: &Signed<T>,
@@ -186,6 +191,7 @@ impl Rules<'_> {
         found.ok_or(Refusal::UnknownProposal)
     }
 
+    /// Refuses a statement that would exceed the member's daily budget (CON-16).
     fn afford(&self, node: NodeId, expense: Expense) -> Result<(), Refusal> {
         let member = self.state.members.get(node);
         if !member.is_some_and(|it| it.budget.covers(expense, self.at)) {
@@ -198,10 +204,13 @@ impl Rules<'_> {
         let proposal = signed.content();
         let node = proposal.proposer;
         self.member(signed, proposal.ledger, node, proposal.created_at)?;
+
         let hash = hash_of(&signed.statement);
         if self.state.proposals.get(id_of(&hash)).is_some() {
             return Ok(None);
         }
+
+        // Only the preconditions matter here. The effect is worked out again if the proposal passes.
         effect(self.state, id_of(&hash), &proposal.action, self.at)?;
         self.check_claim(&proposal.action)?;
         self.check_end(proposal)?;
@@ -225,7 +234,7 @@ impl Rules<'_> {
         Ok(())
     }
 
-    /// A grant has at most one end, which comes after the vote (CON-24).
+    /// Checks that a grant has at most one expiry, and that it comes after the vote's deadline (CON-24).
     fn check_end(&self, proposal: &Proposal) -> Result<(), Refusal> {
         let Some((_, terms)) = proposal.action.grants() else {
             return Ok(());
@@ -242,7 +251,7 @@ impl Rules<'_> {
         Ok(())
     }
 
-    /// Of a member's ballots the one that was signed last counts (CON-9).
+    /// Accepts a first or changed ballot. The ballot that a member signed last counts (CON-9).
     fn vote(&self, signed: &Signed<Ballot>) -> Result<Option<Event>, Refusal> {
         let ballot = signed.content();
         let node = ballot.voter;
@@ -250,6 +259,8 @@ impl Rules<'_> {
         let proposal = self.proposal(&ballot.proposal)?;
         let elector = proposal.electorate.get(&node);
         let elector = elector.ok_or(Refusal::NotInElectorate { node })?;
+
+        // A duplicate is recognized first, so that a retry succeeds even after the vote has ended.
         let last = elector.last_vote().map(|vote| &vote.ballot);
         if last.is_some_and(|last| last.statement == signed.statement) {
             return Ok(None);
@@ -257,15 +268,18 @@ impl Rules<'_> {
         if !self.takes_ballots(proposal) {
             return Err(Refusal::VoteOver);
         }
+
         let latest = last.map(|last| last.content().cast_at);
         if let Some(latest) = latest.filter(|latest| *latest > ballot.cast_at) {
             return Err(Refusal::OlderBallot { latest });
         }
+        // Two different ballots with one timestamp are an equivocation, which is recorded instead of the vote (CON-11).
         if let Some(last) = last.filter(|it| it.content().cast_at == ballot.cast_at) {
             let found = ContradictingBallots::of((*last).clone(), signed.clone());
             let found = found.ok_or(Refusal::NoContradiction)?;
             return self.accuse(&Evidence::Ballots(found));
         }
+
         let is_first = last.is_none();
         let expense = if is_first {
             Expense::FirstBallot
@@ -276,7 +290,7 @@ impl Rules<'_> {
         Ok(Some(Event::VoteCast(signed.clone())))
     }
 
-    /// After an early decision ballots are taken until the deadline, for the record (CON-10).
+    /// After an early decision, ballots are still recorded until the deadline, but have no effect (CON-10).
     fn takes_ballots(&self, proposal: &ProposalState) -> bool {
         use ProposalStatus::{Failed, Open, Passed};
         matches!(proposal.status, Open | Passed | Failed) && self.at < proposal.deadline
@@ -290,6 +304,7 @@ impl Rules<'_> {
         if proposal.content.proposer != node {
             return Err(Refusal::NotProposer);
         }
+
         match proposal.status {
             ProposalStatus::Open => {}
             ProposalStatus::Withdrawn => return Ok(None),
@@ -299,12 +314,13 @@ impl Rules<'_> {
         if electorate.any(|(voter, elector)| *voter != node && elector.vote.is_some()) {
             return Err(Refusal::OthersVoted);
         }
+
         self.afford(node, Expense::Other)?;
         Ok(Some(Event::ProposalWithdrawn(signed.clone())))
     }
 
-    /// Evidence is what a member signed with keys of its own. What somebody signed with a key that the group has
-    /// replaced since says nothing about the member (CON-11).
+    /// Accepts evidence of equivocation. It must be signed with the member's own keys. Keys that the group has replaced
+    /// don't count, because they may have been stolen (CON-11).
     fn accuse(&self, found: &Evidence) -> Result<Option<Event>, Refusal> {
         if found.ledger() != self.state.ledger {
             return Err(Refusal::WrongLedger);
@@ -312,6 +328,7 @@ impl Rules<'_> {
         if !found.is_contradiction() {
             return Err(Refusal::NoContradiction);
         }
+
         let (node, place) = (found.node(), found.place());
         let member = self.state.members.get(node);
         let member = member.ok_or(Refusal::UnknownMember { node })?;
@@ -321,10 +338,11 @@ impl Rules<'_> {
                 let proposal = self.proposal(&ballot.proposal)?;
                 let elector = proposal.electorate.get(&node);
                 elector.ok_or(Refusal::NotInElectorate { node })?;
-                // Or else the member could not vote again until then.
+                // The evidence counts as the member's latest ballot. With a future date, it would block the member's
+                // other ballots until then.
                 self.check_date(ballot.cast_at)?;
             }
-            // Members sign what the host shows them; two histories convict the host alone.
+            // Members cosign the history that the host shows them, so a fork is evidence only against the host.
             Evidence::Heads(heads) => {
                 if self.state.host_of(heads.origin.term) != Some(node) {
                     return Err(Refusal::NotHost { node });
@@ -332,6 +350,7 @@ impl Rules<'_> {
             }
             Evidence::Consensus(_) => {}
         }
+
         let keys: Vec<&PublicKey> = match found {
             Evidence::Heads(_) => member.keys().collect(),
             Evidence::Ballots(_) | Evidence::Consensus(_) => member.voting_keys().iter().collect(),
@@ -339,6 +358,7 @@ impl Rules<'_> {
         if !found.is_signed_by(&keys, self.verifier) {
             return Err(Refusal::Signature { node });
         }
+
         let mut known = self.state.evidence.iter();
         if known.any(|it| it.node == node && it.place == place) {
             return Ok(None);
@@ -374,6 +394,7 @@ impl Rules<'_> {
             return Err(Refusal::Signature { node });
         }
         self.check_date(anchor.anchored_at)?;
+
         let logs = self.state.records.get(&node);
         let last = logs.and_then(|logs| logs.get(&anchor.log));
         if last == Some(anchor) {
@@ -382,14 +403,17 @@ impl Rules<'_> {
         if last.is_some_and(|last| last.size >= anchor.size) {
             return Err(Refusal::RecordsShorter);
         }
+
         self.afford(node, Expense::Other)?;
         Ok(Some(Event::RecordsAnchored(signed.clone())))
     }
 }
 
 impl Rules<'_> {
-    /// Members with more than half of the weight say who writes the ledger, and behind which entry (CON-28). Whether that is
-    /// the last one, [`HostElection::continues`] says.
+    /// Accepts a failover that members with more than half of the weight have signed (CON-28).
+    ///
+    /// The election also names the history that the new host continues. The state has no Merkle root, so the caller
+    /// must check that with [`HostElection::continues`].
     fn change_host(&self, election: &HostElection) -> Result<Option<Event>, Refusal> {
         let change = election.statement.content();
         if change.ledger != self.state.ledger {
@@ -401,6 +425,7 @@ impl Rules<'_> {
             let term = self.state.term;
             return Err(Refusal::EarlierTerm { term });
         }
+
         let (message, mut weight) = (election.statement.message(), 0);
         for (node, signature) in &election.signatures {
             let (node, member) = (*node, present(members, *node)?);
@@ -413,6 +438,7 @@ impl Rules<'_> {
         if !is_majority(weight, members.total_weight()) {
             return Err(Refusal::TooFewForHost);
         }
+
         Ok(Some(Event::HostChanged(Box::new(election.clone()))))
     }
 }
@@ -426,6 +452,7 @@ impl HostElection {
     }
 }
 
+/// Returns how a proposal for `action` counts against its proposer's daily budget.
 pub(in crate::rules) const fn expense(action: &Action) -> Expense {
     match action.matter() {
         Matter::Brake => Expense::Freeze,
@@ -446,12 +473,14 @@ impl Genesis {
         let founding = self.statement.content();
         let founders = &founding.founders;
         founding.policy.validate()?;
+
         let has_host = founders.iter().any(|it| it.node() == founding.host.node);
         let is_whole = (1..=Self::MAX_FOUNDERS).contains(&founders.len())
             && founders.len() == self.signatures.len();
         if !has_host || !is_whole || !are_distinct(founders) {
             return Err(Refusal::Founders);
         }
+
         let message = self.statement.message();
         for (founder, signature) in founders.iter().zip(&self.signatures) {
             if !verifier.verify(&founder.voting_key, &message, signature) {
@@ -464,7 +493,7 @@ impl Genesis {
     }
 }
 
-/// No name and no key is there twice, and the weights can be counted exactly.
+/// Returns whether all names and keys are distinct, and the total weight is at most 2^53 − 1.
 fn are_distinct(founders: &[Founder]) -> bool {
     let names: BTreeSet<_> = founders.iter().map(|it| &it.name).collect();
     let keys = founders.iter();

@@ -24,10 +24,12 @@ pub fn due(state: &State, until: Timestamp) -> Option<DatedEvent> {
         let event = Event::ProposalSuperseded { proposal_id };
         return Some(DatedEvent { at, event });
     }
+
     let mut unjudged = proposals.unjudged();
     if let Some(proposal) = unjudged.find(|it| state.is_decided_early(it)) {
         return Some(decision(state, proposal, Vec::new(), at));
     }
+
     let proposal = proposals.first_due().filter(|it| it.deadline <= until)?;
     let shortfalls = state.shortfalls(proposal, OtherVotes::AsCast);
     Some(decision(state, proposal, shortfalls, proposal.deadline))
@@ -50,7 +52,7 @@ fn decision(
     DatedEvent { at, event }
 }
 
-/// A decision that can't be carried out any more has failed; nothing else comes of it.
+/// Returns the effect of a passed proposal, or `ProposalFailed` if its preconditions no longer hold.
 fn carry_out(state: &State, proposal: &ProposalState, at: Timestamp) -> Event {
     let proposal_id = proposal.id;
     let done = effect(state, proposal_id, &proposal.content.action, at);

@@ -15,13 +15,13 @@ use crate::values::time::{Seconds, Timestamp};
 /// The longest freeze (CON-22).
 const MAX_FREEZE: Seconds = Seconds::days(3);
 
-/// The most members of a group.
+/// The maximum number of current members.
 const MAX_MEMBERS: usize = 10_000;
 
 /// Returns the event by which `action` is carried out at `at`.
 ///
 /// # Errors
-/// The [`Refusal`] that says what stands in its way.
+/// The [`Refusal`] for the first precondition that does not hold.
 pub(in crate::rules) fn effect(
     state: &State,
     proposal_id: ProposalId,
@@ -33,6 +33,7 @@ pub(in crate::rules) fn effect(
     } = state;
     let (model, agent) = (GrantKind::Model, GrantKind::Agent);
     let delegation = GrantKind::Delegation;
+
     match action {
         Action::AuthorizeModel(terms) => grant(grants, proposal_id, (model, terms, None), at),
         Action::AuthorizeAgent(terms) => grant(grants, proposal_id, (agent, terms, None), at),
@@ -115,6 +116,7 @@ fn grant(
     if !terms.replaces.iter().all(|it| grants.get(*it).is_some()) {
         return Err(Refusal::UnknownGrant);
     }
+
     let lasting = terms.duration_seconds.map(|it| at.saturating_add(it));
     let replaced = terms.replaces.iter().copied();
     Ok(Event::AuthorizationGranted {
@@ -127,7 +129,8 @@ fn grant(
     })
 }
 
-/// A delegation passes on a part of an agent's grant that stands (CON-21).
+/// Checks that `parent` can be delegated from: it is an agent's grant or a delegation, has neither expired nor been
+/// revoked, covers the new scope, and is not nested too deeply (CON-21).
 fn check_parent(
     grants: &Grants,
     parent: GrantId,
@@ -155,6 +158,7 @@ fn revoke(
     terms: &RevocationTerms,
 ) -> Result<Event, Refusal> {
     let subject = terms.subject.clone();
+    // A revocation is valid even if no grant is left for it to end.
     let grant_ids = match terms.grant_id {
         None => grants.standing(kind, &subject).collect(),
         Some(grant) => {
@@ -165,6 +169,7 @@ fn revoke(
             standing.into_iter().collect()
         }
     };
+
     Ok(Event::AuthorizationRevoked {
         grant_ids,
         kind,
@@ -186,7 +191,7 @@ fn check_removal(members: &Members, node: NodeId) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// No key is registered twice, for whatever purpose (CON-18).
+/// Refuses a key that was ever registered, whether as a voting key or a machine key (CON-18).
 pub(in crate::rules) fn check_keys(members: &Members, keys: &MemberKeys) -> Result<(), Refusal> {
     let machine_key = keys.machine_key.as_ref();
     let is_used = members.knows_key(&keys.voting_key)

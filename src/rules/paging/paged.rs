@@ -1,8 +1,8 @@
 //! Parts of the state that may still be in a snapshot.
 //!
 //! A snapshot holds the same structures as memory does, cut into pages: one for each node of a map, each proposal and
-//! each grant. A page names its children by their SHA-256, so the first page determines all others. A [`Paged`] value is
-//! read when it is first used and is then what it was when it was written, so no caller can tell the difference.
+//! each grant. A page names its children by their SHA-256, so the root page determines all others. A [`Paged`] value is
+//! read on first use and equals the value that was written, so callers can't tell whether it came from a file.
 
 use std::fmt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -13,14 +13,14 @@ use serde::{Deserialize, Serialize};
 use super::stored::Stored;
 use crate::values::digest::Digest;
 
-/// Where a page is in its file. This is only a hint: a page counts if it has the right hash.
+/// Where a page is in its file. This is only a hint: a page is accepted only if it has the right hash.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
 pub(crate) struct Location {
     pub(crate) offset: u64,
     pub(crate) length: u64,
 }
 
-/// The name and location of a page.
+/// The hash and location of a page.
 #[derive(Debug, Clone, Copy, Serialize, Deserialize)]
 pub(crate) struct PageRef {
     /// The SHA-256 of its content.
@@ -32,28 +32,30 @@ pub(crate) struct PageRef {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Page {
     pub(crate) content: Vec<u8>,
-    /// One for each hash of a child in `content`. They are not hashed, so equal states have equal hashes in any file.
+    /// The location of each child whose hash is in `content`. Locations are not hashed, so equal states have equal
+    /// hashes in any file.
     pub(crate) children: Vec<Location>,
 }
 
 /// Provides the pages of one snapshot.
 pub(crate) trait PageSource: Send + Sync + UnwindSafe + RefUnwindSafe {
-    /// Returns the page with this hash, from wherever it can still be had.
+    /// Returns the page with this hash, or `None` if it can be neither read nor recovered.
     fn page(&self, wanted: &PageRef) -> Option<Page>;
 
     /// Abandons the computation that needs a lost page, because any value in its place could give a wrong answer.
     fn abandon(&self) -> !;
 }
 
-/// Takes the pages of a snapshot, children first.
+/// Receives the pages of a snapshot that is being written, children before their parents.
 pub(crate) trait PageSink {
     fn put(&mut self, hash: Digest, page: Page) -> Location;
 
-    /// Returns whether it already has the pages that the value was read from.
+    /// Returns whether the sink already has the pages of the snapshot that the state was read from, so that unchanged
+    /// pages need not be written again.
     fn has_earlier_pages(&self) -> bool;
 }
 
-/// Encodes a value into `sink`, and returns its first page.
+/// Encodes a value into `sink`, and returns its root page.
 pub(crate) fn write_page<T: Stored>(value: &T, sink: &mut dyn PageSink) -> PageRef {
     let mut writer = PageWriter {
         page: Page::default(),
@@ -107,6 +109,7 @@ pub(in crate::rules) enum Paged<T> {
     InSnapshot(Arc<OnDemand<T>>),
 }
 
+/// A page that is read and decoded on first use.
 pub(in crate::rules) struct OnDemand<T> {
     page: PageRef,
     source: Arc<dyn PageSource>,
@@ -140,7 +143,7 @@ impl<T> Paged<T> {
         }
     }
 
-    /// A value that may have changed no longer stands for its page.
+    /// Returns the value for writing. It is detached from its page first, so that the next snapshot writes it anew.
     pub(in crate::rules) fn make_mut(&mut self) -> &mut T
     where
         T: Clone,

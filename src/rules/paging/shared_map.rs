@@ -12,7 +12,7 @@ use serde::{Serialize, Serializer};
 use super::paged::{PageReader, PageWriter, Paged};
 use super::stored::Stored;
 
-/// The most entries or children in a node.
+/// The maximum number of entries or children in a node.
 const WIDTH: usize = 32;
 
 /// A copy-on-write B+ tree. Removal drops empty nodes but never merges, so its depth follows the
@@ -313,7 +313,7 @@ impl<K: Ord + Copy, V: Clone> SharedLog<K, V> {
         Some(self.values.get_mut(&position)?.1.make_mut())
     }
 
-    /// Returns the value's position. A known key keeps the one it has.
+    /// Inserts or replaces a value, and returns its position. An existing key keeps its position.
     pub(in crate::rules) fn insert(&mut self, key: K, value: V) -> usize {
         let position = self.position(key).unwrap_or(self.values.len());
         self.positions.insert(key, position);
@@ -321,7 +321,7 @@ impl<K: Ord + Copy, V: Clone> SharedLog<K, V> {
         position
     }
 
-    /// The keys from `first` on, in their own order.
+    /// The keys that are greater than or equal to `first`, in key order rather than insertion order.
     pub(in crate::rules) fn keys_from(&self, first: K) -> impl Iterator<Item = K> {
         let later = self.positions.after(first).map(|(key, _)| *key);
         let own = self.positions.contains(&first).then_some(first);

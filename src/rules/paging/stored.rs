@@ -1,7 +1,8 @@
 //! How the state is encoded in a snapshot.
 //!
-//! Its `Serialize` is for the state hash, and leaves out indexes and signed content. This leaves out nothing: a struct
-//! whose fields are not all listed does not compile. Only the version that wrote a snapshot reads it.
+//! The state's `Serialize` is for the state hash, and leaves out indexes and signed content. [`Stored`] leaves out
+//! nothing: a struct whose fields are not all listed does not compile. A snapshot is read only by the version that
+//! wrote it, so this encoding can change.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hash;
@@ -53,7 +54,7 @@ macro_rules! stored_fields {
 }
 pub(in crate::rules) use stored_fields;
 
-/// Stores values whose JSON is complete, such as those in ledger entries.
+/// Stores values as JSON. Use it only for types whose JSON leaves nothing out, such as those in ledger entries.
 macro_rules! stored_as_json {
     ($($type:ty),*) => {$(
         impl $crate::rules::paging::stored::Stored for $type {

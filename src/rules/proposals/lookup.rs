@@ -14,7 +14,8 @@ use crate::values::digest::Digest;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::time::Timestamp;
 
-/// The start of the hash of something that proposals have in common.
+/// The first eight bytes of the hash of a property, such as a proposal's subject. Tags can collide, so a lookup must
+/// filter what it finds.
 pub(super) type Tag = u64;
 
 fn tag(field: &str, value: &str) -> Tag {
@@ -45,6 +46,7 @@ fn first_id(prefix: &str) -> Option<ProposalId> {
 
 #[doc(hidden)]
 impl Proposals {
+    /// The proposals with this tag, oldest first.
     fn tagged(&self, tag: Tag) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let entries = self.tags.after((tag, 0));
         let first = self.tags.contains(&(tag, 0)).then_some(0);
@@ -63,6 +65,7 @@ impl Proposals {
             tag("subject", &subject),
             action_tag(action),
         ];
+
         for name in proposal.parameters.keys() {
             tags.push(tag("parameter", name));
         }
@@ -88,12 +91,13 @@ impl Proposals {
         tagged.filter(move |vote| subject_of(&vote.content.action) == subject)
     }
 
-    /// Those whose [subject](Action::subject) is this text, oldest first.
+    /// The proposals whose [subject](Action::subject) is this text, oldest first.
     pub fn about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         self.tagged_about("subject", subject)
     }
 
-    /// Starting from the newest lets a caller stop before it has read a subject's whole history.
+    /// Like [`tagged_about`](Self::tagged_about), but newest first, so that a caller can stop before it has read a
+    /// subject's whole history.
     fn newest_about(
         &self,
         field: &str,
@@ -108,7 +112,7 @@ impl Proposals {
         votes.filter(move |vote| subject_of(&vote.content.action) == subject)
     }
 
-    /// The revocations of a subject, whatever became of them, newest first.
+    /// The proposals to revoke a subject's grants, in any status, newest first.
     pub(crate) fn revocations_of(
         &self,
         subject: &str,
@@ -117,7 +121,8 @@ impl Proposals {
             .filter(|vote| vote.content.action.revokes().is_some())
     }
 
-    /// The newest `count` about a subject, and as many of its newest revocations and rejections. One may come twice.
+    /// The newest `count` proposals about a subject, followed by its newest `count` revocations and rejections. A
+    /// proposal may appear more than once.
     pub(crate) fn notable_about(
         &self,
         subject: &str,
@@ -128,7 +133,7 @@ impl Proposals {
         lists.into_iter().flatten()
     }
 
-    /// The open ones about a subject, oldest first.
+    /// The open proposals about a subject, oldest first.
     pub(crate) fn open_about(
         &self,
         subject: &str,
@@ -143,7 +148,7 @@ impl Proposals {
         votes.filter(move |vote| subject_of(&vote.content.action) == subject)
     }
 
-    /// Those about a subject that have parameters besides a list of model files, oldest first.
+    /// The proposals about a subject that have parameters besides a list of model files, oldest first.
     pub fn described_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let tagged = self.tagged_about("described", subject);
         tagged.filter(|vote| {
@@ -154,7 +159,7 @@ impl Proposals {
         })
     }
 
-    /// Those about a subject that list model files, newest first.
+    /// The proposals about a subject that list model files, newest first.
     pub(crate) fn with_model_files(
         &self,
         subject: &str,
@@ -163,7 +168,7 @@ impl Proposals {
             .filter(|vote| vote.content.parameters.contains_key(MODEL_FILES))
     }
 
-    /// Those about a subject that were rejected, oldest first.
+    /// The rejected proposals about a subject, oldest first.
     pub fn rejected_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let tagged = self.tagged_about("rejected", subject);
         tagged.filter(|vote| vote.status == ProposalStatus::Rejected)
@@ -193,7 +198,7 @@ impl Proposals {
             .collect()
     }
 
-    /// Those that have this freeze target as their subject, oldest first.
+    /// The proposals that have this freeze target as their subject, oldest first.
     pub fn about_target(
         &self,
         target: &FreezeTarget,
@@ -201,13 +206,13 @@ impl Proposals {
         self.about(&target.to_string())
     }
 
-    /// Those with exactly this action, oldest first.
+    /// The proposals with exactly this action, oldest first.
     pub fn identical<'a>(&'a self, action: &'a Action) -> impl Iterator<Item = &'a ProposalState> {
         let alike = self.tagged(action_tag(action));
         alike.filter(move |vote| vote.content.action == *action)
     }
 
-    /// Those of any of these kinds, oldest first.
+    /// The proposals of any of these kinds, oldest first.
     #[must_use]
     pub fn of_kinds(&self, kinds: &[ProposalKind]) -> Vec<&ProposalState> {
         let mut found = Vec::new();
@@ -219,13 +224,13 @@ impl Proposals {
         found
     }
 
-    /// Those that have a parameter of this name, oldest first.
+    /// The proposals that have a parameter of this name, oldest first.
     pub fn with_parameter<'a>(&'a self, name: &'a str) -> impl Iterator<Item = &'a ProposalState> {
         let tagged = self.tagged(tag("parameter", name));
         tagged.filter(move |vote| vote.content.parameters.contains_key(name))
     }
 
-    /// Those whose id starts with `prefix`, in the order of their ids.
+    /// The proposals whose id starts with `prefix`, in the order of their ids.
     pub fn with_id_prefix(&self, prefix: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let prefix = prefix.to_owned();
         let ids = first_id(&prefix).into_iter();
@@ -234,16 +239,17 @@ impl Proposals {
         matching.filter_map(|id| self.get(id))
     }
 
-    /// Those that were opened after `at`, newest first. That includes all that are dated after it.
+    /// The proposals that were opened after `at`, newest first. That includes all whose statements are dated after it.
     pub fn opened_after(&self, at: Timestamp) -> impl Iterator<Item = &ProposalState> {
-        // Pending stops are laid over a state for signing with their own dates, so open votes may be out of order.
+        // The state that is used for signing also has the pending stops, opened at their own dates. So open votes may
+        // be out of order, and only an ended vote can stop the search.
         self.iter()
             .rev()
             .take_while(move |vote| vote.opened_at > at || vote.ended.is_none())
             .filter(move |vote| vote.opened_at > at)
     }
 
-    /// Those that have ended, with their ends, the last to end first.
+    /// The proposals that have ended, and how, most recently ended first.
     pub fn last_ended(&self) -> impl Iterator<Item = (&ProposalState, &VoteEnd)> {
         self.ended.iter().rev().filter_map(|(_, place)| {
             let vote = self.at(*place)?;
