@@ -53,6 +53,7 @@ impl BatchAssembler {
         let line = verifier.read(raw)?;
         also(&line)?;
         self.verifier = verifier;
+
         let batch = self
             .open
             .get_or_insert_with(|| EncodedBatch::begun(previous, line.timestamp));
@@ -65,7 +66,7 @@ impl BatchAssembler {
 }
 
 impl EncodedBatch {
-    /// Adds a line of which it is known that it comes next.
+    /// Appends a line that has already been verified as the next one.
     fn add(&mut self, line: &Line<'_>) {
         let start = self.bytes.len();
         self.bytes.extend_from_slice(line.raw());

@@ -173,11 +173,13 @@ impl Checkpoint {
                 .fold(0, u64::saturating_add),
             unknown: 0,
         };
+
         let names = members.iter().map(|member| {
             let name = (member.node.to_string(), key_id(member.node, &member.key));
             (name, member)
         });
         let names: BTreeMap<(String, [u8; 4]), &HeadSigner> = names.collect();
+
         for line in self.note.signatures() {
             let Some(member) = names.get(&(line.name.clone(), line.key_id)) else {
                 endorsement.unknown += 1;
@@ -223,14 +225,14 @@ fn parse_text(text: &str) -> Result<TreeHead, CheckpointError> {
 const SIZE: &str = "a number of entries from 1 to 9007199254740991";
 const ROOT: &str = "a root of 32 bytes in base64";
 
-/// A number in its one decimal form: digits alone, without leading zeros.
+/// Parses a number in canonical decimal form: only digits, without leading zeros.
 pub(crate) fn parse_size(text: &str) -> Option<u64> {
     let digits = text.bytes().all(|byte| byte.is_ascii_digit());
     let canonical = digits && (text == "0" || !text.starts_with('0'));
     canonical.then(|| text.parse().ok()).flatten()
 }
 
-/// A hash in base64.
+/// Parses a hash from base64.
 pub(crate) fn parse_root(text: &str) -> Option<Digest> {
     let bytes = BASE64.decode(text).ok()?;
     Some(Digest::from_bytes(bytes.try_into().ok()?))

@@ -78,7 +78,7 @@ pub struct LineReader<R> {
     buffer: Vec<u8>,
     /// The start of the next line in the buffer.
     start: usize,
-    /// Up to where that line is known not to end.
+    /// How far the buffer has been searched for the end of that line.
     scanned: usize,
     /// The start of the next line in the stream.
     offset: u64,
@@ -141,6 +141,7 @@ impl<R: Read> LineReader<R> {
                 break (self.buffer.len(), LineEnding::EndOfStream);
             }
         };
+
         if end - self.start > MAX_LINE_BYTES {
             return Err(self.too_long());
         }
@@ -190,7 +191,7 @@ impl<R: Read> LineReader<R> {
         Some((self.scanned, ending))
     }
 
-    /// Reads one more chunk behind what is left of the buffer.
+    /// Drops the lines that were already returned, and appends one more chunk to the buffer.
     fn fill(&mut self) -> io::Result<u64> {
         self.buffer.drain(..self.start);
         self.scanned -= self.start;

@@ -20,7 +20,7 @@ pub const MAX_TEXT_BYTES: usize = 64 << 10;
 /// The most signature lines of a note.
 pub const MAX_SIGNATURES: usize = 10_000;
 
-/// The longest name of a key, in bytes: as long as the signed message can hold.
+/// The maximum length of a key's name, in bytes. The signed message stores that length in one byte.
 pub const MAX_NAME_BYTES: usize = 255;
 
 /// The longest signature, in bytes; an ML-DSA-87 signature with its time has 4635.
@@ -61,7 +61,7 @@ pub enum NoteError {
         /// The offset of the first invalid byte.
         offset: usize,
     },
-    /// A carriage return, a tab, a NUL.
+    /// It has a control character other than a line feed, such as a carriage return, a tab or a NUL.
     #[error("unexpected control character at byte {offset}; only line feeds are allowed")]
     ControlCharacter {
         /// Its byte offset.
@@ -115,11 +115,13 @@ impl SignedNote {
             offset: error.valid_up_to(),
         })?;
         check_characters(note)?;
+
         let (head, lines) = note.rsplit_once("\n\n").ok_or(NoteError::Form)?;
         let mut read = Self::new([head, "\n"].concat())?;
         if !lines.is_empty() && !lines.ends_with('\n') {
             return Err(NoteError::Form);
         }
+
         for (index, line) in lines.lines().enumerate() {
             let signature = NoteSignature::parse(line).map_err(|expected| {
                 let line = index + 1;
@@ -229,7 +231,7 @@ impl NoteSignature {
         Ok(())
     }
 
-    /// Returns what names the key: nothing else may stand for it.
+    /// Returns the name and key id, which together identify the key.
     fn key(&self) -> (&str, [u8; 4]) {
         (&self.name, self.key_id)
     }
@@ -247,7 +249,7 @@ impl fmt::Display for NoteSignature {
 fn check_text(text: &str) -> Result<(), NoteError> {
     check_length(text.len(), MAX_TEXT_BYTES)?;
     check_characters(text)?;
-    // A blank last line could not be told from the one above the signatures.
+    // A blank last line would look like the separator before the signatures.
     if !text.ends_with('\n') || text.ends_with("\n\n") || text == "\n" {
         return Err(NoteError::Form);
     }

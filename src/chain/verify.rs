@@ -108,7 +108,8 @@ impl ChainVerifier {
         }
     }
 
-    /// Takes a line whose own hash matches, if its number, its link, its batch and its time are right (LINE-6, LINE-5).
+    /// Accepts a line if its number, previous hash, batch position and time are right. The caller must have checked the
+    /// line's own hash (LINE-6, LINE-5).
     pub(crate) fn link(&mut self, line: &Line<'_>) -> Result<(), ChainError> {
         let seq = self.next_seq();
         self.check_place(seq, line)?;
@@ -141,7 +142,7 @@ impl ChainVerifier {
         Ok(())
     }
 
-    /// Requires the place behind that of the last line, or the start of a batch (LINE-4).
+    /// Checks that a line continues the open batch or, if there is none, starts a new one (LINE-4).
     fn check_batch(&self, seq: u64, found: BatchPosition) -> Result<(), ChainError> {
         let (expected, fits) = match self.open {
             Some(open) => {
@@ -153,6 +154,7 @@ impl ChainVerifier {
             }
             None => (None, found.index == 1),
         };
+
         if fits {
             return Ok(());
         }

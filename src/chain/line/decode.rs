@@ -51,7 +51,7 @@ impl<'a> Line<'a> {
         Ok(line)
     }
 
-    /// Decodes everything around the data, for a caller that checks the data while it reads them.
+    /// Decodes a line without checking its `data`, for a caller that ignores the data or checks it while parsing.
     #[inline]
     pub(crate) fn decode_envelope(raw: &'a [u8]) -> Result<Self, LineError> {
         if raw.len() > MAX_LINE_BYTES {
@@ -60,6 +60,7 @@ impl<'a> Line<'a> {
         let text = std::str::from_utf8(raw).map_err(|error| LineError::Utf8 {
             offset: error.valid_up_to(),
         })?;
+
         let mut cursor = Cursor { text, at: 0 };
         let position = cursor.position()?;
         let timestamp = cursor.timestamp()?;
@@ -69,6 +70,7 @@ impl<'a> Line<'a> {
         let data_end = cursor.jump_to_hashes()?;
         let prev_hash = cursor.hash(",\"prev_hash\":\"", "\"")?;
         let entry_hash = cursor.hash(ENTRY_HASH_KEY, "\"}")?;
+
         let data = text.get(data_start..data_end).unwrap_or_default();
         Ok(Self {
             seq: position.seq,
@@ -103,7 +105,7 @@ impl<'a> Line<'a> {
         self.raw
     }
 
-    /// Returns what the line's hash covers.
+    /// Returns the bytes that the line's hash covers.
     pub(crate) fn covered(&self) -> &'a [u8] {
         // A decoded line is longer than its last 81 bytes.
         covered(self.raw).unwrap_or_default()
@@ -180,7 +182,7 @@ impl LineError {
     }
 }
 
-/// The number and the batch of the line that some bytes start.
+/// The sequence number and batch position that a line starts with. Both can be read from an incomplete line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct LinePosition {
     /// The line's number.
@@ -193,10 +195,10 @@ impl LinePosition {
     /// Reads a position from the start of bytes that need not be a whole line.
     ///
     /// # Errors
-    /// [`LineError::Malformed`] with an offset equal to the length where the bytes merely end too
-    /// early; any other offset where no line can start like this.
+    /// [`LineError::Malformed`]. If its offset equals the length of `bytes`, they are a valid start that ends too
+    /// early. Any other offset means that no line can start like this.
     pub(crate) fn parse(bytes: &[u8]) -> Result<Self, LineError> {
-        // All of a position is ASCII and far shorter than this.
+        // The position is all ASCII, and far shorter than this.
         const LONGEST: usize = 128;
         let head = bytes.get(..LONGEST).unwrap_or(bytes);
         let length = head.iter().take_while(|byte| byte.is_ascii()).count();
@@ -212,7 +214,7 @@ impl LinePosition {
     }
 }
 
-/// Requires a canonical JSON object for data (LINE-2).
+/// Checks that the line's `data` is a canonical JSON object (LINE-2).
 fn check_data(line: &Line<'_>) -> Result<(), LineError> {
     let hashes = PREV_HASH_BYTES + ENTRY_HASH_BYTES;
     let start = line.raw.len().saturating_sub(hashes + line.data.len());
@@ -248,7 +250,7 @@ impl<'a> Cursor<'a> {
 
     /// Steps over `literal`; an error names the first byte that differs.
     ///
-    /// Always in line, so that each literal is compared at its own length.
+    /// Always inlined, so that each comparison is compiled for a constant length.
     #[inline(always)]
     fn literal(&mut self, literal: &'static str) -> Result<(), LineError> {
         if self.rest().starts_with(literal.as_bytes()) {
@@ -283,7 +285,8 @@ impl<'a> Cursor<'a> {
         Ok(number)
     }
 
-    /// The version first: what follows it may look different in another one (LINE-2).
+    /// Reads the version, the sequence number and the batch position. The version is checked first, because the rest
+    /// may differ in another version (LINE-2).
     #[inline(always)]
     fn position(&mut self) -> Result<LinePosition, LineError> {
         self.literal("{\"v\":")?;
@@ -291,12 +294,14 @@ impl<'a> Cursor<'a> {
         if found != VERSION {
             return Err(LineError::Version { found });
         }
+
         self.literal(",\"seq\":")?;
         let start = self.at;
         let seq = self.integer("a sequence number from 1 to 2^53 - 1")?;
         if seq == 0 {
             return malformed(start, "a sequence number from 1 to 2^53 - 1");
         }
+
         self.literal(",\"batch\":[")?;
         let start = self.at;
         let index = self.integer("an index within the batch")?;
@@ -306,6 +311,7 @@ impl<'a> Cursor<'a> {
         if index == 0 || index > count || index > seq {
             return malformed(start, "an index from 1 to the number of lines in the batch");
         }
+
         let batch = BatchPosition { index, count };
         Ok(LinePosition { seq, batch })
     }

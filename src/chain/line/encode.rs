@@ -194,11 +194,12 @@ pub fn encode_batch(head: &Head, entries: &[NewEntry]) -> Result<EncodedBatch, E
 /// The time, the operation and the data of a line.
 type LineContent<'a> = (Timestamp, &'a str, &'a [u8]);
 
-/// As [`encode_batch`], for a caller whose operations and data are well formed by the way it makes them.
+/// Like [`encode_batch`], but without checking operations and data, for a caller that builds them in valid form.
 pub(crate) fn encode_canonical<'a>(
     head: &Head,
     entries: impl ExactSizeIterator<Item = LineContent<'a>> + Clone,
 ) -> Result<EncodedBatch, EncodeError> {
+    // A line's approximate size without its data, for reserving memory.
     const ENVELOPE: usize = 384;
     let (first, ..) = entries.clone().next().ok_or(EncodeError::Empty)?;
     let bytes = entries
@@ -213,7 +214,7 @@ pub(crate) fn encode_canonical<'a>(
 }
 
 impl NewEntry {
-    /// Returns whether a line of it decodes again, but for its length and what it follows.
+    /// Checks the operation and the data. The line's length and time are checked while it is encoded.
     fn check(&self, entry: usize) -> Result<(), EncodeError> {
         let operation = self.operation.as_bytes();
         if !(1..=MAX_OPERATION_BYTES).contains(&operation.len())
@@ -229,7 +230,7 @@ impl NewEntry {
     }
 }
 
-/// Writes line after line. What neighbours share is formatted once.
+/// Encodes the lines of one batch. Text that consecutive lines share is formatted only once.
 struct Encoder {
     batch: EncodedBatch,
     count: String,
@@ -266,6 +267,7 @@ impl Encoder {
             batch.last_timestamp = timestamp;
             self.time = timestamp.to_string();
         }
+
         let seq = next_seq(&batch.head)?;
         let start = batch.bytes.len();
         // Writing to a vector can't fail.
@@ -288,11 +290,13 @@ impl Encoder {
         batch.bytes.extend_from_slice(b",\"prev_hash\":\"");
         batch.bytes.extend_from_slice(&self.hash);
         batch.bytes.push(b'"');
+
         let hash = Digest::of(batch.bytes.get(start..).unwrap_or_default());
         self.hash = hash.hex();
         batch.bytes.extend_from_slice(ENTRY_HASH_KEY.as_bytes());
         batch.bytes.extend_from_slice(&self.hash);
         batch.bytes.extend_from_slice(b"\"}");
+
         let range = start..batch.bytes.len();
         if range.len() > MAX_LINE_BYTES {
             let bytes = range.len();
@@ -302,6 +306,7 @@ impl Encoder {
         if batch.bytes.len() > MAX_BATCH_BYTES {
             return Err(EncodeError::BatchTooLong);
         }
+
         batch.head = Head { seq, hash };
         batch.entries.push(EncodedEntry { seq, hash, range });
         Ok(())

@@ -106,21 +106,22 @@ fn covered(line: &[u8]) -> Option<&[u8]> {
     line.get(..line.len().checked_sub(ENTRY_HASH_BYTES)?)
 }
 
-/// The hash that the last 81 bytes of `line` state, where they have the form to state one.
+/// Parses the hash in the last 81 bytes of `line`, or returns `None` if they are malformed.
 fn stated_hash(line: &[u8]) -> Option<Digest> {
     let last = line.get(line.len().checked_sub(ENTRY_HASH_BYTES)?..)?;
     let hex = (last.strip_prefix(ENTRY_HASH_KEY.as_bytes())?).strip_suffix(b"\"}")?;
     Digest::from_hex(hex).ok()
 }
 
-/// The stated and the computed hash of bytes that end like a line, where the two differ.
+/// Returns the stated and the computed hash if they differ. Returns `None` if they match, or if `line` does not end
+/// with a well-formed hash.
 pub(crate) fn stated_hash_differs(line: &[u8]) -> Option<(Digest, Digest)> {
     let stated = stated_hash(line)?;
     let computed = Digest::of(covered(line)?);
     (stated != computed).then_some((stated, computed))
 }
 
-/// Returns whether `bytes` start with a line that carries its own hash and go on behind it.
+/// Returns whether `bytes` start with a complete, correctly hashed line and continue after it.
 pub(crate) fn contains_whole_line(bytes: &[u8]) -> bool {
     let mut hasher = Sha256::new();
     let mut hashed = 0;

@@ -16,7 +16,7 @@ fn line_of(batch: &EncodedBatch, entry: usize) -> &[u8] {
     &batch.bytes()[batch.entries()[entry].range.clone()]
 }
 
-/// Gives `line` the hash of its bytes, so that a test reaches the checks behind the hash.
+/// Gives `line` the hash of its bytes, so that a test gets past the hash check.
 fn rehashed(line: &str) -> String {
     let covered = &line[..line.len() - ENTRY_HASH_BYTES];
     let hash = Digest::of(covered.as_bytes());
@@ -278,7 +278,7 @@ proptest! {
         let _ = stated_hash_differs(&bytes);
     }
 
-    /// Whatever still decodes after an edit shows it by its hash, unless the edit undid itself.
+    /// If an edited line still decodes, its hash does not match, unless the edit changed nothing.
     #[test]
     fn edits_are_refused_or_visible(
         at in any::<prop::sample::Index>(),
