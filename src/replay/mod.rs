@@ -54,7 +54,7 @@ pub(crate) struct DecodedLine {
 }
 
 impl DecodedLine {
-    /// Returns `None` if anything is wrong; [`Replay::entry`] says what.
+    /// Returns `None` if the line is invalid. Pass the bytes to [`Replay::entry`] to get the error.
     pub(crate) fn of(raw: &[u8]) -> Option<Self> {
         let line = Line::decode(raw).ok().filter(Line::hash_matches)?;
         Some(Self {
@@ -92,8 +92,8 @@ impl<'v> Replay<'v> {
         }
     }
 
-    /// A replay that expects the line behind those that are known: `tip` is the last of them, which ends a
-    /// batch, and `offset` the number of their bytes.
+    /// Resumes a replay after a verified prefix of the ledger. `tip` is the prefix's last line, which must end a batch,
+    /// and `offset` is its length in bytes.
     #[must_use]
     pub const fn behind(
         verifier: &'v dyn SignatureVerifier,
@@ -148,7 +148,7 @@ impl<'v> Replay<'v> {
         Ok(entry)
     }
 
-    /// As [`entry`](Self::entry), but returns `None` in place of an error.
+    /// Like [`entry`](Self::entry) for a line that is already decoded, but returns `None` instead of an error.
     pub(crate) fn decoded(&mut self, next: &DecodedLine) -> Option<()> {
         self.chain.link(&next.line).ok()?;
         self.enter(&next.entry).ok()?;
@@ -168,6 +168,7 @@ impl<'v> Replay<'v> {
         Ok(entry)
     }
 
+    /// Checks an entry against the rules, and applies it to the state.
     fn enter(&mut self, entry: &Entry) -> Result<(), IllegalEvent> {
         let Entry {
             timestamp, event, ..
@@ -187,6 +188,7 @@ impl<'v> Replay<'v> {
                 {
                     return Err(Refusal::OtherHistory.into());
                 }
+
                 let record = || match event {
                     Event::StateRecorded(found) if self.trusts_records => *found,
                     _ => self.records.get_or_insert_default().record(state),
@@ -230,8 +232,8 @@ impl<'v> Replay<'v> {
     }
 }
 
-/// Requires what is due by the time of `entry`, and decides any other entry again (CON-13). `record` gives the
-/// state's record.
+/// Checks that `entry` is the event that is due by its time or, if none is due, the event that its command causes
+/// (CON-13). `record` returns the state record, which is cheaper than having `decide` compute it.
 fn check(
     state: &State,
     entry: &Entry,
@@ -250,12 +252,14 @@ fn check(
             found,
         })
     };
+
     let command = Command::that_causes(event);
     if command.as_ref().is_none_or(Command::follows_time)
         && let Some(due) = due(state, at)
     {
         return require(&due.event, due.at);
     }
+
     let command = command.ok_or(IllegalEvent::NoCause { operation: found })?;
     if matches!(command, Command::RecordState) && at >= state.now {
         return require(&Event::StateRecorded(record()), at);

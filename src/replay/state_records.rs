@@ -14,10 +14,11 @@ use crate::values::time::Timestamp;
 /// The tree of grants at the last state record.
 #[derive(Default)]
 pub(super) struct RecordCache {
-    /// Holding this makes every change to the grants a change of their address.
+    /// The grants that the tree was built from. Holding a reference forces the next change to clone them, so comparing
+    /// pointers is enough to detect a change.
     grants: Option<Arc<Grants>>,
     next_expiry: Option<Timestamp>,
-    /// In the order of the tree.
+    /// The ids of the grants in the tree, in order.
     ids: Vec<GrantId>,
     /// A grant's leaf never changes.
     leaves: BTreeMap<GrantId, LeafHash>,
@@ -27,7 +28,7 @@ pub(super) struct RecordCache {
 }
 
 impl RecordCache {
-    /// Equals [`State::record`], for a state that continues the one of the last call.
+    /// Returns the same as [`State::record`]. `state` must be a successor of the state in the previous call.
     pub(super) fn record(&mut self, state: &State) -> StateRecord {
         let is_same = |known: &Arc<Grants>| Arc::ptr_eq(known, &state.grants);
         let has_expired = self.next_expiry.is_some_and(|expiry| expiry <= state.now);
@@ -55,6 +56,7 @@ impl RecordCache {
     fn update(&mut self, state: &State) {
         let held = state.grants.ending_after(state.now);
         let ids: Vec<GrantId> = held.iter().map(|(id, _)| *id).collect();
+        // The tree can only be appended to, so it is rebuilt if a grant has ended.
         if !ids.starts_with(&self.ids) {
             self.ids.clear();
             self.tree = MerkleAccumulator::new();
