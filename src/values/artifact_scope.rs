@@ -11,10 +11,11 @@ pub(crate) const LAYOUT: &str = "artifact.layout";
 /// The context key of the content digest that includes `.cache/huggingface`, which older grants list.
 pub(crate) const WITH_CACHE: &str = "artifact.with-cache";
 
-/// The proposal parameter that lists the files behind the digests.
+/// The proposal parameter that lists the files that a grant's digests were computed from.
 pub(crate) const MODEL_FILES: &str = "model_files";
 
-/// The start of every layout value for a content digest. The link lets one grant list folders beside bare digests.
+/// The prefix of every layout value that belongs to a content digest. It ties each layout to its digest, so that one
+/// grant can list some digests with file names and others without.
 pub(crate) fn layout_prefix(digest: &str) -> String {
     format!("layout:{}:", digest.get(..8).unwrap_or(digest))
 }

@@ -51,7 +51,7 @@ pub enum CanonicalProblem {
 
 /// Checks that `text` is one canonical JSON value and nothing else (TEXT-1).
 ///
-/// Time linear in the text, no allocation but for object keys beyond ASCII.
+/// It takes linear time, and allocates only for object keys that are escaped or not ASCII.
 ///
 /// # Errors
 /// [`NotCanonical`] with the first problem and its offset.
@@ -82,24 +82,24 @@ pub fn canonicalize<T: Serialize>(value: &T) -> Result<Box<RawValue>, String> {
 /// Serializes a type whose fields are already in canonical order, keeping raw values unchanged.
 ///
 /// # Errors
-/// A message where what was written is not canonical.
+/// A message if the output is not canonical.
 pub fn write<T: Serialize>(value: &T) -> Result<Box<RawValue>, String> {
     let raw = to_raw_value(value).map_err(|error| error.to_string())?;
     check(raw.get()).map_err(|error| error.to_string())?;
     Ok(raw)
 }
 
-/// Reads a canonical object whose members are known, and checks it on the way.
+/// Reads a canonical object with known fields, and checks it in the same pass.
 ///
-/// Members are asked for in ascending order. One that is malformed or that nobody asks for stays in the way of all others, so
-/// the text is canonical if [`end`](Self::end) is reached.
+/// Ask for the fields in ascending order. A field that is malformed or never asked for is not consumed, and blocks all
+/// later ones. So the text is canonical if [`end`](Self::end) succeeds.
 pub(crate) struct ObjectReader<'a> {
     rest: &'a str,
     /// The byte before the next name: a brace or a comma.
     opening: u8,
 }
 
-// Always in line, so that each name is compared at its own length.
+// The methods are always inlined, so that each comparison is compiled for a constant length.
 impl<'a> ObjectReader<'a> {
     pub(crate) const fn new(text: &'a str) -> Self {
         Self {
@@ -108,19 +108,19 @@ impl<'a> ObjectReader<'a> {
         }
     }
 
-    /// The next member's string with its quotes, if it has this name.
+    /// The next field's string with its quotes, if the field has this name.
     #[inline(always)]
     pub(crate) fn string(&mut self, name: &str) -> Option<&'a str> {
         self.member(name, string_length)
     }
 
-    /// The next member's value, if it has this name.
+    /// The next field's value, if the field has this name.
     #[inline(always)]
     pub(crate) fn value(&mut self, name: &str) -> Option<&'a str> {
         self.member(name, value_length)
     }
 
-    /// Steps into the next member of the outer object, if it has this name.
+    /// Steps into the next field of the outer object, if the field has this name.
     #[inline(always)]
     pub(crate) fn enter(&mut self, name: &str) -> Option<()> {
         self.member(name, |_| Some(0))?;
@@ -128,7 +128,7 @@ impl<'a> ObjectReader<'a> {
         Some(())
     }
 
-    /// Steps out of an object of which all members were read, at least one.
+    /// Steps out of an object. It must have at least one field, and all its fields must have been read.
     pub(crate) fn leave(&mut self) -> Option<()> {
         self.rest = self.rest.strip_prefix('}')?;
         (self.opening == b',').then_some(())
@@ -153,13 +153,13 @@ impl<'a> ObjectReader<'a> {
     }
 }
 
-/// The length of the canonical value that a text begins with, as a member of an object in an object.
+/// The length of the canonical value at the start of `text`, which is taken to be nested in two objects.
 fn value_length(text: &[u8]) -> Option<usize> {
     let mut scanner = Scanner { text, at: 0 };
     scanner.value(2).is_ok().then_some(scanner.at)
 }
 
-/// As [`value_length`], of a string. Most end without an escape that takes a scanner.
+/// Like [`value_length`], for a string. Most strings have no escape that needs the full scanner.
 fn string_length(text: &[u8]) -> Option<usize> {
     let end = 1 + plain_run(text.strip_prefix(b"\"")?);
     match text.get(end) {
@@ -218,6 +218,7 @@ impl<'a> Scanner<'a> {
             self.at += 1;
             return Ok(());
         }
+
         let mut previous: Option<ObjectKey<'a>> = None;
         loop {
             let start = self.at;
@@ -259,7 +260,7 @@ impl<'a> Scanner<'a> {
         Ok(byte == closing)
     }
 
-    /// Steps over a string and returns what stands between its quotes.
+    /// Steps over a string and returns the bytes between its quotes.
     fn string(&mut self) -> Result<&'a [u8], NotCanonical> {
         self.expect(b"\"")?;
         let start = self.at;
@@ -308,9 +309,11 @@ impl<'a> Scanner<'a> {
     }
 }
 
-/// Returns a number of bytes of a string that need no closer look, up to a quote, a backslash or a control character.
+/// Returns the length of a prefix of a string's contents that needs no further checks. It stops at the closing quote,
+/// at a control character, or at an escape that the caller must check.
 ///
-/// A signature is thousands of plain bytes, and the text of a log has an escaped quote every few: both are passed over in blocks.
+/// It handles 16 bytes at a time, including escaped quotes: a signature is thousands of plain bytes, and logged text
+/// has an escaped quote every few bytes.
 #[inline(always)]
 fn plain_run(text: &[u8]) -> usize {
     const BACKSLASHES: u8x16 = u8x16::new([b'\\'; 16]);
@@ -324,13 +327,15 @@ fn plain_run(text: &[u8]) -> usize {
         let equal = |other: u8x16| block.simd_eq(other).to_bitmask();
         let escaped = equal(BACKSLASHES) << 1 | carried;
         let controls = equal(block & CONTROL_BITS);
+        // A quote without a backslash before it ends the run, and so does any other byte after a backslash.
         let end = ((equal(QUOTES) ^ escaped) | controls).trailing_zeros();
         if end < 16 {
-            // Any other escape is looked at from its backslash on.
+            // For an escape other than `\"`, back up to its backslash.
             return at + end as usize - (escaped >> end & 1) as usize;
         }
         (at, carried) = (at + 16, escaped >> 16);
     }
+
     at -= carried as usize;
     let is_plain = |byte: &&u8| !matches!(byte, ..b' ' | b'"' | b'\\');
     at + text[at..].iter().take_while(is_plain).count()
@@ -363,7 +368,7 @@ struct ObjectKey<'a> {
 
 impl<'a> ObjectKey<'a> {
     fn new(escaped: &'a [u8]) -> Self {
-        // Without a way out early, the compiler compares many bytes at a time.
+        // `fold` does not exit early as `all` would, so the compiler can vectorize it.
         let is_plain = |byte: &u8| *byte < 0x80 && *byte != b'\\';
         let is_plain = escaped.iter().fold(true, |all, it| all & is_plain(it));
         Self { escaped, is_plain }
@@ -482,7 +487,7 @@ mod tests {
     proptest! {
         #![proptest_config(crate::test_support::config(256))]
 
-        /// The independent canonicalizer's output passes, and a text passes only if it is that.
+        /// The independent canonicalizer's output passes, and serde's output passes only if it is the same.
         #[test]
         fn agrees_with_an_independent_canonicalizer(value in any_json()) {
             let canonical = serde_json_canonicalizer::to_string(&value).unwrap();
@@ -502,7 +507,7 @@ mod tests {
         }
     }
 
-    /// Every four of the characters that matter, on both sides of each border between the scanner's steps.
+    /// Tries every sequence of four special characters, on both sides of the scanner's 16-byte boundary.
     #[test]
     fn a_string_is_judged_alike_wherever_its_escapes_stand() {
         let characters = ['"', '\\', 'n', '#', ']', '\u{1f}', '¢'];
@@ -538,7 +543,7 @@ mod tests {
             problem(&nested(MAX_DEPTH + 1)),
             Err(CanonicalProblem::Depth)
         );
-        // Deep in the second member as in the first.
+        // Depth is counted in the second field as well as the first.
         let within = format!("{{\"a\":0,\"b\":{}}}", nested(MAX_DEPTH));
         assert_eq!(problem(&within), Err(CanonicalProblem::Depth));
     }

@@ -5,7 +5,7 @@ pub(super) fn is_at_most(text: &str, limit: u64) -> bool {
     ceiling(text).is_some_and(|ceiling| ceiling <= limit)
 }
 
-/// Rounding up loses nothing, because limits are integers.
+/// Parses a decimal number and rounds it up. That loses nothing, because limits are integers.
 fn ceiling(text: &str) -> Option<u64> {
     let text = text.strip_prefix('+').unwrap_or(text);
     let (mantissa, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
@@ -13,9 +13,11 @@ fn ceiling(text: &str) -> Option<u64> {
     if whole.is_empty() && fraction.is_empty() {
         return None;
     }
+
     let point = whole
         .len()
         .saturating_add_signed(exponent.parse::<i16>().ok()?.into());
+
     let (mut integer, mut has_remainder) = (0_u64, false);
     let mut digits = whole.chars().chain(fraction.chars());
     for _ in 0..point {

@@ -10,7 +10,7 @@ use sha2::{Digest as _, Sha256};
 /// Used for entry hashes, ledger ids, state hashes, input and artifact digests. Upper-case digits
 /// are refused so that equal digests have equal text.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-// So that it is moved in whole words, also inside a `Result`.
+// Aligned so that it is copied in whole words, even inside a `Result`.
 #[repr(align(8))]
 pub struct Digest([u8; 32]);
 
@@ -52,8 +52,8 @@ impl Digest {
     /// included.
     pub fn from_hex(text: &[u8]) -> Result<Self, ParseDigestError> {
         let text: &[u8; 64] = text.try_into().map_err(|_| ParseDigestError)?;
-        // In two steps, each of which the compiler does for many digits at a time. The loops count by hand, because
-        // iterators make them several times slower in the unoptimized build that the tests run.
+        // Two passes, so that the compiler can vectorize each. The loops count by hand, because iterators make them
+        // several times slower in the unoptimized build that the tests run.
         let mut values = [0; 64];
         let mut all = 0;
         let mut index = 0;
@@ -84,7 +84,7 @@ impl Digest {
             index += 1;
         }
 
-        // Without a table, the compiler does many digits at a time.
+        // Arithmetic instead of a lookup table lets the compiler vectorize this.
         let mut index = 0;
         while index < 64 {
             text[index] += if text[index] < 10 { b'0' } else { b'a' - 10 };
@@ -119,7 +119,7 @@ pub struct ParseDigestError;
 
 impl fmt::Display for Digest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // In one piece: a digest is written several times for every line.
+        // A single write is faster, and every line has several digests.
         f.write_str(std::str::from_utf8(&self.hex()).map_err(|_| fmt::Error)?)
     }
 }
@@ -153,7 +153,7 @@ mod tests {
         for bad in [&abc[1..], &abc.to_uppercase(), &abc.replace('b', "g"), ""] {
             assert_eq!(bad.parse::<Digest>(), Err(ParseDigestError), "{bad}");
         }
-        // What stands beside the digits and the letters is neither.
+        // The characters next to the valid ranges in ASCII are refused.
         for beside in ["/", ":", "@", "A", "F", "G", "`", "g", "\u{0}", "\u{7f}"] {
             for at in [0, 31, 63] {
                 let bad = [&abc[..at], beside, &abc[at + 1..]].concat();

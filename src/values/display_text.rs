@@ -46,7 +46,7 @@ pub fn is_name(text: &str) -> bool {
     (1..=MAX_NAME_CHARS).contains(&chars) && text.trim() == text && is_plain(text)
 }
 
-/// General category Cc, which the Unicode stability policy has closed.
+/// Unicode's general category Cc, which its stability policy guarantees will never change.
 const fn is_control(c: char) -> bool {
     matches!(c, '\0'..='\u{1f}' | '\u{7f}'..='\u{9f}')
 }
@@ -99,7 +99,7 @@ mod tests {
     proptest! {
         #![proptest_config(crate::test_support::config(2_000))]
 
-        /// The regular expression engine brings a table of its own.
+        /// The regular expression engine has its own Unicode tables.
         #[test]
         fn agrees_with_an_independent_table(
             refused in string_regex(r"[\p{Cc}\p{Cf}]").unwrap(),

@@ -28,7 +28,7 @@ impl NodeId {
         Self(Digest::from_bytes(hash))
     }
 
-    /// The id of a hash.
+    /// Wraps a digest that is already a member's id.
     #[must_use]
     pub const fn from_digest(digest: Digest) -> Self {
         Self(digest)

@@ -230,11 +230,11 @@ pub struct Signature(SharedBytes);
 /// The longest signature of any [`KeyAlgorithm`], in bytes.
 const MAX_SIGNATURE_BYTES: usize = KeyAlgorithm::MlDsa87.signature_bytes();
 
-/// As much as a text has to decode to at least before it is too long for a signature.
+/// The size of the buffer for decoding a signature: the longest one, rounded up to whole base64 groups.
 const MAX_DECODED_BYTES: usize = MAX_SIGNATURE_BYTES.next_multiple_of(3);
 
 impl Signature {
-    /// A signature that no key verifies, for statements that are only imagined.
+    /// A signature that never verifies, for hypothetical statements.
     pub(crate) fn empty() -> Self {
         Self(SharedBytes([].as_slice().into()))
     }
@@ -268,7 +268,7 @@ impl fmt::Debug for Signature {
 
 impl fmt::Display for Signature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // In one piece: this runs once for every vote that is read.
+        // A single write is faster, and this runs for every vote that is read.
         f.write_str(&BASE64.encode(self.as_bytes()))
     }
 }
@@ -277,6 +277,7 @@ impl FromStr for Signature {
     type Err = ParseKeyError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
+        // Text that is too long for the buffer is still decoded, so that the error can state its length.
         if text.len() > MAX_DECODED_BYTES / 3 * 4 {
             return Self::new(&BASE64.decode(text).map_err(|_| ParseKeyError::Base64)?);
         }

@@ -1,4 +1,7 @@
-//! Limits of a grant, and the check of a context against them.
+//! Scopes, which limit a grant, and the contexts that are checked against them.
+//!
+//! A [`Scope`] lists the allowed values for each key, such as `environment`: `prod` or `test`. A [`Context`] has one
+//! value for each key, and describes one request.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -32,12 +35,13 @@ impl ScopeKey {
         self.limited().is_some()
     }
 
-    /// The name of what a limit is for: `amount` for `max_amount`.
+    /// The quantity that a limit applies to: `amount` for `max_amount`.
     fn limited(&self) -> Option<&str> {
         self.0.strip_prefix("max_")
     }
 
-    /// Returns whether a value under `key` is compared with the dimension of this one.
+    /// Returns whether a context's value for `key` is checked against this key of a scope. For example, `max_amount`
+    /// covers `amount`.
     #[must_use]
     pub fn covers(&self, key: &Self) -> bool {
         self == key
@@ -145,12 +149,14 @@ impl Scope {
         if self.0.len() >= Self::MAX_KEYS && !self.0.contains_key(&key) {
             return Err(ParseScopeError::TooManyKeys);
         }
+
         if key.is_limit() {
             let limit =
                 parse_limit(value).ok_or_else(|| ParseScopeError::Dimension(key.clone()))?;
             self.0.insert(key, ScopeDimension::Limit(limit));
             return Ok(());
         }
+
         check_value(&key, value)?;
         let values = self
             .0
@@ -173,8 +179,8 @@ impl Scope {
         self.0.is_empty()
     }
 
-    /// Returns whether this scope allows nothing that `wider` does not: it has every key of it, with a subset
-    /// of the values or at most the limit. Further keys only narrow.
+    /// Returns whether this scope allows nothing that `wider` does not. It must have every key of `wider`, with a
+    /// subset of its values or a limit that is no higher. Additional keys only narrow it.
     #[must_use]
     pub fn is_within(&self, wider: &Self) -> bool {
         wider
@@ -220,6 +226,7 @@ impl Scope {
                 }
             }
         };
+
         let unnamed = context
             .keys()
             .filter(|key| key.as_str() == ARTIFACT && !self.0.contains_key(*key));
@@ -227,7 +234,7 @@ impl Scope {
         outside.chain(unnamed)
     }
 
-    /// Returns whether something can be in both scopes.
+    /// Returns whether some context could be within both scopes.
     #[must_use]
     pub fn overlaps(&self, other: &Self) -> bool {
         self.0
@@ -282,7 +289,8 @@ impl Context {
     /// Sets the value of a key.
     ///
     /// # Errors
-    /// [`ParseScopeError`] for a bad key or value, a key that has one, and more than [`Scope::MAX_KEYS`] keys.
+    /// [`ParseScopeError`] for an invalid key or value, a key that is already set, or more than [`Scope::MAX_KEYS`]
+    /// keys.
     pub fn set(&mut self, key: &str, value: &str) -> Result<(), ParseScopeError> {
         let key: ScopeKey = key.parse()?;
         check_value(&key, value)?;
@@ -347,6 +355,7 @@ impl Scope {
         if raw.len() > Self::MAX_KEYS {
             return Err(ParseScopeError::TooManyKeys);
         }
+
         let mut scope = BTreeMap::new();
         for (key, dimension) in raw {
             let dimension = match dimension {

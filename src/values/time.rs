@@ -39,7 +39,7 @@ impl Timestamp {
         self.0
     }
 
-    /// The instant `duration` later, or the latest instant where that lies beyond it (TEXT-3).
+    /// The instant `duration` later, capped at [`MAX`](Self::MAX) (TEXT-3).
     #[must_use]
     pub const fn saturating_add(self, duration: Seconds) -> Self {
         let later = self.0.saturating_add(duration.0.saturating_mul(1_000_000));
@@ -50,7 +50,7 @@ impl Timestamp {
         }
     }
 
-    /// The next microsecond, or the latest instant where there is none.
+    /// The next microsecond, capped at [`MAX`](Self::MAX).
     #[must_use]
     pub const fn next(self) -> Self {
         if self.0 < MAX_MICROS {
@@ -119,6 +119,7 @@ pub struct ParseSecondsError;
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let instant = DateTime::<Utc>::from(*self);
+
         // Digit by digit, because this runs once for every line that is written.
         let mut text = *b"0000-00-00T00:00:00.000000Z";
         for (end, value) in [
@@ -136,7 +137,7 @@ impl fmt::Display for Timestamp {
     }
 }
 
-/// Writes a number at the end of zeros.
+/// Fills the run of zeros at the end of `text` with the last digits of `value`.
 fn put_digits(text: &mut [u8], mut value: u64) {
     for digit in text.iter_mut().rev().take_while(|it| it.is_ascii_digit()) {
         *digit = b'0' + u8::try_from(value % 10).unwrap_or_default();
@@ -174,6 +175,7 @@ fn parse_fixed(text: &[u8]) -> Option<Timestamp> {
             return None;
         }
     }
+
     let date = NaiveDate::from_ymd_opt(
         i32::try_from(digits(&text[0..4])?).ok()?,
         digits(&text[5..7])?,
@@ -247,7 +249,7 @@ impl Seconds {
     }
 }
 
-/// The longest time that is taken from people, a hundred years in seconds: anything longer is a slip.
+/// The longest duration that a user can type: a hundred years, in seconds. Anything longer is probably a typo.
 const LONGEST: u64 = 36_500 * 86_400;
 
 /// Reads `90s`, `15m`, `12h` or `30d`, also in words: `30 days`.
@@ -258,6 +260,7 @@ impl FromStr for Seconds {
         let text = text.trim();
         let end = text.find(|c: char| !c.is_ascii_digit());
         let (count, unit) = text.split_at(end.ok_or(ParseSecondsError)?);
+
         let unit = match unit.trim_start().to_ascii_lowercase().as_str() {
             // A capital M means months in some tools and minutes in others.
             "m" if unit.ends_with('M') => return Err(ParseSecondsError),
@@ -270,6 +273,7 @@ impl FromStr for Seconds {
             "y" | "year" | "years" => 365 * 86_400,
             _ => return Err(ParseSecondsError),
         };
+
         let count: u64 = count.parse().map_err(|_| ParseSecondsError)?;
         let seconds = count.checked_mul(unit).filter(|it| *it <= LONGEST);
         seconds.map(Self).ok_or(ParseSecondsError)

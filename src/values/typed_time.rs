@@ -4,7 +4,7 @@ use chrono::{DateTime, NaiveDateTime};
 
 use super::time::{ParseTimestampError, Timestamp};
 
-/// Tables and pages, with and without seconds, and the calendar feed.
+/// The formats of tables and pages, with and without seconds, and of the calendar feed.
 const LAYOUTS: [&str; 3] = ["%Y-%m-%d %H:%M:%S%.f", "%Y-%m-%d %H:%M", "%Y%m%d %H%M%S"];
 
 impl Timestamp {
@@ -36,7 +36,8 @@ fn to_rfc3339(text: &str) -> Option<String> {
     Some(format!("{}T{}{offset}", time.date(), time.time()))
 }
 
-/// The pages name the zones of Europe, and give all others as `GMT+5:30` or `GMT−4`.
+/// Converts a zone to an offset such as `+02:00`. The board's pages print European zones by name, and all others like
+/// `GMT+5:30` or `GMT−4`.
 fn offset_of(zone: &str) -> Option<String> {
     let zone = zone.to_ascii_uppercase().replace('−', "-");
     let offset = match zone.as_str() {

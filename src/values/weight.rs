@@ -190,7 +190,7 @@ impl FromStr for Fraction {
     }
 }
 
-/// Digits only (`u64::from_str` would take a plus sign), and one text for one number.
+/// Parses a number in canonical form: only digits, without the leading zeros or plus sign that `u64::from_str` accepts.
 fn natural(text: &str) -> Result<u64, ParseFractionError> {
     let leading_zero = text.len() > 1 && text.starts_with('0');
     if leading_zero || !text.bytes().all(|byte| byte.is_ascii_digit()) {

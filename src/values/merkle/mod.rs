@@ -99,7 +99,7 @@ impl MerkleAccumulator {
         self
     }
 
-    /// The roots of the first blocks, as far as they were kept.
+    /// The roots of the complete blocks, in order. Empty unless [`with_blocks`](Self::with_blocks) was used.
     pub(crate) fn blocks(&self) -> &[Digest] {
         self.blocks.as_deref().map_or(&[], Vec::as_slice)
     }
@@ -112,7 +112,7 @@ impl MerkleAccumulator {
     /// Appends a leaf.
     pub fn push_leaf(&mut self, leaf: LeafHash) {
         let mut node = leaf.0;
-        // Each trailing one of the size is a perfect subtree as large as what is being added.
+        // As with a carry in binary addition, each trailing 1 bit of the size is a peak to merge with.
         for height in 1..=self.size.trailing_ones() {
             if let Some(left) = self.peaks.pop() {
                 node = node_hash(&left, &node);
@@ -128,7 +128,7 @@ impl MerkleAccumulator {
         self.size += 1;
     }
 
-    /// Appends a perfect subtree by its root. It may be no larger than the last one before it.
+    /// Appends a perfect subtree by its root. It must be no larger than the tree's last peak.
     pub fn push_subtree(&mut self, root: Digest, leaves: u64) {
         self.peaks.push(root);
         self.size += leaves;

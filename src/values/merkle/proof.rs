@@ -96,7 +96,7 @@ impl InclusionProof {
         self.size == tree.size && self.root_from(leaf) == tree.root
     }
 
-    /// The root of a tree with `leaf` at the index and the path beside it.
+    /// Computes the root from `leaf` and the sibling hashes.
     fn root_from(&self, leaf: &LeafHash) -> Digest {
         let up = |node, (side, sibling): (ProofSide, &Digest)| match side {
             ProofSide::Left => node_hash(sibling, &node),
@@ -159,8 +159,8 @@ impl ConsistencyProof {
         sizes_match && self.roots_from(&older.root) == (older.root, newer.root)
     }
 
-    /// The roots of the older and the newer tree that the path leads to. Where the older tree is a
-    /// subtree of the newer one, its root is not in the path, and has to be given.
+    /// Computes the roots of the older and the newer tree from the path. If the older tree is a complete subtree of the
+    /// newer one, the path leaves out its root, and `older` is used.
     fn roots_from(&self, older: &Digest) -> (Digest, Digest) {
         let (mut path, mut way) = (self.path.iter(), Way::new(self.from - 1, self.to - 1));
         way.skip_complete();
@@ -185,7 +185,7 @@ pub enum ProofSide {
     Right,
 }
 
-/// The way from a leaf up to the root: the leaf's index and the last leaf's, digit by digit.
+/// A walk from a leaf up to the root. It tracks the indexes of the current node and of the last node on its level.
 struct Way {
     index: u64,
     last: u64,
@@ -202,10 +202,10 @@ impl Way {
         self.up(levels);
     }
 
-    /// Goes up one level that has a sibling, and says where that stands.
+    /// Goes up past the next sibling, and returns the side that the sibling is on.
     fn step(&mut self) -> ProofSide {
         if self.index & 1 == 1 || self.index == self.last {
-            // The last node of a level may have no sibling there; it is its own parent then.
+            // The last node of a level may have no sibling, and is then promoted unchanged until it has one.
             let lonely = self.index.trailing_zeros();
             self.up(lonely);
             self.up(1);
@@ -295,7 +295,7 @@ impl ConsistencyProver {
     }
 }
 
-/// The subtrees of a proof while their leaves come by.
+/// Accumulates the root of each subtree in a proof while the leaves are streamed in.
 #[derive(Debug, Clone)]
 struct Subtrees {
     growing: Vec<(Range<u64>, MerkleAccumulator)>,
@@ -340,13 +340,13 @@ impl Subtrees {
     }
 }
 
-/// `PATH(m, D[n])` of RFC 6962, section 2.1.1: the subtrees beside the way to a leaf, from the leaf
-/// up.
+/// `PATH(m, D[n])` of RFC 6962, section 2.1.1: the sibling subtrees on the path to a leaf, from the leaf up.
 fn inclusion_subtrees(index: u64, size: u64) -> Result<Vec<Range<u64>>, ProofError> {
     check_size(size)?;
     if index >= size {
         return Err(ProofError::Index { size, found: index });
     }
+
     let (mut subtrees, mut here) = (Vec::new(), 0..size);
     while here.end - here.start > 1 {
         let (left, right) = split(&here);
@@ -358,6 +358,7 @@ fn inclusion_subtrees(index: u64, size: u64) -> Result<Vec<Range<u64>>, ProofErr
         subtrees.push(far);
         here = near;
     }
+
     subtrees.reverse();
     Ok(subtrees)
 }
@@ -368,6 +369,7 @@ pub(crate) fn consistency_subtrees(from: u64, to: u64) -> Result<Vec<Range<u64>>
     if from == 0 || from > to {
         return Err(ProofError::Order { to, found: from });
     }
+
     let (mut subtrees, mut here) = (Vec::new(), 0..to);
     while from < here.end {
         let (left, right) = split(&here);
@@ -379,7 +381,8 @@ pub(crate) fn consistency_subtrees(from: u64, to: u64) -> Result<Vec<Range<u64>>
         subtrees.push(far);
         here = near;
     }
-    // What begins at the first leaf is the whole older tree, whose root the verifier has.
+
+    // A range that starts at the first leaf is the whole older tree, whose root the verifier already has.
     if here.start > 0 {
         subtrees.push(here);
     }
@@ -387,7 +390,7 @@ pub(crate) fn consistency_subtrees(from: u64, to: u64) -> Result<Vec<Range<u64>>
     Ok(subtrees)
 }
 
-/// A subtree's two halves: the left one is the largest perfect tree that leaves something over.
+/// Splits a range of leaves as RFC 6962 does: the left part has the largest power of two below the range's length.
 fn split(range: &Range<u64>) -> (Range<u64>, Range<u64>) {
     let leaves = range.end - range.start;
     let middle = range.start + leaves.next_power_of_two() / 2;

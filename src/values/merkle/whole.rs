@@ -3,12 +3,12 @@
 use super::{InclusionProof, LeafHash, ProofError, TreeRoot, node_hash};
 use crate::values::digest::Digest;
 
-/// A whole tree in memory, two hashes a leaf, to prove many leaves without reading them all again
-/// for each.
+/// A Merkle tree that is kept in memory, at about two hashes per leaf, so that many leaves can be proved without
+/// rehashing the tree for each.
 #[derive(Debug, Clone)]
 pub struct WholeTree {
-    /// The leaves, then the nodes above them, up to the root. The last node of a level that has no
-    /// sibling stands in the next level as it is.
+    /// The levels, from the leaves up to the root. A last node without a sibling is promoted unchanged to the next
+    /// level.
     levels: Vec<Vec<Digest>>,
 }
 
@@ -66,7 +66,7 @@ mod tests {
     use super::super::InclusionProver;
     use super::*;
 
-    /// The recursion of the RFC, leaf by leaf, is the second opinion.
+    /// The streaming prover, which follows the RFC's recursion, is the oracle.
     #[test]
     fn proofs_are_those_that_are_made_one_by_one() {
         for size in 0..40_u64 {
