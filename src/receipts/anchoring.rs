@@ -1,4 +1,5 @@
-//! Applies the trust rule from each kind of anchor, and says what the result rests on (RCPT-9).
+//! Decides whether a receipt's signers can be trusted, starting from each kind of trust anchor, and reports the caveats
+//! of the result (RCPT-9). The trust rule itself is in `succession`.
 
 use std::fmt;
 
@@ -21,7 +22,8 @@ named_enum! {
     /// Something that a verified receipt does not prove.
     #[non_exhaustive]
     Caveat, "a caveat", {
-        /// Half of the weight of its own group, or less, signed it. Only receipts of the first version get this far.
+        /// Half of its own group's weight or less signed it. Only a receipt in the first version of the format can
+        /// still verify.
         Minority = "minority",
         /// It is from before the remembered group, so it was verified from the founders.
         Superseded = "superseded",
@@ -79,7 +81,8 @@ impl AnchorKind {
     }
 }
 
-/// Whom a verifier trusted, and how that led to a receipt's signers. It displays as that account.
+/// The members that a verifier trusted at first, and the steps that led from them to a receipt's signers. It displays
+/// as a description of those steps.
 #[derive(Debug, Clone, Serialize)]
 pub struct Trust {
     anchor: AnchorKind,
@@ -102,7 +105,7 @@ impl Trust {
         &self.signers
     }
 
-    /// Their share of the weight of the receipt's own group.
+    /// The signers' share of the weight of the receipt's own group.
     #[must_use]
     pub const fn basis(&self) -> TrustBasis {
         let is_anchor = self.rotations + self.cosigned_groups + self.approved_changes == 0;
@@ -159,6 +162,7 @@ pub(super) fn check_majority(
     if endorsement.is_settled() {
         return Ok(());
     }
+
     let missing = names(&group.members, |node| {
         endorsement
             .signers
@@ -191,6 +195,7 @@ pub(super) fn establish(
         let found = evidence.ledger;
         return Err(ReceiptError::OtherLedger { expected, found }.into());
     }
+
     let founders = KnownGroup {
         ledger: evidence.ledger,
         members: founders(evidence.founding),
@@ -202,6 +207,7 @@ pub(super) fn establish(
         TrustAnchor::Members(known) => return from(AnchorKind::Members, known),
         TrustAnchor::Remembered(known) => known,
     };
+
     let Some(position) = &known.position else {
         return from(AnchorKind::Remembered, known);
     };
@@ -215,7 +221,9 @@ pub(super) fn establish(
         Err(ReceiptFileError::Receipt(ReceiptError::TooFewSignatures { .. })) => {}
         outcome => return outcome,
     }
-    // Only a receipt that holds by itself is evidence of a second history.
+
+    // The remembered group does not lead to the signers, so the receipt is older than that group, from a fork, or
+    // invalid. It is evidence of a fork only if it verifies from the founders.
     let mut trust = from(AnchorKind::Founders, &founders)?;
     let entries = evidence.history.entries.iter();
     let mut decisions = entries.filter_map(|entry| member_decision(&entry.event));
@@ -225,12 +233,14 @@ pub(super) fn establish(
     {
         return Err(conflict());
     }
+
     trust.caveats.push(Caveat::Superseded);
     trust.caveats.sort();
     trust.newest_group = None;
     Ok(trust)
 }
 
+/// Follows the history from `known` to the receipt's signers. Ballots are accepted only if that fails without them.
 fn from_group(
     anchor: AnchorKind,
     known: &KnownGroup,
@@ -259,6 +269,7 @@ fn from_group(
         succession.approved_changes > 0 || position.is_some_and(|it| it.relies_on_ballots);
     let relies_on_ledger_id =
         anchor == AnchorKind::Founders || position.is_some_and(|it| it.relies_on_ledger_id);
+
     let caveats = [
         (Caveat::Minority, !own.is_settled()),
         (Caveat::Ballots, relies_on_ballots),
@@ -283,6 +294,7 @@ fn from_group(
     })
 }
 
+/// The members that are trusted before the first step of the history.
 fn start(known: &KnownGroup, evidence: &Evidence<'_>) -> Trusted {
     if let Some(position) = &known.position {
         return Trusted {
@@ -292,7 +304,8 @@ fn start(known: &KnownGroup, evidence: &Evidence<'_>) -> Trusted {
             decided: position.decided.clone(),
         };
     }
-    // A list from an earlier release doesn't say when it was made, so any decision in the receipt could be from before.
+    // A member list from an earlier release doesn't say when it was made. Unless it lists the founders, any decision in
+    // the receipt could be older than the list, so none is applied.
     let is_founders = are_same(&known.members, &founders(evidence.founding));
     Trusted {
         members: known.members.clone(),
@@ -302,7 +315,8 @@ fn start(known: &KnownGroup, evidence: &Evidence<'_>) -> Trusted {
     }
 }
 
-/// `None` unless the history accounts for every member's keys. Later rotations could not be followed otherwise.
+/// The group to remember for later receipts. Returns `None` if the history shows no change of members or keys, or lacks
+/// a member's voting key, without which later rotations could not be followed.
 fn newest_group(
     evidence: &Evidence<'_>,
     before: Option<&Position>,
@@ -318,6 +332,7 @@ fn newest_group(
     if voting_keys.len() < last.members.len() {
         return None;
     }
+
     let decided = entries().filter_map(|entry| member_decision(&entry.event));
     let known = before.iter().flat_map(|before| &before.decided).copied();
     Some(KnownGroup {

@@ -1,4 +1,4 @@
-//! A receipt of any kind and version, as auditors get it.
+//! The file that auditors receive: a receipt for a grant, a record or a stop, in either version of the format.
 
 use std::io::Read;
 
@@ -26,7 +26,7 @@ const FORMAT: &str = "althing/receipt/v2";
 pub struct ReceiptFile {
     claim: Claim,
     checkpoint: Checkpoint,
-    /// `None` in the first version.
+    /// How the members changed. `None` in the first version of the format.
     history: Option<History>,
 }
 
@@ -57,10 +57,10 @@ pub struct VerifiedReceiptFile {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ReceiptFileError {
-    /// A hash, proof or signature does not hold, or the anchor does not lead to the signers.
+    /// A hash, proof or signature is invalid, or the anchor does not lead to the signers.
     #[error(transparent)]
     Receipt(#[from] ReceiptError),
-    /// The stop or its confirmations don't hold.
+    /// The stop or one of its confirmations is invalid.
     #[doc(hidden)]
     #[error(transparent)]
     Stop(StopReceiptError),
@@ -76,7 +76,7 @@ pub enum ReceiptFileError {
         signed: u64,
         /// The weight of all members.
         total: u64,
-        /// The names of the others.
+        /// The names of the members who have not signed.
         missing: String,
     },
     /// It verifies from the founders, but contradicts the remembered group.
@@ -152,6 +152,7 @@ impl ReceiptFile {
         struct Header {
             format: String,
         }
+
         check_size(bytes.len())?;
         let form = |error: serde_json::Error| MalformedReceipt::Form {
             problem: error.to_string(),
@@ -163,6 +164,7 @@ impl ReceiptFile {
         {
             return Self::parse_first_version(bytes);
         }
+
         let text: Text<'_> = serde_json::from_slice(bytes).map_err(form)?;
         let file = Self {
             history: Some(text.history),
@@ -183,8 +185,8 @@ impl ReceiptFile {
     }
 
     /// Adds the changes of members from `ledger`, which the caller has verified. `kept` are earlier checkpoints, which
-    /// spare the verifier from relying on ballots; those that don't fit are left out. If the members and their keys have
-    /// never changed, the receipt stays in the first version, which every release can verify.
+    /// spare the verifier from relying on ballots; those that don't belong to this history are left out. If the members
+    /// and their keys have never changed, the receipt stays in the first version, which every release can verify.
     ///
     /// # Errors
     /// [`SelectError`] if the ledger can't be read, or does not match the receipt.
@@ -268,6 +270,7 @@ impl ReceiptFile {
     ) -> Result<VerifiedReceiptFile, ReceiptFileError> {
         let history = self.history.clone().unwrap_or_default();
         let history = history.prove(&self.checkpoint)?;
+
         let mut grant = None;
         let mut stop = None;
         let (entries, group, as_of) = match &self.claim {
@@ -280,6 +283,7 @@ impl ReceiptFile {
                 (&receipt.entries, &receipt.group, verified.as_of)
             }
         };
+
         let last = RecordedGroup {
             entry: self.checkpoint.head().tree.size,
             members: group.members.clone(),
@@ -288,6 +292,7 @@ impl ReceiptFile {
         if needs_own_majority {
             check_majority(&last, verifier)?;
         }
+
         let first = read_entries(entries.get(..1).unwrap_or_default(), &self.checkpoint)?;
         let evidence = Evidence {
             ledger: self.ledger(),
@@ -296,6 +301,7 @@ impl ReceiptFile {
             last: &last,
         };
         let trust = establish(anchor, &evidence, as_of, verifier)?;
+
         // Former members could have made a superseded receipt, so it must not authorize anything.
         if let Some(grant) = &mut grant
             && !trust.caveats().contains(&Caveat::Superseded)
@@ -313,7 +319,8 @@ impl VerifiedReceiptFile {
         &self.trust
     }
 
-    /// The grant and the record, if the receipt is for one. It answers no question if it is [`Caveat::Superseded`].
+    /// The grant and the record, if the receipt is for a grant. Its `check` always fails if the receipt is
+    /// [`Caveat::Superseded`].
     #[must_use]
     pub const fn grant(&self) -> Option<&VerifiedReceipt> {
         self.grant.as_ref()

@@ -1,4 +1,5 @@
-//! What members sign about a stop, and what that amounts to for the group (CONF-1).
+//! The statements that members sign about a stop, and how they add up to an outcome for each member and for the group
+//! (CONF-1). A *point* is an enforcement point.
 //!
 //! This is shared between Althing's own crates and is not part of the stable API.
 
@@ -16,13 +17,15 @@ use crate::values::key::{PublicKey, SignatureVerifier};
 use crate::values::text::named_enum;
 use crate::values::time::Timestamp;
 
-/// The most installations of one member. One that reaches it may have more, so it is never confirmed.
+/// The maximum number of installations per member. A member at this limit may have more that are not listed, so it
+/// never counts as confirmed.
 pub const MAX_INSTALLATIONS: usize = 64;
 
 /// A statement by one of a member's installations, signed with the member's machine key.
 ///
 /// With `stop`, it reports on that stop. With `since`, it enrols the installation, so that the member's other
-/// installations can't confirm later stops without it, and withdraws its reports on pending stops. With neither, it retires the installation (CONF-2).
+/// installations can't confirm later stops without it, and withdraws its reports on pending stops. With neither, it
+/// retires the installation (CONF-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Confirmation {
@@ -37,7 +40,7 @@ pub struct Confirmation {
     /// The installation confirms the stops that are decided after this entry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<u64>,
-    /// What became of its enforcement points.
+    /// The report on the installation's enforcement points.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stop: Option<PointCount>,
 }
@@ -48,20 +51,20 @@ pub struct Confirmation {
 pub struct PointCount {
     /// The time of the stop's entry, or while it is pending the date of the deciding ballot.
     pub decided_at: Timestamp,
-    /// When the last one stopped, by the installation's clock.
+    /// When the last point stopped, by the installation's clock.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_stopped_at: Option<Timestamp>,
-    /// Those that have not stopped and no longer renew their leases.
+    /// The number of points that have not stopped and no longer renew their leases.
     pub lost: u32,
     /// The member's other installations, which have to confirm too.
     pub others: BTreeSet<Uuid>,
-    /// Those that ran on until the subject was allowed again.
+    /// The number of points that kept running until the subject was allowed again.
     pub outlasted: u32,
     /// The freeze or revocation.
     pub proposal: ProposalId,
-    /// Those that were running when it was decided, or started before it arrived.
+    /// The number of points that were running when the stop was decided, or started before it arrived.
     pub running: u32,
-    /// Those that have stopped.
+    /// The number of points that have stopped.
     pub stopped: u32,
     /// An upper bound on the time from the recorded decision to the last stop, if that is known (CONF-4).
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -69,14 +72,14 @@ pub struct PointCount {
 }
 
 impl PointCount {
-    /// Says that a point has stopped only by the operator's word (CONF-4). Earlier releases refuse a new field, but
-    /// accept that there are no times.
+    /// Marks that an operator has declared a point stopped, without the machine having seen it stop (CONF-4). This is
+    /// encoded by leaving out the times, because earlier releases would refuse a new field.
     pub const fn mark_declared(&mut self) {
         self.last_stopped_at = None;
         self.within_ms = None;
     }
 
-    /// Returns whether a point has stopped only by the operator's word.
+    /// Returns whether an operator has declared a point stopped, without the machine having seen it stop.
     #[must_use]
     pub const fn is_declared(&self) -> bool {
         self.stopped > 0 && self.last_stopped_at.is_none() && self.within_ms.is_none()
@@ -113,7 +116,8 @@ impl Confirmation {
         Some(self.stop.as_ref()?.proposal)
     }
 
-    /// Returns whether it enrols its installation for a stop that was decided in `entry`, or is not recorded.
+    /// Returns whether it enrols its installation for a stop that was decided in `entry`, which is `None` for a pending
+    /// stop.
     #[must_use]
     pub fn enrols_for(&self, entry: Option<u64>) -> bool {
         self.since
@@ -127,15 +131,15 @@ named_enum! {
     Outcome, "the outcome of a stop", {
         /// No enforcement point was running the subject.
         NothingRunning = "nothing-running",
-        /// All have stopped.
+        /// All enforcement points have stopped.
         Stopped = "stopped",
         /// The member had no way to confirm. Nothing is known of it, and nothing is overdue.
         CannotConfirm = "cannot-confirm",
-        /// One ran on until the subject was allowed again.
+        /// An enforcement point kept running until the subject was allowed again.
         Outlasted = "outlasted",
         /// One of the member's installations has not confirmed.
         Unconfirmed = "unconfirmed",
-        /// One has not stopped, or is lost.
+        /// An enforcement point has not stopped, or is lost.
         StillRunning = "still-running",
     }
 }
@@ -178,22 +182,22 @@ pub struct Confirmer {
 pub struct MemberOutcome {
     /// The member's name.
     pub member: String,
-    /// What they amount to.
+    /// The outcome across all of its installations.
     pub outcome: Outcome,
     /// Why it cannot confirm, if that is the outcome.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub obstacle: Option<Obstacle>,
     /// The points that were running.
     pub running: u64,
-    /// Those that have stopped.
+    /// The points that have stopped.
     pub stopped: u64,
-    /// Those that are lost.
+    /// The points that have not stopped and no longer renew their leases.
     pub lost: u64,
-    /// Those that ran on until the subject was allowed again.
+    /// The points that kept running until the subject was allowed again.
     pub outlasted: u64,
-    /// True if a point has stopped only by the word of the member's operator, so that no time is known.
+    /// True if the member's operator has declared a point stopped, so that no time is known.
     pub declared: bool,
-    /// When the last one stopped, by the member's clock.
+    /// When the last point stopped, by the member's clock.
     pub last_stopped_at: Option<Timestamp>,
     /// The longest time to stop, if all have stopped and every time is known.
     pub within_ms: Option<u64>,
@@ -203,7 +207,8 @@ pub struct MemberOutcome {
 }
 
 impl MemberOutcome {
-    /// Returns whether the member's machines know that nothing ran on. An operator's word is not enough.
+    /// Returns whether the member's machines have confirmed that everything stopped, or that nothing was running. An
+    /// operator's declaration is not enough.
     #[must_use]
     pub fn is_confirmed(&self) -> bool {
         self.outcome <= Outcome::Stopped && !self.declared
@@ -223,9 +228,10 @@ impl MemberOutcome {
     ) -> Self {
         let mut statements: Vec<_> = statements.collect();
         statements.sort_by_key(|statement| statement.at);
+
         let (mut enrolled, mut counts) = (BTreeMap::new(), BTreeMap::new());
-        // The installations whose counts are about the stop as it stands. A model can start again in between, if a
-        // changed vote ends a pending stop or a failover drops an entry.
+        // The installations whose reports are about the current decision. An older report may be stale, because the
+        // model can start again if a changed vote ends a pending stop or a failover drops an entry.
         let mut current = BTreeSet::new();
         for statement in statements {
             let is_current = match &statement.stop {
@@ -235,7 +241,7 @@ impl MemberOutcome {
                 }
                 Some(count) if count.proposal == proposal => {
                     counts.insert(statement.installation, count);
-                    // An installation that lacks an earlier ballot takes a later one for the deciding one.
+                    // An installation that has missed an earlier ballot takes a later ballot to be the deciding one.
                     count.decided_at == decided_at
                         || entry.is_none() && count.decided_at > decided_at
                 }
@@ -246,6 +252,7 @@ impl MemberOutcome {
                 false => current.remove(&statement.installation),
             };
         }
+
         let is_awaited = |installation: &Uuid| {
             !current.contains(installation) && enrolled.get(installation) != Some(&false)
         };
@@ -253,6 +260,7 @@ impl MemberOutcome {
         let is_silent = current.is_empty()
             || counts.len().max(enrolled.len()) >= MAX_INSTALLATIONS
             || enrolled.keys().chain(named).any(is_awaited);
+
         let sum = |field: fn(&PointCount) -> u32| -> u64 {
             counts.values().map(|count| u64::from(field(count))).sum()
         };
@@ -268,6 +276,7 @@ impl MemberOutcome {
         } else {
             Outcome::NothingRunning
         };
+
         let busy = || counts.iter().filter(|(_, count)| count.running > 0);
         let times = busy().map(|(id, count)| count.within_ms.filter(|_| current.contains(id)));
         let declared = counts.values().any(|count| count.is_declared());
@@ -307,7 +316,7 @@ pub fn last_approval<'a>(ballots: impl Iterator<Item = &'a Ballot>) -> Option<Ti
     approvals.map(|ballot| ballot.cast_at).max()
 }
 
-/// `None` if there are no times, or one is unknown.
+/// The longest of the times, or `None` if there are none or any is unknown.
 fn longest(times: impl Iterator<Item = Option<u64>>) -> Option<u64> {
     times.collect::<Option<Vec<_>>>()?.into_iter().max()
 }
@@ -328,6 +337,7 @@ impl GroupOutcome {
         host_start: Option<u64>,
     ) -> Self {
         let predates_group = predates(stop, statements, host_start);
+
         let outcomes = members.map(|member| {
             let mut own = statements.to_vec();
             own.retain(|statement| statement.member == member.node);
@@ -346,7 +356,8 @@ impl GroupOutcome {
         Self(outcomes.collect())
     }
 
-    /// Adds the times from the deciding ballot, which include however long the stop took to reach the host.
+    /// Fills in each member's time from the deciding ballot, which includes however long the stop took to reach the
+    /// host.
     #[must_use]
     pub fn timed_from(mut self, ballot: Option<Timestamp>) -> Self {
         for member in &mut self.0 {
@@ -389,13 +400,13 @@ impl GroupOutcome {
         self.0.iter().all(MemberOutcome::is_confirmed)
     }
 
-    /// The longest time to stop of the members that have stopped, if each knows its own.
+    /// The longest time to stop among the members that have stopped, if all of their times are known.
     #[must_use]
     pub fn within_ms(&self) -> Option<u64> {
         longest(self.with(Outcome::Stopped).map(|member| member.within_ms))
     }
 
-    /// Names the members that `is_meant` accepts, if there are any.
+    /// Writes a clause of `words` and the names of the members that match `is_meant`, unless there are none.
     fn clause(
         &self,
         f: &mut fmt::Formatter<'_>,
@@ -544,7 +555,8 @@ mod tests {
             assert_eq!(found.outcome, expected, "{entry:?} {signed:?}");
         }
 
-        // Another installation can't answer for it until it is retired, and its time is then not that entry's.
+        // Another installation can't confirm in its place until it is retired. Even then no time is reported, because
+        // its report is about a different decision.
         let mut statements = vec![done(later), counts(1, 2, [0; 4], &[1])];
         assert_eq!(member("a", &statements).outcome, Unconfirmed);
         statements.push(enrols(2, 1, None));

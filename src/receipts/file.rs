@@ -16,7 +16,7 @@ pub const FORMAT: &str = "althing/receipt/v1";
 /// The largest receipt, in bytes: 64 MiB.
 pub const MAX_RECEIPT_BYTES: usize = 64 << 20;
 
-/// The most hashes beside the way from a leaf to the root of the largest tree.
+/// The maximum length of an inclusion proof, which a tree of 2^53 − 1 leaves needs.
 const MAX_PATH: usize = 53;
 
 /// A proof that a grant was valid, not verified yet.
@@ -94,8 +94,8 @@ struct Text {
 }
 
 impl Receipt {
-    /// Parses a receipt. Only the canonical form is accepted, so writing it again gives the same bytes (RCPT-2). Of a
-    /// receipt that has a history of the members, this keeps the rest; [`ReceiptFile`] keeps all of it.
+    /// Parses a receipt. Only the canonical form is accepted, so writing it again gives the same bytes (RCPT-2). If the
+    /// receipt has a history of the members, that is dropped; use [`ReceiptFile`] to keep it.
     ///
     /// # Errors
     /// [`MalformedReceipt`] for any other input.
@@ -114,6 +114,7 @@ impl Receipt {
                 "unknown format; a newer version of Althing may read it".to_owned(),
             ));
         }
+
         let receipt = Self {
             grant: text.grant,
             checkpoint: Checkpoint::parse(text.checkpoint.as_bytes())?,

@@ -35,7 +35,8 @@ pub struct KnownGroup {
     pub(super) position: Option<Position>,
 }
 
-/// Where a group stands in its ledger. Without this, changes from before could be replayed against it.
+/// The point in the ledger at which a group was known. Without it, an attacker could replay older changes of members
+/// against the group.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Position {
     pub(super) version: Version,
@@ -47,9 +48,9 @@ pub(super) struct Position {
     pub(super) decided: BTreeSet<ProposalId>,
     /// The keys that sign ballots and rotations.
     pub(super) voting_keys: BTreeMap<NodeId, PublicKey>,
-    /// True if the way here relied on ballots.
+    /// True if a change that led to this group was accepted on its ballots alone.
     pub(super) relies_on_ballots: bool,
-    /// True if the way here started with the founders.
+    /// True if the trust in this group started with the founders.
     pub(super) relies_on_ledger_id: bool,
 }
 
@@ -73,6 +74,7 @@ impl KnownGroup {
             .members
             .iter()
             .any(|(_, member)| member.voting_keys().len() > 1);
+
         let mut position = None;
         if has_rotated || !decided.is_empty() {
             let members = state.members.iter();
@@ -88,6 +90,7 @@ impl KnownGroup {
                 relies_on_ledger_id: false,
             });
         }
+
         Self {
             ledger: state.ledger,
             members: state.head_signers(),

@@ -31,7 +31,7 @@ pub fn changes_signers(action: &Action) -> bool {
     }
 }
 
-/// The vote that an event carries out, if it is about a member.
+/// The proposal whose effect this event is, if it adds, changes or removes a member or replaces its keys.
 pub(super) const fn member_decision(event: &Event) -> Option<ProposalId> {
     match event {
         Event::NodeAdded { proposal_id, .. }
@@ -92,7 +92,7 @@ impl History {
         self.entries.is_empty()
     }
 
-    /// Verifies that everything belongs to the ledger that `last` is a checkpoint of.
+    /// Verifies that all entries and earlier checkpoints belong to the history that `last` covers.
     pub(super) fn prove(&self, last: &Checkpoint) -> Result<ProvenHistory, ReceiptFileError> {
         let entries = read_entries(&self.entries, last)?;
         if !entries.is_sorted_by(|one, next| one.seq < next.seq) {
@@ -110,8 +110,8 @@ impl History {
         Ok(ProvenHistory { entries, groups })
     }
 
-    /// Collects the changes up to `last`, and those of the `kept` checkpoints that belong to this ledger. The caller has
-    /// verified the ledger, so `verifier` only checks the checkpoints.
+    /// Collects the changes of members up to `last`, and the checkpoints in `kept` that belong to this history. The
+    /// caller has verified the ledger, so `verifier` only checks the checkpoints.
     pub(super) fn create(
         source: impl Read,
         last: &Checkpoint,
@@ -124,6 +124,7 @@ impl History {
         let mut selection = Selection::default();
         let mut leaves = Vec::new();
         let mut candidates = Vec::new();
+
         while replay.head().seq < size
             && let Some(line) = lines.next_line()?
             && line.ending == LineEnding::LineFeed
@@ -145,6 +146,7 @@ impl History {
                 }
             }
         }
+
         let tree = WholeTree::over(leaves.iter().copied());
         if tree.tree_root() != last.head().tree {
             return Err(SelectError::OtherHistory);
@@ -169,6 +171,7 @@ impl History {
             };
             checkpoints.insert(record.seq, earlier);
         }
+
         let entries = selection.lines.into_iter().map(|(seq, line)| {
             let proof = tree.prove(seq - 1).map_err(|_| SelectError::OtherHistory)?;
             let path = proof.path().to_vec();
@@ -198,6 +201,7 @@ impl EarlierCheckpoint {
                 "an earlier checkpoint is of another history",
             ));
         }
+
         let found = entries.binary_search_by_key(&self.entry, |entry| entry.seq);
         let event = found.ok().map(|index| &entries[index].event);
         let is_recorded = matches!(event, Some(Event::StateRecorded(record)) if record.group == self.group.hash());
@@ -206,6 +210,7 @@ impl EarlierCheckpoint {
                 "an earlier checkpoint does not cover a state entry of its members",
             ));
         }
+
         Ok(RecordedGroup {
             entry: self.entry,
             members: self.group.members.clone(),
@@ -219,8 +224,9 @@ impl EarlierCheckpoint {
 struct Selection {
     /// By entry number.
     lines: BTreeMap<u64, String>,
-    /// The votes that would change the signers.
+    /// The proposals that would change the signers, until they take effect.
     votes: BTreeMap<ProposalId, Vote>,
+    /// Whether such a proposal has taken effect. Until then, state records are of no use to a verifier.
     has_decided: bool,
     /// The last state record since the last such decision.
     record: Option<Record>,
@@ -282,8 +288,8 @@ impl Selection {
     }
 }
 
-/// The checkpoint with only the signatures that verify under a state record's keys. It may have come from another
-/// server, and one bad signature would spoil the whole receipt.
+/// Returns the checkpoint with only the signatures that verify under a state record's keys, or `None` if there are
+/// none. The checkpoint may come from another server, and one bad signature would invalidate the whole receipt.
 fn valid_signatures(
     checkpoint: &Checkpoint,
     group: &GroupSummary,

@@ -46,7 +46,7 @@ pub use history::changes_signers;
 pub use select::SelectError;
 pub use trust::{ReceiptTrust, TrustBasis, TrustedGroup};
 
-/// Time that a receipt may end ahead of its reader's clock.
+/// How far a receipt's date may be ahead of the reader's clock.
 const MAX_LEAD: Seconds = Seconds::FIVE_MINUTES;
 
 /// A receipt that has been verified.
@@ -147,6 +147,7 @@ impl VerifiedReceipt {
         if as_of > now.saturating_add(MAX_LEAD) {
             return Err(NoAnswer::FromTheFuture { as_of });
         }
+
         let (kind, subject) = (question.kind, question.subject);
         let mut verdict = (self.grants).check(kind, subject, question.context, now.max(as_of));
         if verdict.is_allowed() && !self.is_whole(verdict.grant) {
@@ -158,6 +159,7 @@ impl VerifiedReceipt {
                 fresh_within: None,
             };
         }
+
         let max_age = verdict
             .fresh_within
             .map_or(question.max_age, |age| age.min(question.max_age));
@@ -167,7 +169,8 @@ impl VerifiedReceipt {
         Ok(verdict)
     }
 
-    /// Returns whether the receipt shows every grant that this one was passed on from. What it does not show did not hold.
+    /// Returns whether the receipt contains every grant that this one is delegated from. A missing parent counts as
+    /// invalid.
     fn is_whole(&self, grant: Option<GrantId>) -> bool {
         let first = grant.and_then(|grant| self.grants.lineage(grant).last());
         first.is_some_and(|first| first.parent.is_none())
@@ -292,6 +295,7 @@ impl Receipt {
             return Err(ReceiptError::OtherState { part });
         }
         self.check_held(&record)?;
+
         let endorsement = self.checkpoint.endorsement(&self.group.members, verifier)?;
         Ok(VerifiedReceipt {
             grant: self.grant,
@@ -304,11 +308,12 @@ impl Receipt {
         })
     }
 
-    /// The record, with its own hash and in the tree of a head in the ledger (RCPT-5).
+    /// Verifies the usage record's hash, and that an anchor among `entries` includes it (RCPT-5).
     fn shown_record(&self, entries: &[Entry]) -> Result<Option<ShownRecord>, ReceiptError> {
         let Some(record) = &self.record else {
             return Ok(None);
         };
+
         let line = read_line(record, entries.len() + 1)?;
         let leaf = LeafHash::of_entry(&line.entry_hash);
         let is_under = |anchor: &&RecordsAnchor| {
@@ -316,6 +321,7 @@ impl Receipt {
             line.seq <= size
                 && is_included(line.seq - 1, &record.path, &leaf, &TreeRoot { size, root })
         };
+
         let mut anchors = entries.iter().filter_map(|entry| match &entry.event {
             Event::RecordsAnchored(signed) => Some(signed.content()),
             _ => None,
@@ -329,6 +335,7 @@ impl Receipt {
         }))
     }
 
+    /// Verifies that the state record commits to each grant in the receipt.
     fn check_held(&self, record: &StateRecord) -> Result<(), ReceiptError> {
         let tree = TreeRoot {
             size: record.grants_count,
@@ -355,6 +362,8 @@ impl Receipt {
             _ => None,
         });
         let (given, kind, subject) = given.ok_or(ReceiptError::Grant(self.grant))?;
+
+        // The grant is not in the state record, so it has ended. Unless it has expired, it counts as revoked.
         if grants.get(self.grant).is_none() {
             grants.apply(given.timestamp, &given.event);
             let grant = grants.get(self.grant);
@@ -372,7 +381,7 @@ impl Receipt {
     }
 }
 
-/// The receipt's entries, each with its own hash and in the checkpoint's tree (RCPT-2).
+/// Decodes a receipt's entries, and verifies each one's hash and its inclusion in the checkpoint (RCPT-2).
 fn read_entries(
     entries: &[ReceiptEntry],
     checkpoint: &Checkpoint,
@@ -418,7 +427,7 @@ fn record(
     }
 }
 
-/// A line that has the hash that it states.
+/// Decodes a line and verifies its hash. `number` is its position in the receipt, for errors.
 fn read_line(entry: &ReceiptEntry, number: usize) -> Result<Line<'_>, ReceiptError> {
     if let Some((stated, computed)) = stated_hash_differs(entry.line.as_bytes()) {
         return Err(ReceiptError::Hash {

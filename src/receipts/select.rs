@@ -1,4 +1,4 @@
-//! Making a receipt from a ledger.
+//! Creates a receipt by replaying a ledger and selecting the entries that the reader needs.
 
 use std::io::Read;
 
@@ -66,10 +66,12 @@ impl Receipt {
             _ => false,
         };
         let is_wanted = |event: &Event| is_about(event, grant) || anchors(event);
+
         let (entries, state) = select(source, &checkpoint, verifier, is_wanted)?;
         if state.grants.get(grant).is_none() {
             return Err(SelectError::UnknownGrant(grant));
         }
+
         Ok(Self {
             grant,
             checkpoint,
@@ -94,6 +96,7 @@ pub(super) fn select(
     let mut leaves = Vec::new();
     let mut chosen = Vec::new();
     let mut is_recorded = false;
+
     while replay.head().seq < size
         && let Some(line) = lines.next_line()?
         && line.ending == LineEnding::LineFeed
@@ -105,6 +108,7 @@ pub(super) fn select(
             chosen.push((entry.seq, String::from_utf8_lossy(line.bytes).into_owned()));
         }
     }
+
     let tree = WholeTree::over(leaves);
     let state = replay
         .state()
@@ -113,6 +117,7 @@ pub(super) fn select(
     if !is_recorded {
         return Err(SelectError::NoRecord);
     }
+
     let path = |seq: u64| tree.prove(seq - 1).map(|proof| proof.path().to_vec());
     let entries = chosen.into_iter().map(|(seq, line)| ReceiptEntry {
         line,
@@ -121,7 +126,7 @@ pub(super) fn select(
     Ok((entries.collect(), State::clone(state)))
 }
 
-/// Returns whether an event is part of how a grant came about, or ended.
+/// Returns whether an event belongs to a grant's vote, or revokes or replaces the grant.
 fn is_about(event: &Event, grant: GrantId) -> bool {
     event.proposal() == Some(grant)
         || match event {
@@ -131,7 +136,7 @@ fn is_about(event: &Event, grant: GrantId) -> bool {
         }
 }
 
-/// The grant and those that it was passed on from, as far as they hold.
+/// The grant and those that it is delegated from, with their inclusion proofs. Any that have ended are left out.
 fn held(state: &State, grant: GrantId) -> Vec<ReceiptGrant> {
     let all = state.held_grants();
     let tree = WholeTree::over(all.iter().map(HeldGrant::leaf));

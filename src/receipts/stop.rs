@@ -38,7 +38,7 @@ pub const FORMAT: &str = "althing/stop-receipt/v1";
 pub struct StopReceipt {
     pub(super) checkpoint: String,
     confirmations: Vec<Signed<Confirmation>>,
-    /// The founding, the entries of the vote and its effect, the stopped grants that name weights, and finally the
+    /// The founding, the entries of the vote and its effect, the stopped grants that name model files, and finally the
     /// state record.
     pub(super) entries: Vec<ReceiptEntry>,
     format: String,
@@ -63,7 +63,7 @@ pub struct VerifiedStop {
     pub as_of: Timestamp,
     /// What each of them has confirmed.
     pub members: GroupOutcome,
-    /// The digests of the weights that the stopped grants name, by subject.
+    /// The digests of the model files that the stopped grants name, by subject.
     pub artifacts: BTreeMap<Subject, BTreeSet<String>>,
     /// The grants that it ended, unless the receipt shows that it was about every grant of the subject.
     pub only_grants: Option<BTreeSet<GrantId>>,
@@ -94,7 +94,7 @@ impl VerifiedStop {
 /// Why a receipt for a stop does not verify.
 #[derive(Debug, thiserror::Error)]
 pub enum StopReceiptError {
-    /// The entries or the checkpoint don't hold.
+    /// The entries or the checkpoint are invalid.
     #[error(transparent)]
     Entries(#[from] ReceiptError),
     /// No entry carries out the decision.
@@ -119,7 +119,7 @@ impl StopReceiptError {
 
 impl StopReceipt {
     /// Creates a receipt under `checkpoint`, whose last entry must be a state record. It leaves out the confirmations
-    /// that the members of that record have not signed.
+    /// of anyone who is not a member in that record.
     ///
     /// # Errors
     /// [`SelectError`].
@@ -134,9 +134,11 @@ impl StopReceipt {
             Event::AuthorizationGranted { terms, .. } => artifacts(terms).next().is_some(),
             event => event.proposal() == Some(proposal),
         };
+
         let (mut entries, state) = select(source, checkpoint, verifier, is_wanted)?;
         entries.retain(|entry| !is_unaffected_grant(entry, proposal, &state));
         confirmations.retain(|signed| state.members.present(signed.content().member).is_some());
+
         Ok(Self {
             checkpoint: checkpoint.to_string(),
             confirmations,
@@ -187,6 +189,7 @@ impl StopReceipt {
             let part = "members and freezes";
             return Err(ReceiptError::OtherState { part }.into());
         }
+
         let about = || (entries.iter()).filter(|entry| entry.event.proposal() == Some(proposal));
         let effect = about().find_map(|entry| match &entry.event {
             Event::FreezeImposed { target, .. } => Some((target.clone(), CheckReason::Frozen)),
@@ -209,6 +212,7 @@ impl StopReceipt {
                 return Err(StopReceiptError::Confirmation(number));
             }
         }
+
         let joined_later = |node: NodeId| {
             let mut later = history.iter().filter(|entry| entry.seq > decision.seq);
             later.any(|entry| matches!(&entry.event, Event::NodeAdded { member, .. } if member.keys.node == node))
@@ -230,6 +234,7 @@ impl StopReceipt {
             name: member.name.to_string(),
             has_machine_key: true,
         }));
+
         let stop = DecidedStop {
             proposal,
             at: decision.timestamp,
@@ -237,6 +242,7 @@ impl StopReceipt {
         };
         let mut statements: Vec<_> = self.confirmations.iter().map(Signed::content).collect();
         statements.retain(|statement| !joined_later(statement.member));
+
         let opening = about().find(|entry| matches!(entry.event, Event::ProposalCreated(_)));
         // A vote counts against the larger of the weights at its opening and at its end.
         let weights = opening.into_iter().chain([decision]);
@@ -246,6 +252,7 @@ impl StopReceipt {
             Event::ConsensusReached(count) => count.total,
             _ => 0,
         };
+
         let signed_at = last_approval(about().filter_map(|entry| match &entry.event {
             Event::VoteCast(signed) => Some(signed.content()),
             _ => None,
@@ -295,6 +302,7 @@ fn members_before<'a>(
         weight: founder.weight,
     });
     let mut members: Vec<_> = founders.collect();
+
     for entry in history.iter().filter(|entry| entry.seq < seq) {
         match &entry.event {
             Event::NodeAdded { member, .. } => {
@@ -340,7 +348,7 @@ fn only_grants<'a>(about: impl Iterator<Item = &'a Entry>) -> Option<BTreeSet<Gr
     ended.filter(|_| !is_general)
 }
 
-/// The digests of weights in a grant's scope, without the values that only describe their file names.
+/// The digests of model files in a grant's scope, without the values that only describe their file names.
 fn artifacts(terms: &GrantTerms) -> impl Iterator<Item = &String> {
     let dimensions = terms.scope.dimensions();
     let values = dimensions.filter_map(|(key, dimension)| match dimension {
@@ -352,7 +360,7 @@ fn artifacts(terms: &GrantTerms) -> impl Iterator<Item = &String> {
         .filter(|value| !value.starts_with("layout:"))
 }
 
-/// Returns whether a line gives a grant that the stop did not end or suspend.
+/// Returns whether a line issues a grant that the stop did not end or suspend.
 fn is_unaffected_grant(line: &ReceiptEntry, proposal: ProposalId, state: &State) -> bool {
     let entry = read_line(line, 0)
         .ok()
@@ -360,6 +368,7 @@ fn is_unaffected_grant(line: &ReceiptEntry, proposal: ProposalId, state: &State)
     let Some(Event::AuthorizationGranted { grant_id, .. }) = entry.map(|entry| entry.event) else {
         return false;
     };
+
     let vote = state.proposals.get(proposal);
     let (Some(grant), Some(vote)) = (state.grants.get(grant_id), vote) else {
         return true;
@@ -376,7 +385,8 @@ fn is_unaffected_grant(line: &ReceiptEntry, proposal: ProposalId, state: &State)
     !is_affected
 }
 
-/// The weights of the grants that a revocation lists, or that were given to a frozen subject before the freeze.
+/// The digests of the model files in the grants that a revocation lists, or that were issued to a frozen subject before
+/// the freeze.
 fn stopped_artifacts(
     entries: &[Entry],
     decision: &Entry,
@@ -390,6 +400,7 @@ fn stopped_artifacts(
         }
         _ => None,
     });
+
     let mut found: BTreeMap<Subject, BTreeSet<String>> = BTreeMap::new();
     for entry in entries.iter().filter(|entry| entry.seq < decision.seq) {
         if let Event::AuthorizationGranted {

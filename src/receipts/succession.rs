@@ -28,7 +28,7 @@ use crate::values::key::{PublicKey, SignatureVerifier};
 #[derive(Debug, Clone)]
 pub(super) struct Trusted {
     pub(super) members: Vec<HeadSigner>,
-    /// Where a member's voting key is unknown, only its head-signing key speaks for it.
+    /// A member that is missing here is verified with its checkpoint key instead.
     pub(super) voting_keys: BTreeMap<NodeId, PublicKey>,
     /// The decisions and state records up to this entry are accounted for.
     pub(super) entry: u64,
@@ -36,7 +36,7 @@ pub(super) struct Trusted {
     pub(super) decided: BTreeSet<ProposalId>,
 }
 
-/// What a receipt offers as the way to its signers.
+/// The parts of a receipt from which its signers are derived.
 pub(super) struct Evidence<'a> {
     pub(super) ledger: LedgerId,
     pub(super) founding: &'a Founding,
@@ -45,7 +45,7 @@ pub(super) struct Evidence<'a> {
     pub(super) last: &'a RecordedGroup,
 }
 
-/// Where the history led.
+/// The result of following a history, with the number of steps of each kind.
 pub(super) struct Succession {
     /// The signatures of the last trusted group on the receipt's checkpoint.
     pub(super) endorsement: CheckpointEndorsement,
@@ -67,6 +67,7 @@ pub(super) fn follow(
     let mut rotations = 0;
     let mut cosigned_groups = 0;
     let mut approved_changes = 0;
+
     for Entry { seq, event, .. } in &evidence.history.entries {
         match event {
             Event::KeyRotated(signed) => {
@@ -102,7 +103,8 @@ pub(super) fn follow(
                 }
             }
             _ => {
-                // The entry only says when. What changes is what the members approved.
+                // The entry gives only the time of the change. Its content is taken from the proposal, which is what
+                // the members approved.
                 if let Some(id) = member_decision(event)
                     && let Some((hash, action)) = proposals.get(&id)
                     && *seq > trusted.entry
@@ -119,6 +121,7 @@ pub(super) fn follow(
             }
         }
     }
+
     Ok(Succession {
         endorsement: trusted.endorsement(evidence.last, verifier)?,
         rotations,
@@ -194,8 +197,9 @@ impl Trusted {
 }
 
 impl Evidence<'_> {
-    /// A state record lists only head-signing keys. Each was registered once (CON-18), together with a voting key, in an
-    /// entry before the record. `before` must be covered by a trusted checkpoint.
+    /// Finds each member's voting key. A state record lists only checkpoint keys, but each of those was registered once
+    /// (CON-18), together with a voting key, in an earlier entry. Only entries before `before` are searched, and a
+    /// trusted checkpoint must cover them.
     pub(super) fn voting_keys(
         &self,
         members: &[HeadSigner],
@@ -209,6 +213,7 @@ impl Evidence<'_> {
             let head_key = founder.machine_key.as_ref().unwrap_or(&founder.voting_key);
             (founder.node(), head_key, &founder.voting_key)
         });
+
         let members = members.iter();
         let head_keys: BTreeMap<_, _> = members.map(|member| (member.node, &member.key)).collect();
         founders

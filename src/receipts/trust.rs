@@ -57,11 +57,13 @@ impl ReceiptTrust {
                 "the members you named",
             ),
         };
+
         let found = checkpoint.head().origin.ledger;
         if found != *ledger {
             let expected = *ledger;
             return Err(ReceiptError::OtherLedger { expected, found });
         }
+
         let endorsement = checkpoint.endorsement(&members, verifier)?;
         let (signed, total) = (endorsement.signed_weight, endorsement.total_weight);
         if !endorsement.is_settled() {
