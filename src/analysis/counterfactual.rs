@@ -85,6 +85,7 @@ pub fn counterfactual(
     let mut lines = LineReader::new(source);
     let mut replay = Replay::new(verifier);
     let mut other: Option<OtherHistory> = None;
+
     loop {
         let unreadable = |error| ReplayError::new(0, 0, ReplayProblem::Read(error));
         let line = lines.next_line().map_err(unreadable)?;
@@ -97,6 +98,7 @@ pub fn counterfactual(
             None => other = replay.state().map(OtherHistory::from),
         }
     }
+
     let actual = replay.finish()?.state;
     let Some(mut other) = other else {
         return Err(CounterfactualError::NotACause(1));
@@ -112,6 +114,7 @@ pub fn counterfactual(
     }
 }
 
+/// The counterfactual history, which is built alongside the real one.
 struct OtherHistory {
     state: State,
     left_out: Vec<u64>,
@@ -129,17 +132,20 @@ impl From<&Arc<State>> for OtherHistory {
 }
 
 impl OtherHistory {
+    /// Applies the events that are due up to `until`.
     fn settle(&mut self, until: Timestamp) {
         while let Some(next) = due(&self.state, until) {
             self.state.apply(next.at, &next.event);
         }
     }
 
-    /// Decides a cause again, unless it is left out.
+    /// Decides an entry's command again, unless the entry is left out. Derived events are skipped, because this history
+    /// derives its own.
     fn live_through(&mut self, entry: &Entry, without: OmittedCause) {
         let Some(command) = Command::that_causes(&entry.event) else {
             return;
         };
+
         let is_left_out = match without {
             OmittedCause::Entry(seq) => entry.seq == seq,
             OmittedCause::Node(node) => entry.event.actor() == Some(node),
@@ -148,8 +154,9 @@ impl OtherHistory {
             self.left_out.push(entry.seq);
             return;
         }
+
         self.settle(entry.timestamp);
-        // The replay beside this one checks the signatures.
+        // The replay of the real history has already checked the signatures.
         match decide(&self.state, &command, entry.timestamp, &UncheckedSignatures) {
             Ok(Some(event)) => self.state.apply(entry.timestamp, &event),
             Ok(None) => {}

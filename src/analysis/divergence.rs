@@ -51,7 +51,7 @@ pub struct HistoryComparison {
     pub entry: Option<EntryDifference>,
 }
 
-/// One of the two.
+/// One of the two histories that were compared.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HistorySide {
     /// The ledger; `None` if its first entry can't be read.
@@ -69,7 +69,7 @@ pub struct LineDamage {
     pub code: &'static str,
     /// The number that the line should have.
     pub seq: u64,
-    /// Its start, from the first byte.
+    /// The byte offset of the line in the history.
     pub offset: u64,
     /// The problem, for people.
     pub message: String,
@@ -93,7 +93,7 @@ pub struct EntryDifference {
 pub struct EntrySummary {
     /// The event that it records.
     pub operation: String,
-    /// When.
+    /// The entry's time.
     pub timestamp: Timestamp,
     /// Its hash.
     pub entry_hash: Digest,
@@ -130,7 +130,8 @@ pub fn compare(a: impl Read, b: impl Read) -> HistoryComparison {
             _ => break None,
         }
     };
-    // An incomplete batch is damage; where one of them ends does not show before.
+
+    // Noted before `finish` reads both to their ends, to tell which history ran out first.
     let ended = [a.has_ended(), b.has_ended()];
     let (a, b) = (a.finish(), b.finish());
     let relation = match (&entry, ended) {
@@ -141,6 +142,7 @@ pub fn compare(a: impl Read, b: impl Read) -> HistoryComparison {
         (None, [_, false]) => HistoryRelation::BIsLonger,
         (None, [true, true]) => HistoryRelation::Equal,
     };
+
     HistoryComparison {
         relation,
         common,
@@ -151,13 +153,13 @@ pub fn compare(a: impl Read, b: impl Read) -> HistoryComparison {
 }
 
 impl HistorySide {
-    /// Returns whether damage stands where the shared entries end.
+    /// Returns whether the line directly after the common prefix is damaged.
     fn stopped_at(&self, common: &Head) -> bool {
         (self.damage.as_ref()).is_some_and(|damage| damage.seq == common.seq + 1)
     }
 }
 
-/// One history in the course of being read.
+/// Reads and verifies one history, a line at a time.
 struct Pursuit<R> {
     lines: LineReader<R>,
     chain: ChainVerifier,
@@ -186,6 +188,7 @@ impl<R: Read> Pursuit<R> {
         if self.ended || self.side.damage.is_some() {
             return None;
         }
+
         let seq = self.chain.head().seq + 1;
         let offset = self.offset;
         let damage = |code, message: String| LineDamage {
@@ -194,6 +197,7 @@ impl<R: Read> Pursuit<R> {
             offset,
             message,
         };
+
         let raw = match self.lines.next_line() {
             Ok(Some(raw)) if raw.ending == LineEnding::LineFeed => raw,
             Ok(Some(_)) => {
@@ -210,6 +214,7 @@ impl<R: Read> Pursuit<R> {
                 return None;
             }
         };
+
         self.offset = raw.end();
         match self.chain.read(raw.bytes) {
             Ok(line) => {
@@ -251,7 +256,7 @@ fn ledger_of(line: &Line<'_>) -> Option<LedgerId> {
     }
 }
 
-/// Returns how two entries with another hash differ. They continue the same entry.
+/// Returns the differences between two entries that follow the same entry but have different hashes.
 fn difference(a: &Line<'_>, b: &Line<'_>) -> EntryDifference {
     let mut fields = Vec::new();
     let mut envelope = |path: &str, a: Value, b: Value| {
@@ -263,6 +268,7 @@ fn difference(a: &Line<'_>, b: &Line<'_>) -> EntryDifference {
             });
         }
     };
+
     let batch = |line: &Line<'_>| Value::from(vec![line.batch.index, line.batch.count]);
     envelope("/batch", batch(a), batch(b));
     let time = |line: &Line<'_>| Value::from(line.timestamp.to_string());
@@ -271,6 +277,7 @@ fn difference(a: &Line<'_>, b: &Line<'_>) -> EntryDifference {
     // A decoded line's data is JSON.
     let data = |line: &Line<'_>| serde_json::from_str(line.data).unwrap_or_default();
     compare_values("/data", Some(&data(a)), Some(&data(b)), &mut fields);
+
     EntryDifference {
         seq: a.seq,
         a: summary(a),
@@ -287,7 +294,8 @@ fn summary(line: &Line<'_>) -> EntrySummary {
     }
 }
 
-/// Goes down into objects and arrays as far as both have them. Data nests 32 levels at most.
+/// Adds the differences between two JSON values to `found`, descending while both are objects or both are arrays. The
+/// recursion is bounded, because canonical JSON nests at most 32 levels.
 fn compare_values(
     path: &str,
     a: Option<&Value>,

@@ -1,4 +1,4 @@
-//! A difference between two states.
+//! Compares two states by their proposals, grants and members.
 
 use std::collections::BTreeSet;
 use std::io::Read;
@@ -15,10 +15,10 @@ use crate::values::digest::Digest;
 use crate::values::id::{GrantId, NodeId, ProposalId};
 use crate::values::key::SignatureVerifier;
 
-/// Replays a history strictly as far as entry `last`, which must end a batch.
+/// Replays and verifies a history up to entry `last`, which must end a batch. A shorter history is replayed to its end.
 ///
 /// # Errors
-/// [`ReplayError`] for the first invalid line, or if the history ends before `last`.
+/// [`ReplayError`] for the first invalid line, or if the replay ends within a batch or has no entries.
 pub fn state_at(
     source: impl Read,
     verifier: &dyn SignatureVerifier,
@@ -36,7 +36,7 @@ pub fn state_at(
     replay.finish().map(|replayed| replayed.state)
 }
 
-/// A difference between two states.
+/// The differences between two states.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct StateDifferences {
     /// Proposals whose status differs.
