@@ -12,15 +12,16 @@ pub(super) fn keep_host(state: &State, action: &Action) -> Result<(), Hazard> {
     let Some(member) = state.members.present(host) else {
         return Ok(());
     };
-    // The rules refuse to remove the last member, and nobody else could host for it.
+    // The rules already refuse to remove the last member, and no other member could become the host.
     if state.members.iter().nth(1).is_none() {
         return Ok(());
     }
+
     let consequence = match action {
         Action::RemoveNode { node } if *node == host && !others_can_elect(state) => {
             "which would stop working, and the other members have too few servers to replace it"
         }
-        // A removed host goes on recording until the failover. One without its key can't even start again.
+        // A removed host goes on recording until the failover, but a host without its machine key can't even restart.
         Action::ReplaceKey { keys }
             if keys.node == host && keys.machine_key.is_none() && member.machine_key.is_some() =>
         {
@@ -28,6 +29,7 @@ pub(super) fn keep_host(state: &State, action: &Action) -> Result<(), Hazard> {
         }
         _ => return Ok(()),
     };
+
     Err(Hazard {
         code: "host.needed",
         message: format!("{} hosts the group's server, {consequence}", member.name),
@@ -35,6 +37,7 @@ pub(super) fn keep_host(state: &State, action: &Action) -> Result<(), Hazard> {
     })
 }
 
+/// Returns whether members with their own servers have more than half of the weight, leaving out the host.
 fn others_can_elect(state: &State) -> bool {
     let mut with_server = 0;
     let mut total = 0;
@@ -69,7 +72,8 @@ pub fn has_own_server(state: &State, node: NodeId) -> bool {
     always_had_machine_key(member) && !(was_handed_over && first_host == Some(node))
 }
 
-/// Each voting key was registered together with at most one machine key.
+/// Returns whether each of the member's voting keys came with a machine key. Each has at most one, so counting the keys
+/// is enough.
 fn always_had_machine_key(member: &Member) -> bool {
     member.keys().count() == 2 * member.voting_keys().len()
 }

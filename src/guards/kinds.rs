@@ -18,7 +18,8 @@ pub fn is_misfiled(kind: GrantKind, subject: &Subject) -> bool {
     subject.as_str().starts_with(other_prefix)
 }
 
-/// This applies before signing only, so that a host still records what older releases have signed.
+/// Refuses a grant whose kind contradicts its subject's URN. This applies only before signing, so that a host still
+/// records what older releases have signed.
 pub(crate) fn match_urn(action: &Action) -> Result<(), Hazard> {
     match action.grants() {
         Some((kind, terms)) if is_misfiled(kind, &terms.subject) => Err(Hazard {

@@ -1,4 +1,5 @@
-//! Statements that the rules accept, but that would not do what their voters mean. This is pure.
+//! Guards against statements that the rules accept, but that would not do what their voters mean, such as a revocation
+//! of a grant that has already been replaced. Like the rules, the guards are pure.
 //!
 //! These are not voting rules, so replay accepts such decisions. An installation refuses to record or forward them.
 //! The module is shared between Althing's own crates and is not part of the stable API.
@@ -46,6 +47,8 @@ impl Hazard {
         }
     }
 
+    /// Applies the guards to a command.
+    ///
     /// # Errors
     /// If the command opens or approves a hazardous proposal.
     pub fn check(state: &State, command: &Command) -> Result<(), Self> {
@@ -69,6 +72,8 @@ impl Hazard {
         }
     }
 
+    /// Applies the guards to an approval that a member is about to sign.
+    ///
     /// # Errors
     /// If the proposal is open, and it has become hazardous to approve it.
     pub fn check_approval(state: &State, vote: &ProposalState) -> Result<(), Self> {
@@ -91,6 +96,8 @@ impl Hazard {
         replacements::stay_defeated(state, vote)
     }
 
+    /// Applies the guards to a proposal that is not in the ledger yet.
+    ///
     /// # Errors
     /// If it is hazardous to propose this now.
     pub fn check_draft(

@@ -1,4 +1,7 @@
 //! Guards for proposals that repeat a grant in order to change the facts about its subject.
+//!
+//! The *facts* are the description in a proposal's `system` parameter. A signed proposal can't be edited, so changing
+//! them takes a new grant with the same terms, which replaces the old one.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +16,7 @@ use crate::rules::state::ProposalState;
 use crate::rules::tally::OtherVotes;
 use crate::values::id::GrantId;
 
-/// The action that replaces a grant with one that allows the same until the same day.
+/// Returns the action that replaces a grant with one that has the same terms and expiry.
 #[must_use]
 pub fn same_again(id: GrantId, grant: &Grant) -> Action {
     let terms = GrantTerms {
@@ -29,8 +32,8 @@ pub fn same_again(id: GrantId, grant: &Grant) -> Action {
     }
 }
 
-/// A change of facts makes a new grant. That must not bring back what the group has ended, nor escape an open
-/// revocation of the old one.
+/// Refuses a change of facts if the old grant has ended, or an open vote would revoke it. The change issues a new
+/// grant, which would undo that decision or escape that vote.
 pub(super) fn keep_replaced(
     state: &State,
     action: &Action,
@@ -48,6 +51,7 @@ pub(super) fn keep_replaced(
             "reject it, and change the facts of the current approval or propose a new one",
         ));
     }
+
     let revokes_it = |open: &&ProposalState| {
         let revoked = open.content.action.revokes();
         revoked.is_some_and(|(_, terms)| terms.grant_id == Some(id)) && !is_outgrown(state, open)
@@ -64,8 +68,8 @@ pub(super) fn keep_replaced(
     }
 }
 
-/// Two replacements of one grant would both pass, and a change of facts would keep the old limits in force beside the
-/// new ones.
+/// Refuses a proposal if an open vote that can still pass replaces the same grant, and either is a change of facts.
+/// Both could pass, and the change of facts would keep the old limits in force alongside the new ones.
 pub(super) fn avoid_rival(
     state: &State,
     action: &Action,
@@ -84,7 +88,8 @@ pub(super) fn avoid_rival(
     }
 }
 
-/// A defeated vote makes way for a rival. Members who then changed their minds would put both in force.
+/// Refuses an approval of a defeated vote once a rival has opened in its place. Otherwise members who changed their
+/// minds could put both grants in force.
 pub(super) fn stay_defeated(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
     let mut rivals = rivals(state, &vote.content.action, &vote.content.parameters);
     match rivals.find(|rival| rival.opened_at > vote.opened_at && is_defeated(state, vote)) {
@@ -106,10 +111,11 @@ fn rivals<'a>(
     parameters: &Map<String, Value>,
 ) -> impl Iterator<Item = &'a ProposalState> {
     let restates = restated(state, action, parameters).is_some();
-    // Lists ask this for every open vote, and most of those replace nothing.
+    // Listings call this for every open vote, and most replace nothing, so skip the search for those.
     let replaces = action
         .grants()
         .is_some_and(|(_, terms)| !terms.replaces.is_empty());
+
     let candidates = replaces
         .then(|| state.proposals.open())
         .into_iter()

@@ -9,9 +9,9 @@ use crate::rules::statements::Proposal;
 use crate::values::id::GrantId;
 use crate::values::time::Timestamp;
 
-/// The revocation of one grant passes without effect once another has replaced it. An approval that was signed before
-/// the replacement is recorded all the same, so that every installation sees that the revocation was
-/// [overtaken](overtaken_revocations).
+/// Refuses to approve the revocation of a grant that has been replaced, because it would pass without effect. An
+/// approval that was signed before the replacement is still recorded, so that every installation sees that the
+/// revocation was [overtaken](overtaken_revocations).
 pub(super) fn end_something(
     state: &State,
     action: &Action,
@@ -51,6 +51,7 @@ pub fn is_leftover(state: &State, revocation: &Proposal) -> bool {
     if terms.grant_id.is_some() {
         return false;
     }
+
     let standing = state.grants.standing(kind, &terms.subject);
     let votes = standing.filter_map(|id| state.proposals.get(id));
     let Some(newest) = votes.max_by_key(|grant| grant.entry) else {
@@ -59,6 +60,7 @@ pub fn is_leftover(state: &State, revocation: &Proposal) -> bool {
     if newest.opened_at < revocation.created_at {
         return false;
     }
+
     state.proposals.identical(&revocation.action).any(|twin| {
         twin.status == ProposalStatus::Passed
             && twin
@@ -68,8 +70,8 @@ pub fn is_leftover(state: &State, revocation: &Proposal) -> bool {
     })
 }
 
-/// The revocations that had enough approvals while their grant stood, and were recorded only after a renewal had
-/// replaced it. Each comes with the date of its deciding ballot.
+/// The revocations that had enough approvals before their grant was replaced, but were recorded only afterwards. Each
+/// comes with the date of its deciding ballot.
 pub fn overtaken_revocations(state: &State) -> impl Iterator<Item = (&ProposalState, Timestamp)> {
     state.grants.idle_revocations().filter_map(|id| {
         let vote = state.proposals.get(id)?;
