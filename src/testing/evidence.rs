@@ -27,6 +27,7 @@ impl TestGroup {
                 size: 7,
             }
         };
+
         let found = ContradictingHeads {
             divergence: None,
             first: signed(Digest::of(b"one")),

@@ -32,7 +32,7 @@ pub enum HistoryStep {
     Propose(usize, ProposedMatter),
     /// A member votes, or changes its vote.
     Vote(usize, usize, Decision),
-    /// Everybody approves.
+    /// Every member approves.
     Agree(usize),
     /// A member rotates its key.
     Rotate(usize),
@@ -73,7 +73,7 @@ pub enum ProposedMatter {
 /// The outcome of a step: its result, or the refusal.
 pub type StepOutcome = Result<Option<Event>, Refusal>;
 
-/// A story of one line a step, which is what a counterexample has to be.
+/// Prints one line per step, so that a counterexample is readable.
 impl fmt::Debug for GeneratedHistory {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "founders of weights {:?}", self.weights)?;
@@ -132,6 +132,7 @@ fn take(group: &mut TestGroup, step: &HistoryStep) -> (Option<Action>, StepOutco
         let back = back.checked_rem(count)?;
         group.state.proposals.iter().nth_back(back).map(|it| it.id)
     };
+
     let outcome = match step {
         HistoryStep::WaitHours(hours) => {
             group.wait(hours * 3_600);

@@ -1,7 +1,7 @@
 //! Fixtures and strategies for tests, ours and those of programs that build on this library.
 //!
-//! Behind the feature `testing`. Everything here is deterministic: keys come from seeds, ids from
-//! a counter, time from a logical clock. Whatever goes wrong in a fixture panics.
+//! Enable the feature `testing` to use this module. Everything here is deterministic: keys come from seeds, ids from a
+//! counter, and time from a logical clock. A fixture panics on any error.
 //!
 //! | to | use |
 //! | --- | --- |
@@ -55,7 +55,7 @@ pub use ports::free_ports;
 pub use story::{ExpectedCheck, Story, StoryStep};
 pub use tampering::ByteTampering;
 
-/// Options of a ledger whose signatures are stand-ins and whose clock stands still.
+/// Options for a ledger with stand-in signatures, whose clock is fixed at `now`.
 #[must_use]
 pub fn options_at(now: Timestamp) -> LedgerOptions {
     LedgerOptions {
@@ -65,7 +65,7 @@ pub fn options_at(now: Timestamp) -> LedgerOptions {
     }
 }
 
-/// The examples of the guide are run with the documentation's own.
+/// Runs the examples of the testing guide as doctests.
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/guides/testing.md")]
 pub struct Guide;

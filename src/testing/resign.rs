@@ -1,6 +1,7 @@
-//! Plays a history with stand-in signatures again with real ones.
+//! Replays a history that has stand-in signatures, and signs it again with real keys.
 //!
-//! Other keys give other ids and hashes, so each statement is rewritten with those of the statements before it.
+//! New keys change every id and hash, so each statement is rewritten to refer to the new ids and hashes of the
+//! statements before it.
 
 use std::collections::BTreeMap;
 
@@ -38,11 +39,13 @@ impl Resigner {
         if original.signatures != SignatureMode::StandIn {
             return original.clone();
         }
+
         let mut resigner = Self::default();
         let genesis = resigner.genesis(original);
         let mut group = TestGroup::founded(genesis, REAL, Constitution::default());
         group.next_key = original.next_key;
         group.spare = resigner.signers(&original.spare);
+
         for (index, dated) in original.history.iter().enumerate() {
             group.now = dated.at;
             if let Some(command) = Command::that_causes(&dated.event) {
@@ -59,6 +62,7 @@ impl Resigner {
                 "the history follows Althing's rules"
             );
         }
+
         group.now = original.now;
         group.signers = resigner.signers(&original.signers);
         group
@@ -69,17 +73,20 @@ impl Resigner {
         else {
             panic!("a history begins with its founding");
         };
+
         let founders = &genesis.statement.content().founders;
         let signers: Vec<_> = founders
             .iter()
             .map(|it| self.real(&it.voting_key))
             .collect();
+
         let statement = Statement::new(self.renamed(genesis.statement.content()));
         let statement = statement.expect("it was stated before");
         self.rename(
             original.state.ledger,
             LedgerId::of_founding(statement.as_str()),
         );
+
         let message = statement.message();
         Genesis {
             signatures: signers.iter().map(|it| it.sign_message(&message)).collect(),
@@ -87,7 +94,7 @@ impl Resigner {
         }
     }
 
-    /// A stand-in key is its seed, repeated.
+    /// Returns the real key for a stand-in key. Both come from the same seed, which the stand-in's bytes repeat.
     fn real(&mut self, stand_in: &PublicKey) -> SeededKey {
         if let Some((_, real)) = self.keys.iter().find(|(known, _)| known == stand_in) {
             return real.clone();
@@ -111,7 +118,7 @@ impl Resigner {
     /// The same value with the new keys, ids and hashes.
     fn renamed<T: Serialize + DeserializeOwned>(&mut self, value: &T) -> T {
         let mut json = serde_json::to_value(value).expect("it was written before");
-        // A newcomer's id comes before the key that it is derived from.
+        // Keys go first: a new member's id precedes its key in the JSON, but its new id is known only from that key.
         self.replace_keys(&mut json);
         self.replace_names(&mut json);
         serde_json::from_str(&json.to_string()).expect("only names have changed")
@@ -198,6 +205,7 @@ impl Resigner {
             ..self.renamed(old.statement.content())
         });
         let statement = statement.expect("it was stated before");
+
         let signatures = old.signatures.iter().map(|(node, signature)| {
             let signer = self.signer(&old.statement.message(), signature);
             (
@@ -231,6 +239,7 @@ impl Resigner {
             round: found.round,
             step: found.step,
         };
+
         let mut new = self.renamed(old);
         let new_place = place(&new);
         for said in [&mut new.first, &mut new.second] {
@@ -246,7 +255,7 @@ impl Resigner {
 
     fn two_heads(&mut self, old: &ContradictingHeads) -> ContradictingHeads {
         let mut new = self.renamed(old);
-        // In the origin, the id is only a part of the text.
+        // The origin is serialized as one string, within which `renamed` does not find the ledger's id.
         new.origin.ledger = self.renamed(&old.origin.ledger);
         for signed in [&mut new.first, &mut new.second] {
             let tree = TreeRoot {

@@ -78,6 +78,7 @@ pub fn policies() -> impl Strategy<Value = Policy> {
         voting_seconds: Seconds::ZERO,
         weight: None,
     };
+
     let policies = [
         vec![],
         vec![requirement(3, &[])],
@@ -144,6 +145,7 @@ pub fn histories_with_grants(most: usize) -> impl Strategy<Value = GeneratedHist
         let places = history.steps.len() + 1;
         let first = one % places;
         let second = first + other % (places - first);
+
         let agreed = |matter| {
             let propose = HistoryStep::Propose(0, matter);
             [propose, HistoryStep::Agree(0), HistoryStep::WaitHours(200)]
@@ -158,6 +160,7 @@ pub fn histories_with_grants(most: usize) -> impl Strategy<Value = GeneratedHist
             1 => Some(authorize(true)),
             _ => Some(ProposedMatter::Revoke(model)),
         };
+
         let end = end.into_iter().flat_map(agreed);
         history.steps.splice(second..second, end);
         history.steps.splice(first..first, agreed(authorize(false)));

@@ -36,6 +36,7 @@ impl ByteTampering {
     pub fn apply(self, ledger: &[u8]) -> Vec<u8> {
         let mut lines: Vec<&[u8]> = ledger.split_inclusive(|byte| *byte == b'\n').collect();
         let count = lines.len();
+
         match self {
             Self::FlipBit { byte, bit } => {
                 let mut bytes = ledger.to_vec();

@@ -91,7 +91,7 @@ impl Author<'_> {
                 };
             }
             20 => {
-                // Of two rival proposals, the loser is superseded or cannot be carried out.
+                // Two rival proposals, so that the loser is superseded or cannot be carried out.
                 let motion = self.membership()?;
                 let (older, newer) = (self.propose(motion)?, self.propose(motion)?);
                 self.campaign(newer);
@@ -122,6 +122,7 @@ impl Author<'_> {
                 Step::RecordState,
             ]),
         };
+
         self.play(step);
         Some(())
     }

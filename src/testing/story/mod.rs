@@ -112,6 +112,7 @@ impl<'a> StoryStep<'a> {
             context.set("amount", amount).expect("a valid value");
             contexts.push(context);
         }
+
         let (mut checks, at) = (Vec::new(), self.now());
         for subject in SUBJECTS.map(subject) {
             for &kind in GrantKind::ALL {

@@ -39,6 +39,7 @@ impl Player {
             1 => name.to_owned(),
             _ => format!("{name} (weight {weight})"),
         });
+
         let sentence = format!("founders: {}", names.collect::<Vec<_>>().join(", "));
         let mut player = Self {
             group: TestGroup::named(&founders),
@@ -81,6 +82,7 @@ impl Player {
                 .take_while(|(_, id, _)| Some(*id) != dated.event.proposal());
             sentence += &format!("; proposal {} {result}", earlier.count() + 1);
         }
+
         self.outcomes.push(Outcome {
             sentence,
             events: first_event..self.group.history.len(),
@@ -137,6 +139,7 @@ impl Player {
         {
             return None;
         }
+
         Some(match step {
             Step::WaitHours(hours) => {
                 self.group.wait(hours * 3_600);
@@ -334,6 +337,7 @@ impl Player {
             GrantTerms::unlimited(subject(plan.subject)),
             plan.subject.to_owned(),
         );
+
         if let Some(environment) = plan.environment {
             terms.scope.allow("environment", environment).ok()?;
             words += &format!(", environment={environment}");
@@ -346,6 +350,7 @@ impl Player {
             terms.not_before = in_days(count);
             words += &format!(", starting in {}", days(count));
         }
+
         match plan.end {
             Some(End::DaysAfterDecision(count)) => {
                 terms.duration_seconds = Some(Seconds::days(count));
@@ -357,11 +362,13 @@ impl Player {
             }
             None => {}
         }
+
         if let Some(label) = plan.replaces {
             let (id, number) = self.proposal(label)?;
             terms.replaces.insert(id);
             words += &format!(", replacing grant {number}");
         }
+
         Some(match plan.kind {
             GrantKind::Model => (
                 Action::AuthorizeModel(terms),

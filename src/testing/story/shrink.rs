@@ -71,6 +71,7 @@ fn simpler(script: &Script) -> Vec<Script> {
             all.push(edited);
         }
     };
+
     let length = script.steps.len();
     let sizes = std::iter::successors(Some(length.div_ceil(2).max(1)), |size| {
         (*size > 1).then_some(size / 2)
@@ -80,10 +81,12 @@ fn simpler(script: &Script) -> Vec<Script> {
             offer(&|script| drop(script.steps.drain(start..length.min(start + size))));
         }
     }
+
     for index in (0..script.founders.len()).rev() {
         offer(&|script| remove_founder(script, index));
         offer(&|script| script.founders[index].1 = 1);
     }
+
     for (index, step) in script.steps.iter().enumerate() {
         if let Step::Propose(by, label, motion) = *step {
             for motion in plainer(motion) {
@@ -91,6 +94,7 @@ fn simpler(script: &Script) -> Vec<Script> {
             }
         }
     }
+
     all
 }
 
