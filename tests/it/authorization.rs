@@ -1,4 +1,4 @@
-//! What a ledger answers, given what its installation knows about itself.
+//! How a check's answer depends on the installation's own condition: freshness, clock, faults, blocks and failovers.
 
 use std::fs;
 use std::path::Path;
@@ -195,7 +195,7 @@ fn a_cache_ages_while_its_database_is_unreachable() {
         .unwrap();
     *time.lock().unwrap() = after(group.now, DAY);
     for (is_reachable, expected) in [(false, "host.silent"), (true, "granted")] {
-        // The second result is taken only after the first has counted.
+        // The second send returns only after the first result has been processed.
         (0..2).for_each(|_| database.send(is_reachable).unwrap());
         assert_eq!(ask(&ledger, "fresh"), expected);
     }

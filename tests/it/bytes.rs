@@ -1,4 +1,4 @@
-//! Damage to the bytes: whatever is changed, replay refuses it, and names the line.
+//! Replay refuses any damage to a ledger's bytes, and names the damaged line.
 
 use althing::chain::line::{Head, MAX_LINE_BYTES};
 use althing::replay::{Replay, ReplayError, ReplayProblem, ReplayResult, replay};
@@ -20,8 +20,8 @@ fn without_line_feed(line: &[u8]) -> &[u8] {
 
 /// Flips `bits` of every byte of every line, one at a time.
 ///
-/// A line that is refused changes nothing, so one replay meets all damaged copies of a line and
-/// then the whole one; that it still gets to the same state shows that none of them was taken.
+/// A refused line changes nothing, so one replay can be fed every damaged version of a line and then the intact one.
+/// Reaching the same state shows that no damaged line was accepted.
 fn flip_everything(group: &TestGroup, verifier: &dyn SignatureVerifier, bits: &[u8]) {
     let mut replay = Replay::new(verifier);
     for (number, line) in lines(&group.bytes()).into_iter().enumerate() {
@@ -102,7 +102,7 @@ fn deleting_duplicating_swapping_and_inserting_lines_is_refused_where_it_starts(
             return;
         };
         let error = read(&damaged).expect_err("a damaged ledger");
-        // Lines share beginnings, so the bytes can differ on the line that is out of place only.
+        // All lines start alike, so the first differing byte is always in the misplaced line.
         assert_eq!(error.seq, seq, "{tampering:?}: {error}");
     };
     for line in 0..count {

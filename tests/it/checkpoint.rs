@@ -1,4 +1,4 @@
-//! Checkpoints: their bytes, who stands behind them, and what is refused.
+//! Checkpoints: their encoding, the weight that has signed them, and the checkpoints that are refused.
 
 use althing::chain::checkpoint::CheckpointError;
 use althing::chain::note::NoteSignature;
@@ -176,7 +176,8 @@ pub fn checkpoint<'a>(
     checkpoint
 }
 
-/// The weight that stands behind a checkpoint, that of all members, the lines of no member, and whether it is settled.
+/// The weight that signed a checkpoint, the total weight, the number of unknown signatures, and whether a majority
+/// signed.
 fn behind(group: &TestGroup, checkpoint: &Checkpoint) -> (u64, u64, usize, bool) {
     let members = group.state.head_signers();
     let read = Checkpoint::parse(checkpoint.to_string().as_bytes()).unwrap();
@@ -231,7 +232,7 @@ fn lines_of_keys_that_no_member_has_count_for_nothing() {
     }
     let more = Checkpoint::parse(note.to_string().as_bytes()).unwrap();
     assert_eq!(behind(&group, &more), (4, 4, 3, true));
-    // Members that were removed, or have another key since.
+    // A signature stops counting when its member is removed or rotates its key.
     let leaves = group.remove(2);
     group.pass(&[0, 1, 3], leaves);
     assert_eq!(behind(&group, &signed), (3, 3, 1, true));
@@ -255,7 +256,7 @@ fn a_line_that_names_a_members_key_and_is_not_its_signature_refuses_the_checkpoi
     };
     let signed = checkpoint(&group, &group.signers).to_string();
     refused(&signed.replacen("\n1\n", "\n2\n", 1));
-    // Cut to less than a time.
+    // A signature that is too short to hold its timestamp.
     let mut note = checkpoint(&group, []).note().clone();
     note.sign(NoteSignature {
         name: node.to_string(),

@@ -1,10 +1,10 @@
-//! A history as if something in it had not happened.
+//! Replaying a history with an entry or a member's statements left out.
 
 use althing::analysis::counterfactual::{Counterfactual, OmittedCause, counterfactual};
 use althing::rules::kind::Decision::{Abstain, Approve, Reject};
 use althing::testing::{StandInVerifier, TestGroup, actions};
 
-/// Five members: the last two approvals authorize a model, which is then recalled.
+/// Five members: the last two approvals authorize a model, which is then revoked.
 fn group() -> TestGroup {
     let mut group = TestGroup::of(&[1, 1, 1, 1, 1]);
     let open = group.propose(0, actions::authorize("triage"));
@@ -32,7 +32,8 @@ fn what_was_left_out_is_told_with_what_would_be_otherwise() {
     let group = group();
     let entry = OmittedCause::Entry;
     let member = |number: usize| OmittedCause::Node(group.id(number));
-    // Founding, proposal, five ballots, decision, grant; proposal to recall, three ballots, decision, recall.
+    // The entries: founding, proposal, five ballots, decision, grant; then proposal, three ballots, decision,
+    // revocation.
     for (omitted, left_out, fallen_away, proposals, grants) in [
         (entry(3), &[3][..], &[][..], 0, 0),
         (entry(4), &[4], &[], 0, 0),

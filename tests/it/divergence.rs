@@ -1,4 +1,4 @@
-//! Where two histories part, against the plain comparison of their lines.
+//! Finding where two histories fork, checked against a plain comparison of their lines.
 
 use althing::analysis::divergence::{HistoryRelation, compare};
 use althing::analysis::state_differences::{state_at, state_differences};
@@ -21,7 +21,7 @@ fn shared(a: &[u8], b: &[u8]) -> u64 {
     same.count() as u64
 }
 
-/// A history that goes on in two ways.
+/// A history and two different continuations.
 fn forks() -> impl Strategy<Value = (GeneratedHistory, Vec<HistoryStep>, Vec<HistoryStep>)> {
     let steps = || proptest::collection::vec(strategies::steps(), 0..4);
     (strategies::histories(6), steps(), steps())
@@ -86,7 +86,7 @@ proptest! {
     }
 }
 
-/// The properties above meet both kinds of end.
+/// A fixed fork, so that this case does not depend on the generator.
 #[test]
 fn a_fork_is_found_where_one_ballot_differs() {
     let history = GeneratedHistory {

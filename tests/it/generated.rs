@@ -1,4 +1,4 @@
-//! Generated histories meet what matters, and tell it in a few lines.
+//! Generated histories reach the interesting cases, and print as a few readable lines.
 
 mod stories;
 

@@ -34,7 +34,7 @@ const MEMBER: &str = "ALTHING_TEST_KILLS_MEMBER";
 const MEMBERS: usize = 8;
 /// Number of processes at a time. The last of them only writes half a batch.
 const AT_ONCE: usize = 4;
-/// After so many kills another ledger is begun, so that replaying them stays quick.
+/// A new ledger is started after this many kills, so that replay stays quick.
 const KILLS_A_LEDGER: u64 = 24;
 /// Number of statements in one write.
 const GROUP: usize = 6;
@@ -108,7 +108,7 @@ fn statements(state: &State, key: &SeededKey) -> Vec<Command> {
         .collect()
 }
 
-/// Writes a part of a batch while all others wait for their turn, and nothing more.
+/// Writes part of a batch and then hangs, holding the write lock.
 fn stop_half_way(dir: &Path) -> ! {
     let store = FileStore::open(dir, PATIENCE).unwrap();
     let entries = [1, 2, 3].map(|number| NewEntry {
@@ -129,7 +129,7 @@ fn stop_half_way(dir: &Path) -> ! {
 /// The hashes of all acknowledged entries.
 type Acknowledged = Arc<Mutex<BTreeMap<u64, String>>>;
 
-/// One process, with somebody who listens to it.
+/// A worker process, with the thread that reads its output.
 struct Worker {
     process: Child,
     listener: Option<JoinHandle<()>>,
@@ -171,7 +171,7 @@ impl Worker {
 }
 
 impl Drop for Worker {
-    /// Nothing goes on after a test that failed.
+    /// Leaves no process running after a failed test.
     fn drop(&mut self) {
         let _ = self.process.kill();
         let _ = self.process.wait();
@@ -199,13 +199,13 @@ fn listen(mut said: impl io::BufRead, acknowledged: &Acknowledged, has_spoken: &
     }
 }
 
-/// Kills one after the other while the rest go on: most of them at work, some before.
+/// Kills the workers one by one while the rest keep running. Most are killed while writing, and some before they start.
 fn kill_all(mut workers: Vec<Worker>, chance: &mut impl FnMut(usize) -> usize) {
     while !workers.is_empty() {
         let (wished, is_early) = (chance(workers.len()), chance(5) == 0);
         let begun = Instant::now();
         let next = loop {
-            // Nobody else gets on while somebody has stopped half way.
+            // A worker that has stopped halfway holds the write lock, so it must be killed first.
             let half = workers.iter().position(|it| it.is_half && it.has_spoken());
             let wished = Some(wished).filter(|it| is_early || workers[*it].has_spoken());
             if let Some(next) = half.or(wished) {
@@ -219,7 +219,7 @@ fn kill_all(mut workers: Vec<Worker>, chance: &mut impl FnMut(usize) -> usize) {
     }
 }
 
-/// One legal history of whole batches, which holds everything that was acknowledged, and goes on.
+/// Checks that the ledger replays, has only complete batches, contains every acknowledged entry, and accepts a write.
 fn check(dir: &Path, acknowledged: &Acknowledged) {
     let mut bytes = Vec::new();
     let reader = LedgerReader::open(dir).unwrap();

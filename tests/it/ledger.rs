@@ -14,7 +14,7 @@ use althing::testing::{StandInVerifier, TestGroup, actions, options_at};
 use althing::values::time::Seconds;
 use althing::{Context, Digest, GrantKind, Head, Ledger, ProposalStatus, Timestamp};
 
-/// A clock that a test sets, and that goes on from there.
+/// A running clock that a test can shift.
 #[derive(Clone)]
 struct Clock(Arc<AtomicU64>, Instant);
 
@@ -191,7 +191,7 @@ fn a_statement_waits_until_it_is_of_the_present_if_that_is_soon() {
     );
 }
 
-/// Another process: it writes down what its group has done, in small segments.
+/// Stands in for another process, which writes its group's events to the ledger in small segments.
 struct Elsewhere {
     group: TestGroup,
     store: FileStore,
@@ -240,7 +240,7 @@ fn the_next_answer_after_a_recall_elsewhere_is_no() {
         elsewhere.act(|group| group.pass(&[0, 1], actions::revoke(&model)));
         assert!(!may_run(&ledger, &model), "{number}");
     }
-    // What was read bit by bit is what the whole history gives.
+    // Reading incrementally gives the same result as a full replay.
     let found = ledger.view().unwrap();
     let whole = LedgerView::open(dir.path(), &StandInVerifier).unwrap();
     assert_eq!((&found.state, found.head), (&whole.state, whole.head));
@@ -261,7 +261,7 @@ fn who_writes_waits_for_others_and_who_reads_does_not() {
     let clock = Clock::at(elsewhere.group.now);
     let ledger = Ledger::open_with(dir.path(), clock.options()).unwrap();
     let ballot = Command::Vote(elsewhere.group.ballot(2, proposal, Reject));
-    // Elsewhere somebody has the turn, and records the decisive vote in it.
+    // The other process holds the write lock, and records the deciding vote.
     drop(elsewhere.store.resume(LockTimeout::No).unwrap());
     elsewhere.group.vote(1, proposal, Approve).unwrap();
     elsewhere.write();
@@ -288,7 +288,7 @@ fn a_subscription_gives_the_history_then_what_comes_and_goes_on_where_it_was_lef
     elsewhere.act(|group| group.propose(0, actions::revoke("triage")));
     let next = entries.next().unwrap().unwrap();
     assert_eq!(Some(&next), elsewhere.group.entries().last());
-    // Somebody who comes back goes on behind what they have dealt with.
+    // A subscriber that returns resumes after the last entry that it handled.
     assert_eq!(ledger.subscribe(last).next().unwrap().unwrap(), next);
     let (hash, seq) = (Digest::ZERO, 1_000_000);
     for after in [Head { hash, ..last }, Head { seq, ..last }] {

@@ -1,7 +1,6 @@
-//! Roots and proofs of the Merkle tree, against RFC 6962 word for word and against the vectors of
-//! the Certificate Transparency implementation (`tests/vectors/rfc6962-proofs.jsonl`, from
-//! `testdata` of github.com/transparency-dev/merkle, Apache-2.0; without the one whose roots are no
-//! digests).
+//! Merkle roots and proofs, checked against a literal transcription of RFC 6962 and against the Certificate
+//! Transparency test vectors (`tests/vectors/rfc6962-proofs.jsonl`, from `testdata` of
+//! github.com/transparency-dev/merkle, Apache-2.0; without the vector whose roots are not valid digests).
 
 use althing::values::digest::Digest;
 use althing::values::merkle::{
@@ -232,7 +231,7 @@ fn sizes_from_outside_are_capped() {
         let order = ProofError::Order { to: 7, found: from };
         assert_eq!(ConsistencyProver::new(from, 7).err(), Some(order));
     }
-    // Where a number that is read takes the path of any length, that length is small.
+    // Even the largest sizes need only a short path.
     for from in [1, 2, 3, MAX_SIZE / 2, MAX_SIZE / 3, MAX_SIZE - 1, MAX_SIZE] {
         let Err(ProofError::Length { expected, .. }) =
             ConsistencyProof::new(from, MAX_SIZE, vec![Digest::ZERO; 99])
@@ -265,7 +264,7 @@ fn a_prover_needs_every_leaf() {
         found: 4,
     };
     assert_eq!(prover.clone().finish(), Err(short));
-    // Leaves behind the tree's last belong to a later one.
+    // Leaves beyond the tree's size are ignored.
     (4..9).for_each(|number| prover.push(leaf(number)));
     assert!(prover.finish().unwrap().proves(&leaf(2), &tree(5)));
 }
@@ -297,7 +296,7 @@ fn proofs_read_as_they_are_written_and_nothing_else_is_one() {
     }
 }
 
-/// The digests of a vector; `None` where one is no digest at all.
+/// The digests of a vector; `None` if any is malformed.
 fn digests(values: &Value) -> Option<Vec<Digest>> {
     let digest = |value: &Value| {
         let bytes = BASE64.decode(value.as_str()?).ok()?;
@@ -375,7 +374,7 @@ fn roots_are_those_of_certificate_transparency() {
 proptest! {
     #![proptest_config(crate::config(64))]
 
-    /// Whatever numbers and hashes come from outside, there is an answer.
+    /// No sizes or hashes from outside make the verifier panic.
     #[test]
     fn no_proof_makes_the_verifier_panic(
         a in any::<u64>(),

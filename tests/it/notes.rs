@@ -1,4 +1,4 @@
-//! Signed notes: the examples of the standard, and the one form that is read.
+//! Signed notes: the standard's examples parse, and only the canonical form is accepted.
 
 use althing::chain::note::{
     MAX_NAME_BYTES, MAX_SIGNATURE_BYTES, MAX_SIGNATURES, MAX_TEXT_BYTES, NoteError, NoteSignature,
@@ -46,7 +46,7 @@ fn the_examples_of_the_standard_are_read_and_written_again() {
     assert_eq!(note.to_string(), COSIGNED);
     assert_eq!(note.signatures().len(), 2);
     assert_eq!(note.signatures()[1].signature.len(), 8 + 64);
-    // Another log's origin is no ledger's.
+    // Another log's origin is not a ledger origin.
     assert!(Checkpoint::parse(COSIGNED.as_bytes()).is_err());
 }
 
@@ -199,7 +199,7 @@ fn no_line_is_added_that_would_not_be_read_again() {
         note.sign(good.clone()),
         Err(NoteError::Duplicate { line: 2, .. })
     ));
-    // Of two keys with one name both may sign.
+    // Two keys with the same name may both sign.
     note.sign(NoteSignature {
         key_id: [1; 4],
         ..good

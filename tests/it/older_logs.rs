@@ -1,4 +1,4 @@
-//! Logs that other programs wrote, as they are and changed.
+//! Examining logs that other programs wrote, both intact and tampered with.
 
 use althing::Digest;
 use althing::records::{OlderLog, OlderLogError};

@@ -1,4 +1,4 @@
-//! Receipts: the same answer as the ledger's for those who don't have it, and never a yes that was made up.
+//! A receipt gives the same answer as the ledger, and can't be edited to allow what the ledger denies.
 
 use althing::receipts::file::ReceiptEntry;
 use althing::receipts::{ReceiptQuestion, ReceiptTrust, TrustedGroup, VerifiedReceipt};
@@ -96,7 +96,7 @@ fn revoke_planner() -> Action {
 
 type Prepare = fn(&mut TestGroup) -> GrantId;
 
-/// A history with a grant; the kind, subject and artifact that somebody asks for; and the answer.
+/// A name, a history with a grant, the question's kind, subject and artifact, and the expected answer.
 type Case = (
     &'static str,
     Prepare,
@@ -310,7 +310,7 @@ fn an_answer_has_its_time() {
 fn a_checkpoint_is_believed_for_the_sake_of_those_who_signed_it() {
     let mut group = TestGroup::of(&[1, 1, 1]);
     let grant = authorize(&mut group);
-    // A member has another key since, and somebody joined.
+    // Since the grant, one member has joined and another has rotated its key.
     let first_keys = group.signers.clone();
     let joins = group.add(3);
     group.pass(&[0, 1], joins);
@@ -387,7 +387,7 @@ fn a_receipt_is_made_of_what_the_ledger_holds() {
 proptest! {
     #![proptest_config(crate::config(200))]
 
-    /// No more members sign than it takes, so that each signature matters.
+    /// Only a bare majority signs, so that each signature matters.
     #[test]
     fn a_receipt_with_any_bit_changed_is_refused(
         number in 0..CASES.len(),

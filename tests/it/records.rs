@@ -77,7 +77,7 @@ impl Machine {
         report.map(|it| it.recorded).map_err(|it| it.code())
     }
 
-    /// One member of all records, which have to verify, read by the ledger's reader of lines and by `serde_json`.
+    /// One field of every record, read with the ledger's line decoder and `serde_json`. The records must verify.
     fn column(&self, name: &str) -> Vec<Value> {
         let verified = verify(self.path(), &self.ledger.state().unwrap()).unwrap();
         assert_eq!(verified.counts.recalled, 0);
@@ -154,7 +154,7 @@ fn a_running_writer_forgets_those_who_were_forgotten_and_nobody_else() {
         assert!(!has_key());
         assert_eq!(pseudonym(machine.path(), &person).unwrap(), None);
     }
-    // Backwards, so that the others are looked for behind the slots of the forgotten.
+    // Backwards, so that lookups have to probe past the slots of the forgotten persons.
     machine
         .record(log.split_inclusive('\n').rev().collect::<String>())
         .unwrap();
@@ -334,7 +334,7 @@ proptest! {
         prop_assert_eq!(machine.column("output").len(), lines);
     }
 
-    /// The writer reuses answers. Around each event, forwards and backwards, they have to be those of the rules.
+    /// The writer caches verdicts. Around each event, in both time orders, they must match the rules.
     #[test]
     fn each_record_has_the_answer_of_its_own_instant(history in strategies::histories_with_grants(10)) {
         let mut group = history.play();

@@ -1,4 +1,4 @@
-//! Repair: the longest part that is intact and legal, elsewhere, and the truth about the rest.
+//! Repair copies the longest intact and valid prefix to a new directory, and reports what was lost.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -52,7 +52,7 @@ fn files(dir: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
         .collect()
 }
 
-/// Repairs, and checks what holds of every repair.
+/// Repairs a ledger, and checks the invariants of every repair.
 fn repaired(dir: &Path) -> (RepairPlan, Vec<u8>) {
     let before = files(dir);
     let out = dir.with_extension("repaired");
@@ -64,7 +64,7 @@ fn repaired(dir: &Path) -> (RepairPlan, Vec<u8>) {
     assert_eq!(LedgerReader::open(&out).unwrap().refusal(), None);
     let replayed = replay(&kept[..], &StandInVerifier).unwrap();
     assert_eq!(replayed.head, done.head);
-    // And it goes on.
+    // The repaired ledger can be opened for writing.
     let ledger = FileStore::open(&out, LockTimeout::No).unwrap();
     LedgerWriter::open(ledger, SignatureMode::StandIn.shared_verifier()).unwrap();
     fs::remove_dir_all(&out).unwrap();
@@ -119,7 +119,7 @@ fn everything_before_the_damage_is_kept_and_the_rest_is_counted() {
             let (done, bytes) = repaired(&dir);
             assert_eq!(bytes, whole[..kept]);
             assert_eq!(done.lost_bytes as usize, whole.len() - kept);
-            // All lines of the damaged ledger but the one, and those that are kept.
+            // All lost lines are still readable except the damaged one, or two if their line feed was damaged.
             let lines = |bytes: &[u8]| bytes.iter().filter(|byte| **byte == b'\n').count() as u64;
             let lost = lines(&whole[kept..]);
             assert!(
@@ -163,7 +163,7 @@ fn what_is_intact_and_illegal_is_not_kept() {
     let top = tempfile::tempdir().unwrap();
     let dir = top.path().join("dir");
     let whole = ledger(&dir);
-    // The signatures are stand-ins, which nobody but the stand-in takes for signatures.
+    // The signatures are stand-ins, which the real verifier rejects.
     let out = top.path().join("out");
     let error = repair(&dir, &out, &althing::keys::MlDsaVerifier).unwrap_err();
     assert_eq!(error.code(), "repair.nothing");

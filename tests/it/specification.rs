@@ -1,4 +1,4 @@
-//! The code names the rules of the specification where it carries them out: all of them, and no others.
+//! The code cites every rule of the specification, and no rule that does not exist.
 
 use std::collections::BTreeSet;
 use std::fs;

@@ -1,7 +1,7 @@
 //! Golden histories: small ledgers that tell one story each, for testing other implementations.
 //!
-//! `tests/golden/histories/NAME/` is the directory of a ledger, really signed (ML-DSA-44), with `expected.json`: what the
-//! history shows, its head, its Merkle root, the hash of its state, and what became of everybody and everything.
+//! `tests/golden/histories/NAME/` is a ledger directory with real signatures (ML-DSA-44), and an `expected.json`: what
+//! the history shows, its head, its Merkle root, its state hash, and the final members, proposals and grants.
 //!
 //! They are not regenerated to make a test pass: a changed golden file is a change of format. They are append-only.
 //! This command writes the histories of new stories:
@@ -10,7 +10,7 @@
 //! cargo test --test it make_the_golden_histories -- --ignored
 //! ```
 //!
-//! Keys come from seeds and signatures are made without chance, so that what did not change comes out as it was.
+//! Keys come from seeds and signing is deterministic, so an unchanged story always gives the same bytes.
 
 mod plain_data;
 mod stories;
@@ -58,7 +58,7 @@ impl Story {
         self.dir().join("ledger/00000000000000000001.jsonl")
     }
 
-    /// Everything that another implementation can hold itself to.
+    /// The results that another implementation can compare its own with.
     fn outcome(&self, ledger: &[u8]) -> Value {
         let replayed = replay(ledger, &MlDsaVerifier).expect("a golden history is legal");
         let state = &replayed.state;

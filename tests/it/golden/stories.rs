@@ -1,4 +1,4 @@
-//! The stories of the golden histories. Members are meant by their number, and the first one is the host.
+//! The stories of the golden histories. Members are addressed by number, and member 0 is the host.
 
 use althing::rules::Command;
 use althing::rules::action::{FreezeTarget, MemberChange, RevocationTerms};

@@ -1,4 +1,4 @@
-//! The promise of a mapping: every value at a mapped path is judged, and nothing else is.
+//! A mapping's invariant: every value at a mapped path is judged, and nothing else is.
 
 use althing::records::{LogOptions, Mapping, Preset};
 

@@ -21,7 +21,7 @@ use proptest::prelude::*;
 
 use super::approve;
 
-/// Two trees that part behind the third leaf.
+/// The leaves of two trees that fork after the third leaf.
 fn leaf(number: u64, is_other: bool) -> LeafHash {
     LeafHash::of(format!("{number} {}", is_other && number > 2).as_bytes())
 }
@@ -61,13 +61,13 @@ pub fn two_histories(group: &TestGroup, by: &SeededKey, (from, to): (u64, u64)) 
     Evidence::Heads(heads.ordered())
 }
 
-/// The value that a message of consensus is for, if any, and the earlier round that it names, if any.
+/// A consensus message's value and earlier round, each optional.
 type Choice = (Option<&'static str>, Option<u32>);
 
 const ONE: Choice = (Some("one"), None);
 const OTHER: Choice = (Some("other"), None);
 
-/// Two messages of member 1 in one place of consensus.
+/// Two consensus messages from member 1 in the same slot.
 fn messages(
     group: &TestGroup,
     (step, height): (ConsensusStep, u64),
@@ -119,7 +119,7 @@ fn ballots(one: Signed<Ballot>, other: Signed<Ballot>) -> Evidence {
     Evidence::Ballots(ContradictingBallots::of(one, other).unwrap())
 }
 
-/// The host changes its keys, and has one of this number for its machine.
+/// The host rotates its keys, and takes the seeded key `number` as its machine key.
 fn take_machine_key(group: &mut TestGroup, number: usize) -> Result<SeededKey, Refusal> {
     let (node, ledger) = (group.id(0), group.state.ledger);
     let machine = SeededKey::nth(SignatureMode::StandIn, number).of(node);
@@ -151,7 +151,7 @@ fn other(group: &TestGroup, by: usize, ballot: &Signed<Ballot>, how: Decision) -
     })
 }
 
-/// Something that member 1 does, or that the host does, who is member 0. A vote is open.
+/// An act by member 1 or by the host (member 0), while a vote is open.
 type Act = fn(&mut TestGroup, ProposalId) -> StepOutcome;
 
 #[rustfmt::skip]
@@ -280,7 +280,7 @@ fn two_ballots_of_one_instant_are_a_rejection_until_the_member_votes_again() {
     let early = group.contradiction(1, grant);
     approve(&mut group, &[1], grant);
     let late = group.contradiction(1, grant);
-    // Evidence of an instant before the last word leaves that as it is.
+    // Evidence that is dated before the member's latest ballot does not change its vote.
     for (found, counts) in [(early, (1, 0)), (late, (0, 1))] {
         accuse(&mut group, found).unwrap();
         let tally = group.state.tally(group.proposal(grant));
@@ -295,8 +295,8 @@ fn two_ballots_of_one_instant_are_a_rejection_until_the_member_votes_again() {
 proptest! {
     #![proptest_config(crate::config(64))]
 
-    /// A host, or a thief with an old key, repeats what was said, in any order, at any time: it is recorded already, or
-    /// refused, and no outcome changes (EVENT-4).
+    /// A host or a thief resubmits earlier commands. Each is a duplicate or is refused, so no outcome changes
+    /// (EVENT-4).
     #[test]
     fn what_was_said_once_has_no_effect_again(history in strategies::histories_with_grants(24)) {
         let mut group = history.play();

@@ -226,7 +226,8 @@ fn g14_a_minority_freezes_once_in_thirty_days() {
     }
 }
 
-/// Of ten, four are enough. Member 0 also approves what four others carry.
+/// Four of ten are enough. Member 0's approval does not count in the second freeze, so it does not restart that
+/// member's thirty days.
 #[test]
 fn g14_who_approves_in_vain_has_frozen_nothing() {
     let mut group = TestGroup::of(&[1; 10]);
@@ -262,7 +263,7 @@ fn g17_one_member_records_a_hundred_statements_a_day() {
     }
     let spent = Refusal::BudgetSpent { node: group.id(2) };
     assert_eq!(group.rotate(2), Err(spent.clone()));
-    // It can still vote, brake and recall: once.
+    // It can still cast a first ballot, and propose one freeze and one revocation.
     let grant = group.propose(0, authorize("triage"));
     for (answer, stop) in [(None, "a"), (Some(spent), "b")] {
         let vote = group.vote(2, grant, Reject);
@@ -271,7 +272,7 @@ fn g17_one_member_records_a_hundred_statements_a_day() {
             assert_eq!(group.try_propose(2, action).err(), answer);
         }
     }
-    // Others have a budget of their own, and so has who got its key from the group.
+    // Other members have their own budgets, and a key replacement resets the budget.
     group.rotate(1).unwrap();
     let keys = group.replace_key(2);
     let mut rekeyed = group.clone();

@@ -153,7 +153,7 @@ fn no_part_of_an_event_can_be_changed() {
 proptest! {
     #![proptest_config(crate::config(48))]
 
-    /// What follows from state and time can't be left out, put off, repeated or made up.
+    /// A derived event can't be omitted, delayed, repeated or invented.
     #[test]
     fn no_consequence_can_be_tampered_with(history in strategies::histories_with_grants(16)) {
         let events = history.play().history;
@@ -171,7 +171,7 @@ proptest! {
             if let Some(next) = events.get(place + 1) {
                 prop_assert_eq!(code(before, next), Some("replay.due"), "{:?} is left out", here);
             }
-            // Before somebody said what led to it, nothing calls for it.
+            // Before the statement that caused it, the event is not due.
             if events[place - 1].event.is_cause() {
                 let early = DatedEvent { at: events[place - 1].at, event: here.event.clone() };
                 prop_assert_eq!(code(Some(&known[place - 2]), &early), Some("replay.no-cause"));

@@ -1,4 +1,4 @@
-//! The one form of everything that is signed or recorded.
+//! Everything that is signed or recorded has exactly one canonical form.
 
 use althing::Decision::Approve;
 use althing::rules::event::{EventError, OPERATIONS};
@@ -35,7 +35,7 @@ fn statements_have_their_domain_and_their_limit() {
     check::<RecordsAnchor>("althing/records/v1", 4);
 }
 
-/// Reads a statement of the expected members, and refuses it in every other form.
+/// Checks that a statement has the expected fields, and that every other form of it is refused.
 fn check_form<T: StatementContent>(content: T, expected: &[&str]) {
     let statement = Statement::new(content).unwrap();
     let text = statement.as_str();
@@ -57,7 +57,7 @@ fn check_form<T: StatementContent>(content: T, expected: &[&str]) {
         let twice = text.replacen('{', &format!("{{\"{member}\":{value},"), 1);
         assert!(!read(&twice), "{member} twice");
     }
-    // Nobody brings a key of its own.
+    // An extra field, such as a key chosen by the signer, is refused.
     let mut more = object.clone();
     more.insert("key".to_owned(), Value::from(1));
     assert!(!read(&write(&more)));
@@ -119,7 +119,7 @@ fn a_statement_has_one_form() {
     check_form(rotation, &["keys", "ledger", "rotated_at"]);
 }
 
-/// There is one text for each number, and members may be told any that has one.
+/// Parameters may contain only integers, because those have a single canonical text.
 #[test]
 fn parameters_hold_whole_numbers() {
     let mut group = TestGroup::of(&[1]);
@@ -179,7 +179,7 @@ fn an_event_has_one_form() {
     assert_eq!(unknown.code(), "event.unknown");
 }
 
-/// The first of these places in a JSON value that there is.
+/// The string at the first of these JSON pointers that has one.
 fn first<'a>(value: &'a Value, places: &[&str]) -> Option<&'a str> {
     places
         .iter()

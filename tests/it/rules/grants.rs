@@ -127,7 +127,7 @@ fn who_acts_for_another_does_so_while_that_one_may() {
         );
         assert!(verdict.obligations.is_empty() || verdict.is_allowed());
     }
-    // It is an agent of its own in no other sense.
+    // A delegation does not count as an agent's or a model's grant.
     for kind in [GrantKind::Agent, GrantKind::Model] {
         let grants = &founded.state.grants;
         let verdict = grants.check(kind, &agent("helper"), &context(&[]), founded.now);
@@ -138,7 +138,7 @@ fn who_acts_for_another_does_so_while_that_one_may() {
     }
 }
 
-/// A grant holds from its first instant to the one before its end.
+/// A grant's start is inclusive, and its end exclusive.
 #[test]
 fn a_grant_has_its_time() {
     let mut group = TestGroup::of(&[1; 3]);
@@ -219,7 +219,7 @@ fn of_two_freezes_the_longer_counts_and_one_decision_ends_both() {
     );
 }
 
-/// What is frozen may be granted: it may act once the freeze is over.
+/// A frozen subject can still get a grant, and may act once the freeze is over.
 #[test]
 fn a_freeze_stops_no_vote() {
     let mut group = TestGroup::of(&[1; 3]);
@@ -239,7 +239,7 @@ fn a_record_of_the_state_covers_what_holds_and_who_signs() {
     let removal = group.remove(2);
     let weight = Action::ChangeNode(group.change(1, 3));
     let keys = group.replace_key(2);
-    // Whether the hash of the grants is another one, and that of the group, and how many grants hold.
+    // Whether the grants' hash changes, whether the group's hash changes, and the number of live grants.
     for (action, expected) in [
         (authorize("triage"), (true, false, 1)),
         (authorize_agent("planner"), (true, false, 2)),

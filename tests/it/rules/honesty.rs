@@ -54,8 +54,7 @@ proptest! {
     }
 }
 
-/// A host delays, reorders and leaves out what a member signs one after the other. The last word that it lets through
-/// counts.
+/// A host delays, reorders and drops a member's ballots. Of those that it lets through, the last one signed counts.
 #[test]
 fn the_last_word_counts_in_whatever_order_it_comes() {
     let orders: [&[usize]; 16] = [
@@ -88,7 +87,7 @@ fn the_last_word_counts_in_whatever_order_it_comes() {
         let grant = group.pass(&[0, 1], actions::authorize("triage"));
         let ballots = [0, 1, 2].map(|number| group.ballot(2, grant, how(number)));
         for number in order {
-            // The host may be told no: that is what an older ballot gets.
+            // The result is ignored, because an older ballot is refused.
             let _ = group.submit(&Command::Vote(ballots[*number].clone()));
         }
         group.wait_days(7);

@@ -1,4 +1,4 @@
-//! Members: what becomes of them by decisions, and what they may still do afterwards.
+//! How decisions change members, and what a removed member may still do.
 
 use althing::Decision::{Abstain, Approve, Reject};
 use althing::ProposalStatus::{Passed, Rejected};

@@ -1,4 +1,4 @@
-//! The rules that groups live under, held to what they promise.
+//! Tests of the governance rules and their invariants.
 
 mod byzantine;
 mod cases;
@@ -77,7 +77,7 @@ fn approve(group: &mut TestGroup, by: &[usize], proposal: ProposalId) {
     }
 }
 
-/// The answer for a model at a time, whatever is recorded by then.
+/// The answer for a model at `at`, with deadlines applied up to that time.
 fn check(group: &TestGroup, name: &str, claims: &[(&str, &str)], at: Timestamp) -> CheckReason {
     let (state, model) = (group.state.settled(at), actions::model(name));
     let verdict = state
@@ -108,7 +108,7 @@ pub struct ReadSoFar {
     offset: u64,
 }
 
-/// Reads one more event, rightly hashed, behind what has been read.
+/// Replays one more event, correctly hashed, after those in `known`.
 fn read_on(known: Option<&ReadSoFar>, event: &DatedEvent) -> Result<ReadSoFar, ReplayError> {
     let head = known.map_or(Head::GENESIS, |it| it.result.head);
     let batch = encode_batch(&head, &[event.to_entry().unwrap()]).unwrap();
@@ -130,7 +130,7 @@ fn read_on(known: Option<&ReadSoFar>, event: &DatedEvent) -> Result<ReadSoFar, R
     })
 }
 
-/// Everything that is known behind each entry of a history.
+/// The result of replay after each entry of a history.
 pub fn read_step_by_step(history: &[DatedEvent]) -> Vec<ReadSoFar> {
     let mut known: Vec<ReadSoFar> = Vec::new();
     for event in history {

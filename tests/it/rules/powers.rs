@@ -1,4 +1,4 @@
-//! Who can decide what, with everybody else silent: a search for take-overs and lock-ups.
+//! Which coalitions can decide what while all others are silent: a search for takeovers and deadlocks.
 
 use althing::ProposalStatus::{Open, Passed, Rejected};
 use althing::rules::action::{Action, Matter};
@@ -27,8 +27,8 @@ fn repairs(group: &mut TestGroup, member: usize) -> Vec<Action> {
     repairs
 }
 
-/// Every part of every group of up to four, and every kind of decision: too few never decide it, enough do, and two
-/// thirds do at once.
+/// Tries every subset of every group of up to four, with every kind of decision. Too little weight never passes it,
+/// enough weight does, and two thirds do so at once.
 #[test]
 fn a_part_of_a_group_decides_by_its_weight_and_number_alone() {
     // The strictest requirements that a group can write for grants change nothing about the rest.
@@ -79,7 +79,7 @@ fn a_part_of_a_group_decides_by_its_weight_and_number_alone() {
     }
 }
 
-/// The same step, taken by one of the first `count` members; nobody else agrees to anything.
+/// The same step, taken only by the first `count` members.
 fn conspire(step: HistoryStep, count: usize) -> Vec<HistoryStep> {
     match step {
         HistoryStep::Propose(by, matter) => vec![HistoryStep::Propose(by % count, matter)],
@@ -122,7 +122,7 @@ fn conspiracies() -> impl Strategy<Value = GeneratedHistory> {
 proptest! {
     #![proptest_config(crate::config(128))]
 
-    /// Whatever they do, in any order and at any time: all that comes of it is a freeze, once in thirty days.
+    /// Whatever they do, in any order and at any time, they achieve at most one freeze in thirty days.
     #[test]
     fn half_of_the_weight_takes_nothing_over(history in conspiracies()) {
         let mut group = history.play();
@@ -146,7 +146,7 @@ proptest! {
     #[test]
     fn nothing_locks_a_group_up(history in strategies::histories(24), silent in any::<u8>()) {
         let mut group = history.play();
-        // Until the votes are over that the others took part in.
+        // Wait until the votes that the others took part in have ended.
         group.wait_days(91);
         let mut live = group.present();
         let weight = |members: &[usize]| -> u64 {

@@ -1,4 +1,4 @@
-//! Promises about votes, whatever happens while they are open.
+//! Invariants of a vote that hold whatever happens while it is open.
 
 use althing::Decision::{self, Abstain, Approve, Reject};
 use althing::ProposalStatus::Passed;
@@ -62,7 +62,7 @@ fn passes(founded: &TestGroup, happenings: &[Happening]) -> bool {
     group.status(grant) == Passed
 }
 
-/// Lets something happen. Who may not do it any more is told so, and nothing happens.
+/// Applies a happening. If the rules refuse it, nothing changes.
 fn happen(group: &mut TestGroup, grant: ProposalId, happening: &Happening) {
     let founders = group.proposal(grant).electorate.len();
     let member = |who: &usize| who % founders;
@@ -127,7 +127,7 @@ proptest! {
 proptest! {
     #![proptest_config(crate::config(64))]
 
-    /// Whatever passes in a long history, today's majority was behind it; a freeze is the one exception.
+    /// Everything that passes, except a freeze, is approved by a majority of the members at that time.
     #[test]
     fn no_minority_decides(history in strategies::histories_with_grants(40)) {
         let group = history.play();

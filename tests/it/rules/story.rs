@@ -1,4 +1,4 @@
-//! A history in which everything happens that can happen.
+//! A history that contains every kind of event.
 
 use std::collections::BTreeSet;
 
@@ -14,7 +14,7 @@ use althing::values::time::Seconds;
 use super::byzantine::{two_histories, two_messages};
 use super::{approve, policy, requirement, scope};
 
-/// Four members who live through all of it.
+/// A group of four after that history.
 pub fn story() -> TestGroup {
     let mut group = TestGroup::of(&[1; 4]);
     let election = group.election(group.host_change(0), &[1, 2, 3]);
@@ -26,7 +26,7 @@ pub fn story() -> TestGroup {
     group
 }
 
-/// Grants are given, passed on, frozen, replaced and ended.
+/// Grants are issued, delegated, frozen, replaced and revoked.
 fn grants(group: &mut TestGroup) {
     let most = [0, 1, 2];
     let old = group.pass(&most, actions::authorize("old"));
@@ -52,7 +52,7 @@ fn grants(group: &mut TestGroup) {
     group.pass(&most, actions::revoke("new"));
 }
 
-/// The members, their keys and the policy change; one of two votes on the same comes too late.
+/// The members, their keys and the policy change. Of two votes to remove one member, the second fails.
 fn members(group: &mut TestGroup) {
     let most = [0, 1, 2];
     let change = Action::ChangeNode(group.change(1, 2));
@@ -73,7 +73,7 @@ fn members(group: &mut TestGroup) {
     }
 }
 
-/// Members say what needs no vote, or contradict themselves.
+/// Members make statements that need no vote, and equivocate.
 fn statements(group: &mut TestGroup) {
     let taken_back = group.propose(0, actions::authorize("taken-back"));
     group.withdraw(0, taken_back).unwrap();

@@ -1,4 +1,4 @@
-//! Votes: what belongs to them, what counts at their end, and what ends them.
+//! Votes: their ids, how they are counted, and what ends them.
 
 use althing::Decision::{Approve, Reject};
 use althing::ProposalStatus::{Failed, Open, Passed, Rejected, Superseded};

@@ -1,4 +1,4 @@
-//! Words that people are shown before they sign, and when they ask about their group.
+//! The previews that members see before they sign, and the remarks about their group.
 
 use althing::Decision::{Approve, Reject};
 use althing::ProposalStatus::{Open, Passed, Rejected};
@@ -11,8 +11,8 @@ use althing::{GrantId, Policy, PublicKey, Requirement};
 
 use super::{groups, neighbours, policy, requirement, scope};
 
-/// Three members who let the model `old` run and the agent `planner` act, and one action of each kind with all that it
-/// can say, in words.
+/// A group of three with grants for the model `old` and the agent `planner`, and actions of every kind with their
+/// expected previews.
 fn samples() -> (TestGroup, Vec<(Action, String)>) {
     let mut group = TestGroup::of(&[1; 3]);
     let grants = [authorize("old"), authorize_agent("planner")];
@@ -329,7 +329,7 @@ fn a_group_hears_who_can_stop_it() {
     }
 }
 
-/// What is said of a group is what happens in it.
+/// Each remark about a member matches the outcome of a real vote.
 #[test]
 fn remarks_are_true() {
     for weights in groups(4).into_iter().filter(|it| it.len() > 1) {
@@ -377,7 +377,7 @@ fn remarks_are_true() {
     }
 }
 
-/// What a group can't see in the terms themselves.
+/// Warnings cover the consequences that the terms alone don't show.
 #[test]
 fn an_action_is_shown_with_what_it_means_for_the_group() {
     let doctors = Requirement {

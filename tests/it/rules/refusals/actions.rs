@@ -52,7 +52,7 @@ fn grant(group: &mut TestGroup, change: fn(&mut GrantTerms, Timestamp)) -> Optio
     propose(group, Action::AuthorizeModel(terms))
 }
 
-/// The model `triage` has so many grants, and gets another.
+/// Issues `count` grants for the model `triage`, and proposes another.
 fn grant_behind(group: &mut TestGroup, count: usize) -> Option<Refusal> {
     for number in 0..count {
         let granted = Event::AuthorizationGranted {
@@ -68,7 +68,7 @@ fn grant_behind(group: &mut TestGroup, count: usize) -> Option<Refusal> {
     propose(group, authorize("triage"))
 }
 
-/// An agent may act in `prod`, and passes that on so many times in a row, at last with these limits.
+/// Authorizes an agent in `prod`, and builds a chain of `times` delegations. The last is only proposed, with `limits`.
 fn delegate(group: &mut TestGroup, times: usize, limits: &[(&str, &str)]) -> Option<Refusal> {
     let terms = |limits| GrantTerms {
         scope: scope(limits),
@@ -84,7 +84,7 @@ fn delegate(group: &mut TestGroup, times: usize, limits: &[(&str, &str)]) -> Opt
     propose(group, Action::Delegation { parent, terms })
 }
 
-/// Passes on a grant after something else was decided.
+/// Proposes a grant that replaces `old`.
 fn replace(group: &mut TestGroup, old: GrantId) -> Option<Refusal> {
     let terms = GrantTerms {
         replaces: [old].into(),
@@ -93,6 +93,7 @@ fn replace(group: &mut TestGroup, old: GrantId) -> Option<Refusal> {
     propose(group, Action::AuthorizeModel(terms))
 }
 
+/// Passes `grant` and then `decision`, and proposes a delegation from that grant.
 fn delegate_after(group: &mut TestGroup, grant: Action, decision: Action) -> Option<Refusal> {
     let parent = group.pass(&[0, 1], grant);
     group.pass(&[0, 1], decision);
@@ -107,7 +108,7 @@ fn all_of_planner() -> RevocationTerms {
     }
 }
 
-/// Ends the one grant of the model `triage`, by this name of its subject.
+/// Grants the model `triage`, and proposes to revoke that grant under the subject `name`.
 fn end(
     group: &mut TestGroup,
     name: &str,
@@ -118,7 +119,7 @@ fn end(
     propose(group, action(RevocationTerms { grant_id, subject }))
 }
 
-/// Proposes a policy of so many requirements, each with a number for its name.
+/// Proposes a policy of `count` requirements, each with a number for its name.
 fn require(group: &mut TestGroup, count: usize, change: fn(&mut Requirement)) -> Option<Refusal> {
     let requirements = (0..count).map(|number| {
         let mut requirement = requirement();

@@ -1,4 +1,4 @@
-//! Every refusal, with what is only just accepted beside it.
+//! Every refusal, each next to the closest case that is accepted.
 
 mod actions;
 mod statements;
@@ -14,7 +14,7 @@ use super::byzantine::ACTS;
 /// An attempt by one of three equal members, and why it is refused.
 type Attempt = fn(&mut TestGroup) -> Option<Refusal>;
 
-/// The outcome of what is not refused.
+/// The outcome of an attempt that is accepted.
 const TAKEN: &str = "taken";
 
 /// The greatest weight that can be counted.

@@ -1,4 +1,4 @@
-//! Statements that are not taken for what they are, and foundings.
+//! Statements and foundings that the rules refuse.
 
 use althing::Decision::Approve;
 use althing::rules::statements::{HostChange, RecordsAnchor};
@@ -17,7 +17,7 @@ fn before(at: Timestamp) -> Timestamp {
     Timestamp::from_micros(at.as_micros() - 1).unwrap()
 }
 
-/// Something is done about a proposal of member 0.
+/// Member 0 opens a proposal, and `act` acts on it.
 fn about(
     group: &mut TestGroup,
     act: fn(&mut TestGroup, ProposalId) -> StepOutcome,
@@ -26,7 +26,7 @@ fn about(
     act(group, proposal).err()
 }
 
-/// Member 1 votes on a proposal, otherwise than a tool would.
+/// Member 1 casts a ballot that `change` has altered.
 fn vote(group: &mut TestGroup, change: fn(&mut Ballot)) -> Option<Refusal> {
     let on = group.propose(0, authorize("triage"));
     let mut ballot = group.ballot(1, on, Approve).content().clone();
@@ -35,7 +35,7 @@ fn vote(group: &mut TestGroup, change: fn(&mut Ballot)) -> Option<Refusal> {
     group.submit(&Command::Vote(signed)).err()
 }
 
-/// Member 0 has signed a head of five entries of its log, and signs another.
+/// Member 0 anchors five records, and then submits a second anchor that `change` has altered.
 fn anchor(group: &mut TestGroup, change: fn(&mut RecordsAnchor)) -> Option<Refusal> {
     let mut anchor = RecordsAnchor {
         anchored_at: group.now,
@@ -52,14 +52,14 @@ fn anchor(group: &mut TestGroup, change: fn(&mut RecordsAnchor)) -> Option<Refus
     group.submit(&Command::AnchorRecords(next)).err()
 }
 
-/// Members of these numbers let member 1 write the ledger, on other terms.
+/// The members `by` sign a failover to member 1 that `change` has altered.
 fn elect(group: &mut TestGroup, by: &[usize], change: fn(&mut HostChange)) -> Option<Refusal> {
     let mut host = group.host_change(1);
     change(&mut host);
     group.submit(&group.election(host, by)).err()
 }
 
-/// Three members found a group on other terms, which the founders of these numbers sign.
+/// Validates a founding by three members that `change` has altered and `signers` have signed.
 fn found(change: fn(&mut Founding), signers: &[usize]) -> Option<Refusal> {
     let usual = genesis(&[1; 3], Policy::default(), SignatureMode::StandIn);
     let mut founding = usual.statement.content().clone();
