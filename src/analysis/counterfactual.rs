@@ -94,7 +94,7 @@ pub fn counterfactual(
         };
         let entry = replay.entry(line.bytes)?;
         match &mut other {
-            Some(other) => other.live_through(&entry, without),
+            Some(other) => other.decide_again(&entry, without),
             None => other = replay.state().map(OtherHistory::from),
         }
     }
@@ -141,7 +141,7 @@ impl OtherHistory {
 
     /// Decides an entry's command again, unless the entry is left out. Derived events are skipped, because this history
     /// derives its own.
-    fn live_through(&mut self, entry: &Entry, without: OmittedCause) {
+    fn decide_again(&mut self, entry: &Entry, without: OmittedCause) {
         let Some(command) = Command::that_causes(&entry.event) else {
             return;
         };

@@ -116,7 +116,7 @@ pub struct FieldDifference {
 /// against the rules.
 #[must_use]
 pub fn compare(a: impl Read, b: impl Read) -> HistoryComparison {
-    let (mut a, mut b) = (Pursuit::new(a), Pursuit::new(b));
+    let (mut a, mut b) = (HistoryReader::new(a), HistoryReader::new(b));
     let mut common = Head::GENESIS;
     let entry = loop {
         match (a.advance(), b.advance()) {
@@ -160,7 +160,7 @@ impl HistorySide {
 }
 
 /// Reads and verifies one history, a line at a time.
-struct Pursuit<R> {
+struct HistoryReader<R> {
     lines: LineReader<R>,
     chain: ChainVerifier,
     offset: u64,
@@ -168,7 +168,7 @@ struct Pursuit<R> {
     side: HistorySide,
 }
 
-impl<R: Read> Pursuit<R> {
+impl<R: Read> HistoryReader<R> {
     fn new(source: R) -> Self {
         Self {
             lines: LineReader::new(source),

@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::group::{KnownGroup, Position, TrustAnchor, Version, are_same};
 use super::history::{RecordedGroup, member_decision};
-use super::succession::{Evidence, Succession, Trusted, follow};
+use super::succession::{Succession, TrustEvidence, Trusted, follow};
 use super::trust::founders;
 use super::{ReceiptError, ReceiptFileError, TrustBasis};
 use crate::rules::Event;
@@ -183,7 +183,7 @@ pub(super) fn check_majority(
 /// Decides whether `anchor` leads to the signers of a receipt that is dated `as_of`.
 pub(super) fn establish(
     anchor: &TrustAnchor,
-    evidence: &Evidence<'_>,
+    evidence: &TrustEvidence<'_>,
     as_of: Timestamp,
     verifier: &dyn SignatureVerifier,
 ) -> Result<Trust, ReceiptFileError> {
@@ -244,7 +244,7 @@ pub(super) fn establish(
 fn from_group(
     anchor: AnchorKind,
     known: &KnownGroup,
-    evidence: &Evidence<'_>,
+    evidence: &TrustEvidence<'_>,
     verifier: &dyn SignatureVerifier,
 ) -> Result<Trust, ReceiptFileError> {
     let start = start(known, evidence);
@@ -295,7 +295,7 @@ fn from_group(
 }
 
 /// The members that are trusted before the first step of the history.
-fn start(known: &KnownGroup, evidence: &Evidence<'_>) -> Trusted {
+fn start(known: &KnownGroup, evidence: &TrustEvidence<'_>) -> Trusted {
     if let Some(position) = &known.position {
         return Trusted {
             members: known.members.clone(),
@@ -318,7 +318,7 @@ fn start(known: &KnownGroup, evidence: &Evidence<'_>) -> Trusted {
 /// The group to remember for later receipts. Returns `None` if the history shows no change of members or keys, or lacks
 /// a member's voting key, without which later rotations could not be followed.
 fn newest_group(
-    evidence: &Evidence<'_>,
+    evidence: &TrustEvidence<'_>,
     before: Option<&Position>,
     relies_on_ballots: bool,
     relies_on_ledger_id: bool,

@@ -10,7 +10,7 @@ use super::file::{MalformedReceipt, Receipt, check_size};
 use super::group::TrustAnchor;
 use super::history::{History, RecordedGroup};
 use super::stop::{StopReceipt, StopReceiptError, VerifiedStop};
-use super::succession::Evidence;
+use super::succession::TrustEvidence;
 use super::{ReceiptError, ReceiptTrust, SelectError, VerifiedReceipt, founding, read_entries};
 use crate::chain::checkpoint::{Checkpoint, CheckpointError};
 use crate::values::canonical;
@@ -294,7 +294,7 @@ impl ReceiptFile {
         }
 
         let first = read_entries(entries.get(..1).unwrap_or_default(), &self.checkpoint)?;
-        let evidence = Evidence {
+        let evidence = TrustEvidence {
             ledger: self.ledger(),
             founding: founding(&first, &self.checkpoint)?,
             history: &history,

@@ -121,7 +121,7 @@ impl History {
         let size = last.head().tree.size;
         let mut lines = LineReader::new(source);
         let mut replay = Replay::new(&UncheckedSignatures);
-        let mut selection = Selection::default();
+        let mut selection = HistorySelection::default();
         let mut leaves = Vec::new();
         let mut candidates = Vec::new();
 
@@ -221,7 +221,7 @@ impl EarlierCheckpoint {
 
 /// The lines that a verifier needs, gathered in one pass over the ledger.
 #[derive(Default)]
-struct Selection {
+struct HistorySelection {
     /// By entry number.
     lines: BTreeMap<u64, String>,
     /// The proposals that would change the signers, until they take effect.
@@ -244,7 +244,7 @@ struct Record {
     group: GroupSummary,
 }
 
-impl Selection {
+impl HistorySelection {
     fn take(&mut self, entry: &Entry, line: &[u8], state: &State) {
         let text = || String::from_utf8_lossy(line).into_owned();
         match (&entry.event, entry.event.proposal()) {

@@ -150,7 +150,7 @@ impl VerifiedReceipt {
 
         let (kind, subject) = (question.kind, question.subject);
         let mut verdict = (self.grants).check(kind, subject, question.context, now.max(as_of));
-        if verdict.is_allowed() && !self.is_whole(verdict.grant) {
+        if verdict.is_allowed() && !self.has_all_parents(verdict.grant) {
             verdict = Verdict {
                 reason: CheckReason::ParentNotLive,
                 grant: verdict.grant,
@@ -171,7 +171,7 @@ impl VerifiedReceipt {
 
     /// Returns whether the receipt contains every grant that this one is delegated from. A missing parent counts as
     /// invalid.
-    fn is_whole(&self, grant: Option<GrantId>) -> bool {
+    fn has_all_parents(&self, grant: Option<GrantId>) -> bool {
         let first = grant.and_then(|grant| self.grants.lineage(grant).last());
         first.is_some_and(|first| first.parent.is_none())
     }

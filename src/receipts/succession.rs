@@ -37,7 +37,7 @@ pub(super) struct Trusted {
 }
 
 /// The parts of a receipt from which its signers are derived.
-pub(super) struct Evidence<'a> {
+pub(super) struct TrustEvidence<'a> {
     pub(super) ledger: LedgerId,
     pub(super) founding: &'a Founding,
     pub(super) history: &'a ProvenHistory,
@@ -58,7 +58,7 @@ pub(super) struct Succession {
 /// a vote passed: rejections and later ballots may have been left out.
 pub(super) fn follow(
     mut trusted: Trusted,
-    evidence: &Evidence<'_>,
+    evidence: &TrustEvidence<'_>,
     accepts_ballots: bool,
     verifier: &dyn SignatureVerifier,
 ) -> Result<Succession, CheckpointError> {
@@ -196,7 +196,7 @@ impl Trusted {
     }
 }
 
-impl Evidence<'_> {
+impl TrustEvidence<'_> {
     /// Finds each member's voting key. A state record lists only checkpoint keys, but each of those was registered once
     /// (CON-18), together with a voting key, in an earlier entry. Only entries before `before` are searched, and a
     /// trusted checkpoint must cover them.

@@ -239,7 +239,7 @@ impl MemberChange {
     }
 
     /// Returns whether both changes set the same property of the same member.
-    fn concerns_what(&self, other: &Self) -> bool {
+    fn overlaps(&self, other: &Self) -> bool {
         let pairs = self.properties().into_iter().zip(other.properties());
         self.node == other.node && pairs.into_iter().any(|both| both == (true, true))
     }
@@ -362,7 +362,7 @@ impl Action {
             (Self::ReplaceKey { keys: new }, Self::ReplaceKey { keys: old }) => {
                 new.node == old.node
             }
-            (Self::ChangeNode(new), Self::ChangeNode(old)) => new.concerns_what(old),
+            (Self::ChangeNode(new), Self::ChangeNode(old)) => new.overlaps(old),
             (Self::UpdatePolicy { .. }, Self::UpdatePolicy { .. }) => true,
             (Self::EmergencyFreeze { target: new, .. }, Self::LiftFreeze { target: old }) => {
                 new == old

@@ -165,7 +165,7 @@ impl Grants {
                 expires_at: it.expires_at,
                 ended: None,
             };
-            grants.give(it.grant_id, grant);
+            grants.issue(it.grant_id, grant);
         }
 
         // A receipt has only the end of each freeze, and a check does not need its proposal or its start.
@@ -202,7 +202,7 @@ impl Grants {
                     expires_at: *expires_at,
                     ended: None,
                 };
-                self.give(*grant_id, grant);
+                self.issue(*grant_id, grant);
             }
             Event::AuthorizationRevoked {
                 grant_ids,
@@ -522,7 +522,7 @@ impl Grants {
         }
     }
 
-    fn give(&mut self, id: GrantId, grant: Grant) {
+    fn issue(&mut self, id: GrantId, grant: Grant) {
         self.spellings.count(&grant.terms.scope, 1);
         let position = self.all.insert(id, grant);
         let Some((_, grant)) = self.all.at(position) else {

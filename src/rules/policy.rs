@@ -93,7 +93,9 @@ impl Constitution {
     #[must_use]
     pub fn rules(&self, policy: &Policy, action: &Action) -> Vec<Rule> {
         let own = policy.requirements.iter();
-        let own = own.filter(|it| it.is_about(action)).map(Requirement::rule);
+        let own = own
+            .filter(|it| it.applies_to(action))
+            .map(Requirement::rule);
         let common = self.rule(action.matter()).clone();
         std::iter::once(common).chain(own).collect()
     }
@@ -217,7 +219,7 @@ impl Requirement {
         }
     }
 
-    fn is_about(&self, action: &Action) -> bool {
+    fn applies_to(&self, action: &Action) -> bool {
         // Overlap is enough, so that a grant can't evade a requirement for production by covering more than production
         // (CON-3).
         let granted = action.grants();

@@ -1,7 +1,7 @@
 //! All proposals, with indexes that keep the cost of an event independent of how many there are.
 //!
-//! The indexes refer to a proposal by its position in the order of opening. Four of them (`passed`, `overtaken`,
-//! `unjudged` and `deadlines`) are the queues from which `due` takes the next event, in that order.
+//! The indexes refer to a proposal by its position in the order of opening. Four of them (`passed`, `superseded`,
+//! `scheduled` and `deadlines`) are the queues from which `due` takes the next event, in that order.
 
 mod lookup;
 
@@ -28,20 +28,20 @@ pub struct Proposals {
     deadlines: SharedSet<(Timestamp, usize)>,
     /// The open proposals, by what could supersede them.
     #[serde(skip)]
-    topics: SharedSet<(Topic, usize)>,
+    conflict_keys: SharedSet<(ConflictKey, usize)>,
     /// The proposal that has just passed, until its effect is applied.
     #[serde(skip)]
     passed: Option<usize>,
     /// The open proposals that the last decision supersedes, until that is recorded.
     #[serde(skip)]
-    overtaken: SharedSet<usize>,
+    superseded: SharedSet<usize>,
     /// The open proposals that have the approvals to pass early.
     #[serde(skip)]
     passing: SharedSet<usize>,
     /// The proposals in `passing` whose decision is due now. The two sets differ only if a failover came between a
     /// deciding vote and its decision, or a rule needs no approval at all.
     #[serde(skip)]
-    unjudged: SharedSet<usize>,
+    scheduled: SharedSet<usize>,
     /// All proposals, by the tags that [`lookup`] searches for.
     #[serde(skip)]
     tags: SharedSet<(lookup::Tag, usize)>,
@@ -54,14 +54,14 @@ pub struct Proposals {
 }
 
 stored_fields! {
-    Proposals { all, open, deadlines, topics, passed, overtaken, passing, unjudged, tags, ended, stops }
+    Proposals { all, open, deadlines, conflict_keys, passed, superseded, passing, scheduled, tags, ended, stops }
 }
 
-stored_as_json!(Topic);
+stored_as_json!(ConflictKey);
 
 /// What a decision and an older proposal must share for [`Action::overtakes`] to hold.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-enum Topic {
+enum ConflictKey {
     Subject(GrantKind, Subject),
     Grant(GrantId),
     Freeze(FreezeTarget),
@@ -69,8 +69,8 @@ enum Topic {
     Policy,
 }
 
-impl Topic {
-    /// The topic of the open proposals that a decision for `action` may supersede.
+impl ConflictKey {
+    /// The key of the open proposals that a decision for `action` may supersede.
     fn of_decision(action: &Action) -> Option<Self> {
         match action {
             Action::EmergencyFreeze { target, .. } => Some(Self::Freeze(target.clone())),
@@ -84,7 +84,7 @@ impl Topic {
         }
     }
 
-    /// The topics under which an open proposal for `action` may be superseded.
+    /// The keys under which an open proposal for `action` may be superseded.
     fn of_open(action: &Action) -> Vec<Self> {
         if let Some((kind, terms)) = action.grants() {
             let replaced = terms.replaces.iter().copied().map(Self::Grant);
@@ -126,20 +126,20 @@ impl Proposals {
     }
 
     /// The open proposals that are scheduled for an early decision, oldest first.
-    pub(super) fn unjudged(&self) -> impl Iterator<Item = &ProposalState> {
-        self.unjudged.keys().filter_map(|place| self.at(*place))
+    pub(super) fn scheduled(&self) -> impl Iterator<Item = &ProposalState> {
+        self.scheduled.keys().filter_map(|place| self.at(*place))
     }
 
     /// Clears the scheduled decisions. They must directly follow the entry that caused them.
-    pub(super) fn all_judged(&mut self) {
-        if !self.unjudged.is_empty() {
-            self.unjudged = SharedSet::default();
+    pub(super) fn clear_scheduled(&mut self) {
+        if !self.scheduled.is_empty() {
+            self.scheduled = SharedSet::default();
         }
     }
 
     /// Schedules a decision for every proposal that can pass early.
-    pub(super) fn judge_all(&mut self) {
-        self.unjudged.clone_from(&self.passing);
+    pub(super) fn schedule_all(&mut self) {
+        self.scheduled.clone_from(&self.passing);
     }
 
     /// Stores the result of a recount.
@@ -155,11 +155,11 @@ impl Proposals {
     }
 
     /// Schedules a decision for one proposal, if it can pass early.
-    pub(super) fn judge(&mut self, id: ProposalId) {
+    pub(super) fn schedule(&mut self, id: ProposalId) {
         if let Some(place) = self.all.position(id)
             && self.passing.contains(&place)
         {
-            self.unjudged.insert(place, ());
+            self.scheduled.insert(place, ());
         }
     }
 
@@ -173,8 +173,8 @@ impl Proposals {
     }
 
     /// The oldest proposal that the last decision supersedes and that is still open.
-    pub(super) fn overtaken(&self) -> Option<&ProposalState> {
-        self.overtaken
+    pub(super) fn superseded(&self) -> Option<&ProposalState> {
+        self.superseded
             .keys()
             .next()
             .and_then(|place| self.at(*place))
@@ -188,7 +188,7 @@ impl Proposals {
 
     pub(super) fn add(&mut self, proposal: ProposalState) {
         let deadline = proposal.deadline;
-        let topics = Topic::of_open(&proposal.content.action);
+        let conflict_keys = ConflictKey::of_open(&proposal.content.action);
         let tags = self.tags_of(&proposal.content);
         let place = self.all.insert(proposal.id, proposal);
         for tag in tags {
@@ -196,8 +196,8 @@ impl Proposals {
         }
         self.open.insert(place, ());
         self.deadlines.insert((deadline, place), ());
-        for topic in topics {
-            self.topics.insert((topic, place), ());
+        for key in conflict_keys {
+            self.conflict_keys.insert((key, place), ());
         }
     }
 
@@ -206,7 +206,7 @@ impl Proposals {
     pub(super) fn keep_open(&mut self, ids: impl IntoIterator<Item = ProposalId>) {
         let open = std::mem::take(&mut self.open);
         let passing = std::mem::take(&mut self.passing);
-        let unjudged = std::mem::take(&mut self.unjudged);
+        let scheduled = std::mem::take(&mut self.scheduled);
         self.deadlines = SharedSet::default();
 
         for id in ids {
@@ -220,8 +220,8 @@ impl Proposals {
             if passing.contains(&place) {
                 self.passing.insert(place, ());
             }
-            if unjudged.contains(&place) {
-                self.unjudged.insert(place, ());
+            if scheduled.contains(&place) {
+                self.scheduled.insert(place, ());
             }
         }
     }
@@ -276,13 +276,13 @@ impl Proposals {
         });
 
         self.deadlines.remove(&(proposal.deadline, place));
-        for topic in Topic::of_open(&proposal.content.action) {
-            self.topics.remove(&(topic, place));
+        for key in ConflictKey::of_open(&proposal.content.action) {
+            self.conflict_keys.remove(&(key, place));
         }
         self.passing.remove(&place);
         self.open.remove(&place);
-        self.overtaken.remove(&place);
-        self.unjudged.remove(&place);
+        self.superseded.remove(&place);
+        self.scheduled.remove(&place);
         self.passed = (status == ProposalStatus::Passed).then_some(place);
     }
 
@@ -292,21 +292,21 @@ impl Proposals {
             return;
         };
 
-        let mut overtaken = SharedSet::default();
+        let mut superseded = SharedSet::default();
         if let Some(decision) = self.at(newer).map(|proposal| &proposal.content.action)
-            && let Some(topic) = Topic::of_decision(decision)
+            && let Some(key) = ConflictKey::of_decision(decision)
         {
-            let older = self.topics.before((topic.clone(), newer));
-            for ((_, place), ()) in older.take_while(|((other, _), ())| *other == topic) {
+            let older = self.conflict_keys.before((key.clone(), newer));
+            for ((_, place), ()) in older.take_while(|((other, _), ())| *other == key) {
                 if self
                     .at(*place)
                     .is_some_and(|older| decision.overtakes(&older.content.action))
                 {
-                    overtaken.insert(*place, ());
+                    superseded.insert(*place, ());
                 }
             }
         }
-        self.overtaken = overtaken;
+        self.superseded = superseded;
     }
 
     /// Stores a member's vote. After the decision, it is stored as a late vote, which has no effect (CON-10).

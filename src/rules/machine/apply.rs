@@ -25,7 +25,7 @@ impl State {
         self.now = at;
         self.entries += 1;
         if event.is_cause() {
-            self.proposals.all_judged();
+            self.proposals.clear_scheduled();
         }
 
         match event {
@@ -85,7 +85,7 @@ impl State {
                     open.into_iter().for_each(|id| self.recount(id));
                 }
                 self.proposals.carried_out();
-                self.proposals.judge_all();
+                self.proposals.schedule_all();
             }
         }
     }
@@ -129,7 +129,8 @@ impl State {
             | Event::FreezeImposed { .. }
             | Event::FreezeLifted { .. } => {
                 Arc::make_mut(&mut self.grants).apply(now, effect);
-                return matches!(effect, Event::FreezeImposed { .. }) && self.note_brake();
+                return matches!(effect, Event::FreezeImposed { .. })
+                    && self.note_minority_freeze();
             }
             Event::NodeAdded { member: new, .. } => {
                 let founder = Founder {
@@ -227,7 +228,7 @@ impl State {
         let id = id_of(&signed.content().proposal);
         self.proposals.vote(id, voter, vote);
         self.recount(id);
-        self.proposals.judge(id);
+        self.proposals.schedule(id);
     }
 
     fn note_evidence(&mut self, found: &Evidence) {
@@ -257,7 +258,7 @@ impl State {
 
     /// Called when a freeze is imposed. If half of the weight or less approved it, starts the period in which its
     /// approvers can't support another minority freeze (CON-23). Returns whether it was a minority freeze.
-    fn note_brake(&mut self) -> bool {
+    fn note_minority_freeze(&mut self) -> bool {
         let Some(proposal) = self.proposals.passed() else {
             return false;
         };

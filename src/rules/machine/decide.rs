@@ -192,7 +192,7 @@ impl Rules<'_> {
     }
 
     /// Refuses a statement that would exceed the member's daily budget (CON-16).
-    fn afford(&self, node: NodeId, expense: Expense) -> Result<(), Refusal> {
+    fn check_budget(&self, node: NodeId, expense: Expense) -> Result<(), Refusal> {
         let member = self.state.members.get(node);
         if !member.is_some_and(|it| it.budget.covers(expense, self.at)) {
             return Err(Refusal::BudgetSpent { node });
@@ -213,8 +213,8 @@ impl Rules<'_> {
         // Only the preconditions matter here. The effect is worked out again if the proposal passes.
         effect(self.state, id_of(&hash), &proposal.action, self.at)?;
         self.check_claim(&proposal.action)?;
-        self.check_end(proposal)?;
-        self.afford(node, expense(&proposal.action))?;
+        self.check_expiry(proposal)?;
+        self.check_budget(node, expense(&proposal.action))?;
         Ok(Some(Event::ProposalCreated(signed.clone())))
     }
 
@@ -235,7 +235,7 @@ impl Rules<'_> {
     }
 
     /// Checks that a grant has at most one expiry, and that it comes after the vote's deadline (CON-24).
-    fn check_end(&self, proposal: &Proposal) -> Result<(), Refusal> {
+    fn check_expiry(&self, proposal: &Proposal) -> Result<(), Refusal> {
         let Some((_, terms)) = proposal.action.grants() else {
             return Ok(());
         };
@@ -286,7 +286,7 @@ impl Rules<'_> {
         } else {
             Expense::Other
         };
-        self.afford(node, expense)?;
+        self.check_budget(node, expense)?;
         Ok(Some(Event::VoteCast(signed.clone())))
     }
 
@@ -315,7 +315,7 @@ impl Rules<'_> {
             return Err(Refusal::OthersVoted);
         }
 
-        self.afford(node, Expense::Other)?;
+        self.check_budget(node, Expense::Other)?;
         Ok(Some(Event::ProposalWithdrawn(signed.clone())))
     }
 
@@ -363,7 +363,7 @@ impl Rules<'_> {
         if known.any(|it| it.node == node && it.place == place) {
             return Ok(None);
         }
-        self.afford(node, Expense::Other)?;
+        self.check_budget(node, Expense::Other)?;
         Ok(Some(Event::ByzantineDetected(Box::new(found.clone()))))
     }
 
@@ -376,7 +376,7 @@ impl Rules<'_> {
         self.member(signed, *ledger, keys.node, *rotated_at)?;
         check_keys(&self.state.members, keys)?;
         self.check_claimed(keys)?;
-        self.afford(keys.node, Expense::Other)?;
+        self.check_budget(keys.node, Expense::Other)?;
         Ok(Some(Event::KeyRotated(Box::new(signed.clone()))))
     }
 
@@ -404,7 +404,7 @@ impl Rules<'_> {
             return Err(Refusal::RecordsShorter);
         }
 
-        self.afford(node, Expense::Other)?;
+        self.check_budget(node, Expense::Other)?;
         Ok(Some(Event::RecordsAnchored(signed.clone())))
     }
 }

@@ -19,14 +19,14 @@ pub fn due(state: &State, until: Timestamp) -> Option<DatedEvent> {
         let event = carry_out(state, proposal, at);
         return Some(DatedEvent { at, event });
     }
-    if let Some(proposal) = proposals.overtaken() {
+    if let Some(proposal) = proposals.superseded() {
         let proposal_id = proposal.id;
         let event = Event::ProposalSuperseded { proposal_id };
         return Some(DatedEvent { at, event });
     }
 
-    let mut unjudged = proposals.unjudged();
-    if let Some(proposal) = unjudged.find(|it| state.is_decided_early(it)) {
+    let mut scheduled = proposals.scheduled();
+    if let Some(proposal) = scheduled.find(|it| state.is_decided_early(it)) {
         return Some(decision(state, proposal, Vec::new(), at));
     }
 

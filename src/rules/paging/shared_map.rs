@@ -19,20 +19,20 @@ const WIDTH: usize = 32;
 /// number of insertions.
 #[derive(Clone)]
 pub(in crate::rules) struct SharedMap<K, V> {
-    root: Paged<Node<K, V>>,
+    root: Paged<TreeNode<K, V>>,
     len: usize,
 }
 
 pub(in crate::rules) type SharedSet<K> = SharedMap<K, ()>;
 
 #[derive(Clone)]
-enum Node<K, V> {
+enum TreeNode<K, V> {
     Leaf(Vec<(K, V)>),
     Branch(Vec<Child<K, V>>),
 }
 
 /// A subtree and the lower bound of its keys. The bound of a first child is never read.
-type Child<K, V> = (K, Paged<Node<K, V>>);
+type Child<K, V> = (K, Paged<TreeNode<K, V>>);
 
 fn child_for<K: Borrow<Q>, V, Q: Ord + ?Sized>(children: &[Child<K, V>], key: &Q) -> usize {
     children[1..].partition_point(|(bound, _)| bound.borrow() <= key)
@@ -45,14 +45,14 @@ fn search<K: Borrow<Q>, V, Q: Ord + ?Sized>(entries: &[(K, V)], key: &Q) -> Resu
 /// Splits off the upper half of an overfull node.
 fn split<K: Clone, V, T>(
     items: &mut Vec<(K, T)>,
-    node: impl FnOnce(Vec<(K, T)>) -> Node<K, V>,
+    node: impl FnOnce(Vec<(K, T)>) -> TreeNode<K, V>,
 ) -> Option<Child<K, V>> {
     let upper = (items.len() > WIDTH).then(|| items.split_off(WIDTH / 2))?;
     items.shrink_to_fit();
     Some((upper[0].0.clone(), Paged::new(node(upper))))
 }
 
-impl<K: Ord + Clone, V: Clone> Node<K, V> {
+impl<K: Ord + Clone, V: Clone> TreeNode<K, V> {
     /// Returns the new sibling if this node had to split.
     fn insert(&mut self, key: K, value: V, len: &mut usize) -> Option<Child<K, V>> {
         match self {
@@ -144,8 +144,8 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         let mut node = &self.root;
         loop {
             match node.get() {
-                Node::Leaf(entries) => return Some(&entries[search(entries, key).ok()?].1),
-                Node::Branch(children) => node = &children[child_for(children, key)].1,
+                TreeNode::Leaf(entries) => return Some(&entries[search(entries, key).ok()?].1),
+                TreeNode::Branch(children) => node = &children[child_for(children, key)].1,
             }
         }
     }
@@ -161,11 +161,11 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         let mut node = &mut self.root;
         loop {
             match node.make_mut() {
-                Node::Leaf(entries) => {
+                TreeNode::Leaf(entries) => {
                     let index = search(entries, key).ok()?;
                     return Some(&mut entries[index].1);
                 }
-                Node::Branch(children) => {
+                TreeNode::Branch(children) => {
                     let index = child_for(children, key);
                     node = &mut children[index].1;
                 }
@@ -176,7 +176,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
     pub(in crate::rules) fn insert(&mut self, key: K, value: V) {
         if let Some(sibling) = self.root.make_mut().insert(key, value, &mut self.len) {
             let first = (sibling.0.clone(), self.root.clone());
-            self.root = Paged::new(Node::Branch(vec![first, sibling]));
+            self.root = Paged::new(TreeNode::Branch(vec![first, sibling]));
         }
     }
 
@@ -223,7 +223,7 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
 type Cursor<'a, K, V> = (slice::Iter<'a, (K, V)>, Option<&'a K>);
 
 struct Iter<'a, K, V> {
-    root: &'a Node<K, V>,
+    root: &'a TreeNode<K, V>,
     front: Cursor<'a, K, V>,
     back: Cursor<'a, K, V>,
     remaining: usize,
@@ -263,7 +263,7 @@ impl<K: Ord + Clone, V: Clone> DoubleEndedIterator for Iter<'_, K, V> {
 
 impl<K, V> Default for SharedMap<K, V> {
     fn default() -> Self {
-        let root = Paged::new(Node::Leaf(Vec::new()));
+        let root = Paged::new(TreeNode::Leaf(Vec::new()));
         Self { root, len: 0 }
     }
 }
@@ -350,7 +350,7 @@ impl<K: Ord + Copy + Serialize, V: Clone + Serialize> Serialize for SharedLog<K,
     }
 }
 
-impl<K: Stored, V: Stored> Stored for Node<K, V> {
+impl<K: Stored, V: Stored> Stored for TreeNode<K, V> {
     fn write(&self, out: &mut PageWriter<'_>) {
         match self {
             Self::Leaf(entries) => {

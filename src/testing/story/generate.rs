@@ -7,7 +7,8 @@ use proptest::test_runner::TestRunner;
 use super::Story;
 use super::play::Player;
 use super::script::{
-    ENVIRONMENTS, End, Label, MEMBERS, Moment, Motion, Name, SUBJECTS, Step, Terms,
+    ENVIRONMENTS, End, MEMBERS, Motion, ProposalLabel, SUBJECTS, ScriptMoment, ScriptName, Step,
+    Terms,
 };
 use super::shrink::StoryTree;
 use crate::{Decision, GrantKind, ProposalStatus};
@@ -127,7 +128,7 @@ impl Author<'_> {
         Some(())
     }
 
-    fn member(&mut self) -> Option<Name> {
+    fn member(&mut self) -> Option<ScriptName> {
         self.dice.pick(
             MEMBERS
                 .into_iter()
@@ -135,7 +136,7 @@ impl Author<'_> {
         )
     }
 
-    fn open_proposal(&mut self) -> Option<Label> {
+    fn open_proposal(&mut self) -> Option<ProposalLabel> {
         let Player {
             proposals, group, ..
         } = &self.player;
@@ -145,7 +146,7 @@ impl Author<'_> {
         self.dice.pick(open.map(|(label, ..)| *label))
     }
 
-    fn standing_grant(&mut self, kinds: &[GrantKind]) -> Option<(Label, Terms)> {
+    fn standing_grant(&mut self, kinds: &[GrantKind]) -> Option<(ProposalLabel, Terms)> {
         let grants = &self.player.group.state.grants;
         self.dice.pick(self.player.proposals.iter().filter_map(
             |&(label, id, motion)| match motion {
@@ -157,7 +158,7 @@ impl Author<'_> {
         ))
     }
 
-    fn active_freeze(&mut self) -> Option<Option<Name>> {
+    fn active_freeze(&mut self) -> Option<Option<ScriptName>> {
         self.dice.pick(
             self.player
                 .proposals
@@ -165,7 +166,7 @@ impl Author<'_> {
                 .filter_map(|&(label, _, motion)| match motion {
                     Motion::Freeze(target, _) => self
                         .player
-                        .time_of(label, Moment::FreezeEnd)
+                        .time_of(label, ScriptMoment::FreezeEnd)
                         .map(|_| target),
                     _ => None,
                 }),
@@ -174,10 +175,10 @@ impl Author<'_> {
 
     fn wait_for_moment(&mut self) -> Option<Step> {
         let moments = [
-            Moment::Deadline,
-            Moment::GrantStart,
-            Moment::GrantExpiry,
-            Moment::FreezeEnd,
+            ScriptMoment::Deadline,
+            ScriptMoment::GrantStart,
+            ScriptMoment::GrantExpiry,
+            ScriptMoment::FreezeEnd,
         ];
         let all = (0..self.player.proposals.len())
             .flat_map(|label| moments.map(|moment| (label, moment)));
@@ -186,7 +187,7 @@ impl Author<'_> {
             .pick(ahead.map(|(label, moment)| Step::WaitFor(label, moment)))
     }
 
-    fn propose(&mut self, motion: Motion) -> Option<Label> {
+    fn propose(&mut self, motion: Motion) -> Option<ProposalLabel> {
         let (proposer, label) = (self.member()?, self.player.proposals.len());
         self.play(Step::Propose(proposer, label, motion));
         self.player.proposal(label).map(|_| label)
@@ -194,7 +195,7 @@ impl Author<'_> {
 
     /// Lets members approve until the proposal passes. Sometimes they stop at a simple majority,
     /// which leaves the decision to the deadline.
-    fn campaign(&mut self, label: Label) -> Option<()> {
+    fn campaign(&mut self, label: ProposalLabel) -> Option<()> {
         let (id, _) = self.player.proposal(label)?;
         let stops_at_majority = self.dice.one_in(4);
         let mut voters = MEMBERS;

@@ -28,12 +28,12 @@ pub struct Story {
 /// One step of a [`Story`]: what it recorded, and what Althing answers afterwards.
 #[derive(Debug, Clone, Copy)]
 pub struct StoryStep<'a> {
-    outcome: &'a Outcome,
+    outcome: &'a PlayedStep,
     entries: &'a [Entry],
 }
 
 #[derive(Debug)]
-struct Outcome {
+struct PlayedStep {
     sentence: String,
     events: Range<usize>,
     state: Arc<State>,

@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use serde_json::json;
 
-use super::Outcome;
-use super::script::{End, Label, Moment, Motion, Name, Script, Step, Terms, subject};
+use super::PlayedStep;
+use super::script::{
+    End, Motion, ProposalLabel, Script, ScriptMoment, ScriptName, Step, Terms, subject,
+};
 use crate::rules::action::{FreezeTarget, RevocationTerms};
 use crate::rules::preview::duration;
 use crate::rules::statements::RecordsAnchor;
@@ -19,11 +21,11 @@ pub(super) struct Player {
     pub(super) group: TestGroup,
     /// The steps that had an effect.
     pub(super) script: Script,
-    pub(super) outcomes: Vec<Outcome>,
-    pub(super) proposals: Vec<(Label, ProposalId, Motion)>,
+    pub(super) outcomes: Vec<PlayedStep>,
+    pub(super) proposals: Vec<(ProposalLabel, ProposalId, Motion)>,
 }
 
-fn target(name: Option<Name>) -> (FreezeTarget, Name) {
+fn target(name: Option<ScriptName>) -> (FreezeTarget, ScriptName) {
     name.map_or((FreezeTarget::Everything, "everything"), |name| {
         (FreezeTarget::Subject(subject(name)), name)
     })
@@ -34,7 +36,7 @@ fn days(count: u32) -> String {
 }
 
 impl Player {
-    pub(super) fn found(founders: Vec<(Name, u64)>) -> Self {
+    pub(super) fn found(founders: Vec<(ScriptName, u64)>) -> Self {
         let names = founders.iter().map(|&(name, weight)| match weight {
             1 => name.to_owned(),
             _ => format!("{name} (weight {weight})"),
@@ -83,7 +85,7 @@ impl Player {
             sentence += &format!("; proposal {} {result}", earlier.count() + 1);
         }
 
-        self.outcomes.push(Outcome {
+        self.outcomes.push(PlayedStep {
             sentence,
             events: first_event..self.group.history.len(),
             state: Arc::clone(&self.group.state),
@@ -92,7 +94,7 @@ impl Player {
     }
 
     /// The id of a proposal and its number in the story.
-    pub(super) fn proposal(&self, label: Label) -> Option<(ProposalId, usize)> {
+    pub(super) fn proposal(&self, label: ProposalLabel) -> Option<(ProposalId, usize)> {
         let index = self
             .proposals
             .iter()
@@ -101,21 +103,21 @@ impl Player {
     }
 
     /// A current member's number in the test group.
-    pub(super) fn member(&self, name: Name) -> Option<usize> {
+    pub(super) fn member(&self, name: ScriptName) -> Option<usize> {
         let (node, _) = self.group.state.members.named(name)?;
         self.group.signers.iter().position(|key| key.node() == node)
     }
 
     /// The time of a moment, if it is still to come.
-    pub(super) fn time_of(&self, label: Label, moment: Moment) -> Option<Timestamp> {
+    pub(super) fn time_of(&self, label: ProposalLabel, moment: ScriptMoment) -> Option<Timestamp> {
         let (id, _) = self.proposal(label)?;
         let (grants, now) = (&self.group.state.grants, self.group.now);
         let proposal = self.group.proposal(id);
         let time = match moment {
-            Moment::Deadline => proposal.ended.is_none().then_some(proposal.deadline)?,
-            Moment::GrantStart => grants.get(id)?.terms.not_before?,
-            Moment::GrantExpiry => grants.get(id)?.expires_at?,
-            Moment::FreezeEnd => {
+            ScriptMoment::Deadline => proposal.ended.is_none().then_some(proposal.deadline)?,
+            ScriptMoment::GrantStart => grants.get(id)?.terms.not_before?,
+            ScriptMoment::GrantExpiry => grants.get(id)?.expires_at?,
+            ScriptMoment::FreezeEnd => {
                 grants
                     .freezes(now)
                     .find(|(_, freeze)| freeze.by == id)?
@@ -152,10 +154,10 @@ impl Player {
                 self.group.now = self.time_of(label, moment)?;
                 self.group.settle();
                 let moment = match moment {
-                    Moment::Deadline => "deadline of proposal",
-                    Moment::GrantStart => "start of grant",
-                    Moment::GrantExpiry => "expiry of grant",
-                    Moment::FreezeEnd => "end of freeze",
+                    ScriptMoment::Deadline => "deadline of proposal",
+                    ScriptMoment::GrantStart => "start of grant",
+                    ScriptMoment::GrantExpiry => "expiry of grant",
+                    ScriptMoment::FreezeEnd => "end of freeze",
                 };
                 format!("the clock reaches the {moment} {}", self.proposal(label)?.1)
             }

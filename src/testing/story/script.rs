@@ -3,51 +3,51 @@
 
 use crate::{Decision, GrantKind, Subject};
 
-pub(super) const MEMBERS: [Name; 8] = [
+pub(super) const MEMBERS: [ScriptName; 8] = [
     "alice", "bob", "carol", "dave", "erin", "frank", "grace", "heidi",
 ];
 
 /// Few subjects, shared by all grant kinds, so that grants, revocations and freezes collide.
-pub(super) const SUBJECTS: [Name; 2] = ["triage", "scribe"];
+pub(super) const SUBJECTS: [ScriptName; 2] = ["triage", "scribe"];
 
-pub(super) const ENVIRONMENTS: [Name; 2] = ["prod", "test"];
+pub(super) const ENVIRONMENTS: [ScriptName; 2] = ["prod", "test"];
 
-pub(super) type Name = &'static str;
+pub(super) type ScriptName = &'static str;
 
-pub(super) type Label = usize;
+pub(super) type ProposalLabel = usize;
 
-pub(super) fn subject(name: Name) -> Subject {
+pub(super) fn subject(name: ScriptName) -> Subject {
     format!("did:example:{name}").parse().expect("a valid DID")
 }
 
 #[derive(Clone, PartialEq)]
 pub(super) struct Script {
-    pub(super) founders: Vec<(Name, u64)>,
+    pub(super) founders: Vec<(ScriptName, u64)>,
     pub(super) steps: Vec<Step>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Step {
     WaitHours(u64),
-    WaitFor(Label, Moment),
-    Propose(Name, Label, Motion),
-    Vote(Name, Label, Decision),
-    Withdraw(Label),
-    Equivocate(Name, Label),
+    WaitFor(ProposalLabel, ScriptMoment),
+    Propose(ScriptName, ProposalLabel, Motion),
+    Vote(ScriptName, ProposalLabel, Decision),
+    Withdraw(ProposalLabel),
+    Equivocate(ScriptName, ProposalLabel),
     /// The host is caught signing two histories.
     Fork,
-    DoubleVote(Name),
+    DoubleVote(ScriptName),
     /// A member changes its ballot until the day's statements are used up.
-    SpendBudget(Name, Label),
-    RotateKey(Name),
-    Anchor(Name),
-    Failover(Name),
+    SpendBudget(ScriptName, ProposalLabel),
+    RotateKey(ScriptName),
+    Anchor(ScriptName),
+    Failover(ScriptName),
     RecordState,
 }
 
 /// An instant at which an answer can change without any statement.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Moment {
+pub(super) enum ScriptMoment {
     Deadline,
     GrantStart,
     GrantExpiry,
@@ -58,24 +58,24 @@ pub(super) enum Moment {
 pub(super) enum Motion {
     Grant(Terms),
     /// One grant, or all of the subject's.
-    Revoke(GrantKind, Name, Option<Label>),
+    Revoke(GrantKind, ScriptName, Option<ProposalLabel>),
     /// One subject or everything, for a number of days.
-    Freeze(Option<Name>, u32),
-    Lift(Option<Name>),
-    Add(Name),
-    Reweigh(Name, u64),
-    Remove(Name),
-    ReplaceKey(Name),
+    Freeze(Option<ScriptName>, u32),
+    Lift(Option<ScriptName>),
+    Add(ScriptName),
+    Reweigh(ScriptName, u64),
+    Remove(ScriptName),
+    ReplaceKey(ScriptName),
     RequireApprovers(u32),
 }
 
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Terms {
     pub(super) kind: GrantKind,
-    pub(super) subject: Name,
-    pub(super) parent: Option<Label>,
-    pub(super) replaces: Option<Label>,
-    pub(super) environment: Option<Name>,
+    pub(super) subject: ScriptName,
+    pub(super) parent: Option<ProposalLabel>,
+    pub(super) replaces: Option<ProposalLabel>,
+    pub(super) environment: Option<ScriptName>,
     pub(super) max_amount: Option<u64>,
     pub(super) starts_in_days: Option<u32>,
     pub(super) end: Option<End>,

@@ -107,8 +107,8 @@ impl InclusionProof {
 
     /// The sibling hashes from the leaf up, each with its side.
     pub fn way(&self) -> impl Iterator<Item = (ProofSide, &Digest)> {
-        let mut way = Way::new(self.index, self.size - 1);
-        self.path.iter().map(move |sibling| (way.step(), sibling))
+        let mut walk = PathWalk::new(self.index, self.size - 1);
+        self.path.iter().map(move |sibling| (walk.step(), sibling))
     }
 }
 
@@ -162,14 +162,14 @@ impl ConsistencyProof {
     /// Computes the roots of the older and the newer tree from the path. If the older tree is a complete subtree of the
     /// newer one, the path leaves out its root, and `older` is used.
     fn roots_from(&self, older: &Digest) -> (Digest, Digest) {
-        let (mut path, mut way) = (self.path.iter(), Way::new(self.from - 1, self.to - 1));
-        way.skip_complete();
+        let (mut path, mut walk) = (self.path.iter(), PathWalk::new(self.from - 1, self.to - 1));
+        walk.skip_complete();
         let start = if self.from.is_power_of_two() || self.from == self.to {
             *older
         } else {
             path.next().copied().unwrap_or(Digest::ZERO)
         };
-        path.fold((start, start), |(old, new), sibling| match way.step() {
+        path.fold((start, start), |(old, new), sibling| match walk.step() {
             ProofSide::Left => (node_hash(sibling, &old), node_hash(sibling, &new)),
             ProofSide::Right => (old, node_hash(&new, sibling)),
         })
@@ -186,12 +186,12 @@ pub enum ProofSide {
 }
 
 /// A walk from a leaf up to the root. It tracks the indexes of the current node and of the last node on its level.
-struct Way {
+struct PathWalk {
     index: u64,
     last: u64,
 }
 
-impl Way {
+impl PathWalk {
     const fn new(index: u64, last: u64) -> Self {
         Self { index, last }
     }
