@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_that_is_refused_is_not_taken() {
+    fn a_refused_line_leaves_the_assembler_unchanged() {
         let written = batches(&[2]).concat();
         let lines: Vec<&[u8]> = written.split(|byte| *byte == b'\n').collect();
         let mut assembler = BatchAssembler::behind(DatedHead::default());

@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_come_with_their_place_and_ending() {
+    fn lines_come_with_their_offset_and_ending() {
         use LineEnding::{EndOfStream, LineFeed};
         for (stream, expected) in [
             (&b""[..], vec![]),
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_long_line_is_refused_without_being_held() {
+    fn a_long_line_is_refused_without_being_buffered() {
         let longest = [&b"ab\n"[..], &vec![b'x'; MAX_LINE_BYTES], b"\n"].concat();
         assert_eq!(pieces(LineReader::new(&longest)).len(), 2);
 

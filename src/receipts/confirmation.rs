@@ -565,7 +565,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_has_stopped_only_if_the_latest_word_of_each_installation_says_so() {
+    fn a_member_has_stopped_only_if_the_latest_report_of_each_installation_says_so() {
         use Outcome::{NothingRunning, Outlasted, StillRunning, Stopped, Unconfirmed};
         let (idle, done) = (counts(1, 1, [0; 4], &[]), counts(1, 2, [2, 2, 0, 0], &[]));
         let mut other_stop = done.clone();
@@ -614,7 +614,7 @@ mod tests {
     }
 
     #[test]
-    fn an_operators_word_raises_no_alarm_but_does_not_count_as_a_confirmed_stop() {
+    fn an_operators_declaration_raises_no_alarm_but_does_not_count_as_a_confirmed_stop() {
         let seen = counts(1, 1, [1, 1, 0, 0], &[]);
         let mut declared = seen.clone();
         declared.stop.as_mut().unwrap().mark_declared();

@@ -420,7 +420,7 @@ mod tests {
     }
 
     #[test]
-    fn everything_else_is_refused_with_its_place() {
+    fn non_canonical_text_is_refused_with_its_offset() {
         for (text, problem, offset) in [
             ("", CanonicalProblem::Truncated, 0),
             ("{", CanonicalProblem::Truncated, 1),
@@ -509,7 +509,7 @@ mod tests {
 
     /// Tries every sequence of four special characters, on both sides of the scanner's 16-byte boundary.
     #[test]
-    fn a_string_is_judged_alike_wherever_its_escapes_stand() {
+    fn escapes_are_checked_correctly_at_every_offset() {
         let characters = ['"', '\\', 'n', '#', ']', '\u{1f}', '¢'];
         for (before, after) in (0..19).flat_map(|it| [(it, 0), (it, 17)]) {
             for number in 0..7_usize.pow(4) {

@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn people_see_digits() {
+    fn the_short_and_debug_forms_show_hex_digits() {
         let abc = Digest::of(b"abc");
         assert_eq!(abc.short(), "ba7816bf");
         assert!(format!("{abc:?}").contains("ba7816bf"), "{abc:?}");

@@ -307,7 +307,7 @@ mod tests {
     }
 
     #[test]
-    fn people_see_identifiers() {
+    fn the_short_and_debug_forms_show_the_identifier() {
         let key = PublicKey::new(KeyAlgorithm::MlDsa44, &[0; 1312]).unwrap();
         let node = NodeId::of_first_key(&key);
         assert!(node.short().ends_with("bf801741"), "{}", node.short());

@@ -376,7 +376,7 @@ mod tests {
     }
 
     #[test]
-    fn instants_and_spans_say_what_they_are() {
+    fn a_timestamp_debugs_as_text_and_a_day_has_86400_seconds() {
         let text = "2024-02-29T23:59:59.999999Z";
         let instant: Timestamp = text.parse().unwrap();
         assert!(format!("{instant:?}").contains(text), "{instant:?}");

@@ -264,7 +264,7 @@ fn entries_from_the_future_only_ever_deny() {
 }
 
 #[test]
-fn a_clock_that_is_in_doubt_ends_no_freeze_and_passes_no_vote() {
+fn a_skewed_clock_ends_no_freeze_and_passes_no_vote() {
     let mut group = group();
     group.pass(ALL, actions::freeze("plain", 3));
     group.pass(&[0, 1, 2], actions::authorize("pending"));
@@ -382,7 +382,7 @@ fn repairing_a_replica_keeps_its_blocks_and_does_not_make_it_a_host() {
 }
 
 #[test]
-fn a_restored_backup_allows_nothing_and_takes_nothing_until_it_has_caught_up() {
+fn a_restored_backup_refuses_checks_and_writes_until_it_has_caught_up() {
     let mut group = group();
     let (backup, replica) = (Site::host(&group), Site::replica(&group));
     group.pass(ALL, actions::revoke("fresh"));

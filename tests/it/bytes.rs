@@ -155,7 +155,7 @@ fn a_ledger_cut_anywhere_is_torn_unless_it_ends_with_a_batch() {
 }
 
 #[test]
-fn damage_that_no_crash_leaves_is_not_taken_for_a_torn_tail() {
+fn corruption_is_not_mistaken_for_a_torn_tail() {
     let ledger = ledger();
     let count = lines(&ledger).len();
     for line in 0..count - 1 {
@@ -171,7 +171,7 @@ fn damage_that_no_crash_leaves_is_not_taken_for_a_torn_tail() {
 }
 
 #[test]
-fn whatever_stands_between_lines_is_refused() {
+fn extra_bytes_between_lines_are_refused() {
     let ledger = ledger();
     let long = [&[b' '; MAX_LINE_BYTES + 1][..], b"\n"].concat();
     for between in [
@@ -194,7 +194,7 @@ fn whatever_stands_between_lines_is_refused() {
 }
 
 #[test]
-fn an_empty_ledger_is_no_history() {
+fn an_empty_ledger_does_not_replay() {
     let error = read(b"").unwrap_err();
     assert_eq!((error.code(), error.seq), ("replay.incomplete-batch", 1));
     let empty = MemoryStore::from_bytes(Vec::new()).expect("no batch is whole");

@@ -65,7 +65,7 @@ fn a_checkpoint_has_the_bytes_of_the_specification() {
 }
 
 #[test]
-fn only_the_one_form_of_a_checkpoint_is_read() {
+fn only_canonical_checkpoints_parse() {
     let text = Checkpoint::unsigned(head(12)).unwrap().to_string();
     assert!(Checkpoint::parse(text.as_bytes()).is_ok());
     let root = BASE64.encode(Digest::of(b"root").as_bytes());
@@ -211,7 +211,7 @@ fn a_checkpoint_is_settled_when_more_than_half_of_the_weight_has_signed() {
 }
 
 #[test]
-fn lines_of_keys_that_no_member_has_count_for_nothing() {
+fn signatures_from_unknown_keys_are_ignored() {
     let mut group = TestGroup::of(&[1, 1, 1, 1]);
     let signed = checkpoint(&group, &group.signers);
     // A witness, a name of a member with another key id, a key id with another name.
@@ -243,7 +243,7 @@ fn lines_of_keys_that_no_member_has_count_for_nothing() {
 }
 
 #[test]
-fn a_line_that_names_a_members_key_and_is_not_its_signature_refuses_the_checkpoint() {
+fn a_checkpoint_with_an_invalid_member_signature_is_refused() {
     let group = TestGroup::of(&[1, 1, 1]);
     let node: NodeId = group.id(0);
     let refused = |text: &str| {

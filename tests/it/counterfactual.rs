@@ -28,7 +28,7 @@ fn without(group: &TestGroup, omitted: OmittedCause) -> Result<Counterfactual, &
 }
 
 #[test]
-fn what_was_left_out_is_told_with_what_would_be_otherwise() {
+fn a_counterfactual_reports_omitted_entries_refused_entries_and_state_differences() {
     let group = group();
     let entry = OmittedCause::Entry;
     let member = |number: usize| OmittedCause::Node(group.id(number));
@@ -58,7 +58,7 @@ fn what_was_left_out_is_told_with_what_would_be_otherwise() {
 }
 
 #[test]
-fn only_what_somebody_caused_can_be_left_out() {
+fn only_entries_that_a_command_caused_can_be_left_out() {
     let group = group();
     for seq in [0, 1, 8, 9, 15, 16] {
         let refused = without(&group, OmittedCause::Entry(seq)).map(|found| found.left_out);

@@ -37,7 +37,7 @@ proptest! {
     #![proptest_config(crate::config(80))]
 
     #[test]
-    fn histories_part_where_their_lines_do((history, one, other) in forks()) {
+    fn histories_fork_at_their_first_differing_line((history, one, other) in forks()) {
         let (a, b) = (play(&history, &one), play(&history, &other));
         let found = compare(a.as_slice(), b.as_slice());
         let common = shared(&a, &b);
@@ -69,7 +69,7 @@ proptest! {
     }
 
     #[test]
-    fn a_damaged_copy_is_compared_as_far_as_it_is_whole(
+    fn a_damaged_history_is_compared_up_to_the_damage(
         (ledger, damaged) in strategies::tampered_ledgers(8),
     ) {
         let found = compare(ledger.as_slice(), damaged.as_slice());

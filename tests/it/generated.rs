@@ -27,7 +27,7 @@ fn most_histories_with_grants_have_one_and_many_revoke_it() {
 }
 
 #[test]
-fn a_counterexample_is_a_line_a_step() {
+fn a_counterexample_prints_one_line_per_step() {
     let history = GeneratedHistory {
         weights: vec![1, 2],
         policy: Policy::default(),

@@ -240,7 +240,7 @@ fn check(dir: &Path, acknowledged: &Acknowledged) {
 }
 
 #[test]
-fn nothing_acknowledged_is_lost_whoever_is_killed_when() {
+fn no_acknowledged_entry_is_lost_when_writers_are_killed() {
     let wanted = env::var("ALTHING_KILLS").map_or(24, |it| it.parse().expect("a number"));
     let mut random = 0x9e37_79b9_7f4a_7c15_u64;
     let mut chance = |bound: usize| {

@@ -168,7 +168,7 @@ fn a_trusted_clock_can_pass_a_deadline_and_a_paused_writer_leaves_it_unrecorded(
 }
 
 #[test]
-fn a_statement_waits_until_it_is_of_the_present_if_that_is_soon() {
+fn a_statement_dated_slightly_ahead_is_delayed_and_one_far_ahead_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let mut group = TestGroup::of(&[1, 1, 1]);
     let proposal = group.propose(0, actions::authorize("triage"));
@@ -229,7 +229,7 @@ impl Elsewhere {
 }
 
 #[test]
-fn the_next_answer_after_a_recall_elsewhere_is_no() {
+fn a_revocation_by_another_process_denies_the_next_check() {
     let dir = tempfile::tempdir().unwrap();
     let mut elsewhere = Elsewhere::found(dir.path());
     let ledger = Ledger::open_with(dir.path(), options_at(elsewhere.group.now)).unwrap();
@@ -253,7 +253,7 @@ fn the_next_answer_after_a_recall_elsewhere_is_no() {
 }
 
 #[test]
-fn who_writes_waits_for_others_and_who_reads_does_not() {
+fn the_write_lock_blocks_writers_but_not_readers() {
     let dir = tempfile::tempdir().unwrap();
     let mut elsewhere = Elsewhere::found(dir.path());
     let proposal = elsewhere.group.propose(0, actions::authorize("triage"));
@@ -273,7 +273,7 @@ fn who_writes_waits_for_others_and_who_reads_does_not() {
 }
 
 #[test]
-fn a_subscription_gives_the_history_then_what_comes_and_goes_on_where_it_was_left() {
+fn a_subscription_yields_old_then_new_entries_and_can_be_resumed() {
     let dir = tempfile::tempdir().unwrap();
     let mut elsewhere = Elsewhere::found(dir.path());
     elsewhere.act(|group| group.pass(&[0, 1], actions::authorize("triage")));

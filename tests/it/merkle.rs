@@ -130,7 +130,7 @@ fn bits(size: u64) -> impl Iterator<Item = usize> {
 }
 
 #[test]
-fn a_changed_inclusion_proof_shows_nothing() {
+fn a_changed_inclusion_proof_does_not_verify() {
     for size in 1..=24 {
         let whole = tree(size);
         for index in 0..size {
@@ -165,7 +165,7 @@ fn a_changed_inclusion_proof_shows_nothing() {
 }
 
 #[test]
-fn a_changed_consistency_proof_shows_nothing() {
+fn a_changed_consistency_proof_does_not_verify() {
     for to in 1..=24 {
         let newer = tree(to);
         for from in 1..=to {
@@ -198,7 +198,7 @@ fn a_changed_consistency_proof_shows_nothing() {
 }
 
 #[test]
-fn a_path_of_another_length_is_no_proof() {
+fn a_proof_of_the_wrong_length_is_refused() {
     for size in 1..=SIZES {
         for number in 0..size {
             let path = inclusion(number, size).path().to_vec();
@@ -270,7 +270,7 @@ fn a_prover_needs_every_leaf() {
 }
 
 #[test]
-fn proofs_read_as_they_are_written_and_nothing_else_is_one() {
+fn proofs_round_trip_through_json_and_malformed_ones_are_refused() {
     let proof = consistency(3, 7);
     let text = serde_json::to_string(&proof).unwrap();
     assert_eq!(

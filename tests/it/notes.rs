@@ -62,7 +62,7 @@ fn the_text_ends_at_the_last_blank_line() {
 }
 
 #[test]
-fn only_the_one_form_of_a_note_is_read() {
+fn only_canonical_notes_parse() {
     let line = "— k AAAAAAA=\n";
     let form = "Form";
     let sign = "SignatureLine";
@@ -132,7 +132,7 @@ fn an_error_names_the_signature_line() {
 }
 
 #[test]
-fn a_note_may_be_as_long_as_is_said() {
+fn a_note_parses_up_to_its_size_limits_and_no_further() {
     let signature = |bytes: usize| BASE64.encode(vec![0; 4 + bytes]);
     let note = |text: usize, name: usize, bytes| {
         let (text, name) = ("a".repeat(text - 1), "k".repeat(name));
@@ -212,7 +212,7 @@ proptest! {
     #![proptest_config(crate::config(256))]
 
     #[test]
-    fn whatever_is_read_as_a_note_is_written_as_the_same_bytes(
+    fn a_parsed_note_is_written_as_the_same_bytes(
         note in "[a-b\u{2014} \n+=AQ]{0,40}",
         lines in prop::collection::vec(("[ab+ ]{0,2}", "[AQg=]{6,9}"), 0..3),
     ) {

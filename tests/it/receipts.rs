@@ -234,7 +234,7 @@ fn g20_a_receipt_gives_the_answer_of_the_ledger() {
 
 /// The maker of a receipt chooses what is in it.
 #[test]
-fn nothing_that_is_left_out_or_put_in_makes_a_yes_of_a_no() {
+fn adding_or_omitting_entries_never_turns_a_denial_into_an_allow() {
     for (what, prepare, (kind, subject, artifact), expected) in CASES {
         let mut group = TestGroup::of(&[1, 1, 1]);
         let grant = prepare(&mut group);
@@ -282,7 +282,7 @@ pub fn all_entries(group: &TestGroup) -> Vec<ReceiptEntry> {
 }
 
 #[test]
-fn an_answer_has_its_time() {
+fn a_receipt_answers_only_if_it_is_recent_and_trusted() {
     let mut group = TestGroup::of(&[1, 1, 1]);
     let grant = authorize(&mut group);
     let receipt = receipt(&mut group, grant);
@@ -307,7 +307,7 @@ fn an_answer_has_its_time() {
 }
 
 #[test]
-fn a_checkpoint_is_believed_for_the_sake_of_those_who_signed_it() {
+fn a_receipt_needs_signatures_from_a_majority_of_the_trusted_members() {
     let mut group = TestGroup::of(&[1, 1, 1]);
     let grant = authorize(&mut group);
     // Since the grant, one member has joined and another has rotated its key.
@@ -358,7 +358,7 @@ fn a_checkpoint_is_believed_for_the_sake_of_those_who_signed_it() {
 }
 
 #[test]
-fn a_receipt_is_made_of_what_the_ledger_holds() {
+fn creating_a_receipt_needs_a_grant_a_state_entry_and_a_matching_checkpoint() {
     let mut group = TestGroup::of(&[1, 1, 1]);
     let grant = authorize(&mut group);
     let open = group.propose(0, actions::authorize("other"));

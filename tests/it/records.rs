@@ -97,7 +97,7 @@ fn form() -> LogForm {
 }
 
 #[test]
-fn writers_take_turns_and_agree_on_each_pseudonym() {
+fn concurrent_writers_lose_no_record_and_agree_on_each_pseudonym() {
     let machine = Machine::new();
     let other = Records::open(&machine.ledger).unwrap();
     std::thread::scope(|scope| {
@@ -118,7 +118,7 @@ fn writers_take_turns_and_agree_on_each_pseudonym() {
 }
 
 #[test]
-fn the_next_record_knows_of_a_recall_and_of_its_own_form() {
+fn each_record_is_judged_by_its_own_subject_and_the_latest_revocation() {
     let mut group = TestGroup::default();
     group.pass(&[0, 1], actions::authorize("triage"));
     let recall = group.propose(0, actions::revoke("triage"));
@@ -220,7 +220,7 @@ fn longest_form() -> LogForm {
 }
 
 #[test]
-fn a_submission_that_fails_leaves_nothing_and_may_stop_those_behind_it() {
+fn a_failed_submission_records_nothing_and_can_cancel_later_ones() {
     for (closes, expected) in [(false, &["before", "after"][..]), (true, &["before"])] {
         let machine = Machine::new();
         let (close, (told, answer)) = (machine.records.closer(), std::sync::mpsc::channel());
@@ -280,7 +280,7 @@ fn a_person_is_found_however_the_log_was_saved() {
 
 /// Each byte of a record's data is dropped, doubled and replaced, and the line hashed again.
 #[test]
-fn the_reader_of_records_takes_no_line_that_is_not_canonical() {
+fn the_record_reader_accepts_only_canonical_lines() {
     let machine = Machine::new();
     machine
         .record(r#"{"about":"a","model":"é","request":"r","tool":"t","user":1,"x":"\n"}"#)

@@ -86,7 +86,7 @@ fn batch_ends(ledger: &[u8]) -> Vec<usize> {
 }
 
 #[test]
-fn what_is_intact_is_copied_as_it_is() {
+fn an_intact_ledger_is_copied_unchanged() {
     let top = tempfile::tempdir().unwrap();
     let dir = top.path().join("dir");
     let whole = ledger(&dir);
@@ -135,7 +135,7 @@ fn everything_before_the_damage_is_kept_and_the_rest_is_counted() {
 }
 
 #[test]
-fn a_seal_that_is_wrong_costs_nothing() {
+fn a_wrong_seal_loses_no_entries() {
     let top = tempfile::tempdir().unwrap();
     let dir = top.path().join("dir");
     let whole = ledger(&dir);
@@ -146,7 +146,7 @@ fn a_seal_that_is_wrong_costs_nothing() {
 }
 
 #[test]
-fn a_segment_that_is_gone_ends_what_is_kept() {
+fn repair_stops_at_a_missing_segment() {
     let top = tempfile::tempdir().unwrap();
     let dir = top.path().join("dir");
     ledger(&dir);
@@ -159,7 +159,7 @@ fn a_segment_that_is_gone_ends_what_is_kept() {
 }
 
 #[test]
-fn what_is_intact_and_illegal_is_not_kept() {
+fn entries_that_break_the_rules_are_not_kept() {
     let top = tempfile::tempdir().unwrap();
     let dir = top.path().join("dir");
     let whole = ledger(&dir);
@@ -191,7 +191,7 @@ fn a_torn_tail_is_left_behind() {
 }
 
 #[test]
-fn what_ends_a_repair_is_named_with_its_place() {
+fn repair_reports_the_problem_and_its_position() {
     let top = tempfile::tempdir().unwrap();
     let dir = top.path().join("dir");
     let whole = ledger(&dir);
@@ -219,7 +219,7 @@ fn what_ends_a_repair_is_named_with_its_place() {
 }
 
 #[test]
-fn nothing_is_ever_written_over() {
+fn repair_never_overwrites_a_directory() {
     let top = tempfile::tempdir().unwrap();
     let dir = top.path().join("dir");
     ledger(&dir);

@@ -460,7 +460,7 @@ fn forgeries_are_refused_or_flagged() {
 }
 
 #[test]
-fn a_former_majority_is_believed_only_by_someone_who_knows_no_later_group() {
+fn a_former_majority_is_trusted_only_by_a_verifier_that_knows_no_later_group() {
     let mut world = World::new(SignatureMode::StandIn, &[1]);
     let mut invented = world.clone();
     let old = world.receipt(&[0]);

@@ -40,7 +40,7 @@ fn the_bytes_of_a_line_are_fixed() {
 }
 
 #[test]
-fn what_is_wrong_with_data_has_its_place_in_the_line() {
+fn an_error_in_the_data_has_its_offset_in_the_line() {
     for (data, problem) in [(r#"{"a": 1}"#, 5), (r#"{"b":1,"a":2}"#, 7), ("[1]", 0)] {
         let line = rehashed(&GOLDEN.replace(r#"{"a":1}"#, data));
         let place = match Line::decode(line.as_bytes()) {
@@ -230,7 +230,7 @@ fn other_bytes_around_a_line_are_refused() {
 }
 
 #[test]
-fn an_error_names_its_place() {
+fn an_error_has_the_offset_of_the_first_wrong_byte() {
     let line = GOLDEN.replace("\"seq\"", "\"Seq\"");
     assert_eq!(
         Line::decode(line.as_bytes()),
@@ -249,7 +249,7 @@ fn a_changed_line_no_longer_carries_its_hash() {
 }
 
 #[test]
-fn positions_tell_early_ends_from_other_bytes() {
+fn a_truncated_position_is_distinguished_from_a_malformed_one() {
     let start = r#"{"v":1,"seq":12,"batch":[2,3]"#;
     let position = LinePosition::parse(start.as_bytes()).unwrap();
     assert_eq!((position.seq, position.batch_start()), (12, 11));

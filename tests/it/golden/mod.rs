@@ -114,7 +114,7 @@ fn grants(state: &State) -> Value {
 }
 
 #[test]
-fn the_golden_histories_are_written_and_read_as_ever() {
+fn the_golden_histories_keep_their_bytes_and_replay_results() {
     for story in STORIES {
         let writer = crate::write(&story.told(SIGNED), SIGNED, MemoryStore::new());
         let ledger = fs::read(story.segment()).expect("it was made once");

@@ -298,7 +298,7 @@ proptest! {
     /// A host or a thief resubmits earlier commands. Each is a duplicate or is refused, so no outcome changes
     /// (EVENT-4).
     #[test]
-    fn what_was_said_once_has_no_effect_again(history in strategies::histories_with_grants(24)) {
+    fn a_resubmitted_command_has_no_effect(history in strategies::histories_with_grants(24)) {
         let mut group = history.play();
         for said in group.history.clone() {
             let Some(command) = Command::that_causes(&said.event) else { continue };
@@ -309,7 +309,7 @@ proptest! {
 
     /// Without a member's key, nobody can speak for it, even by copying its statements.
     #[test]
-    fn what_is_not_signed_by_its_member_has_no_effect(history in strategies::histories(16)) {
+    fn a_statement_signed_with_another_key_is_refused(history in strategies::histories(16)) {
         let mut group = history.play();
         let thief = SeededKey::nth(SignatureMode::StandIn, 999);
         for said in group.history.clone() {

@@ -13,7 +13,7 @@ use althing::{Requirement, Timestamp};
 use super::{approve, check, policy, requirement, scope};
 
 #[test]
-fn g1_who_changes_its_key_is_removed_all_the_same() {
+fn g1_rotating_a_key_does_not_escape_a_removal() {
     let mut group = TestGroup::of(&[1; 5]);
     let removal = group.propose(0, group.remove(4));
     approve(&mut group, &[0, 1, 2], removal);
@@ -24,7 +24,7 @@ fn g1_who_changes_its_key_is_removed_all_the_same() {
 }
 
 #[test]
-fn g2_votes_side_by_side_all_take_effect() {
+fn g2_concurrent_votes_all_take_effect() {
     let mut group = TestGroup::of(&[1; 5]);
     let policy = policy(requirement());
     let change = Action::UpdatePolicy {
@@ -43,7 +43,7 @@ fn g2_votes_side_by_side_all_take_effect() {
 }
 
 #[test]
-fn g3_the_first_line_says_what_a_weight_means() {
+fn g3_a_preview_states_a_weight_as_a_share_of_all_votes() {
     let mut group = TestGroup::of(&[1; 5]);
     let joins = group.add(1_000_000);
     let changes = Action::ChangeNode(group.change(0, 5));
@@ -73,7 +73,7 @@ fn g4_an_objection_never_helps() {
 }
 
 #[test]
-fn g5_a_changed_mind_is_the_last_word() {
+fn g5_a_members_latest_ballot_counts() {
     let mut group = TestGroup::of(&[1; 3]);
     let grant = group.propose(0, authorize("triage"));
     approve(&mut group, &[0], grant);
@@ -96,7 +96,7 @@ fn g6_two_of_three_give_the_third_another_key_at_once() {
 }
 
 #[test]
-fn g7_three_of_five_recall_at_once() {
+fn g7_three_of_five_revoke_at_once() {
     let mut group = TestGroup::of(&[1; 5]);
     group.pass(&[0, 1, 2, 3], authorize("triage"));
     let answer = |group: &TestGroup| check(group, "triage", &[], group.now);
@@ -106,7 +106,7 @@ fn g7_three_of_five_recall_at_once() {
 }
 
 #[test]
-fn g8_what_is_due_is_done_and_every_answer_knows_it() {
+fn g8_a_decision_takes_effect_at_its_deadline_even_if_recorded_later() {
     let mut group = TestGroup::of(&[1; 5]);
     let grant = group.pass(&[0, 1, 2], authorize("triage"));
     let deadline = group.proposal(grant).deadline;
@@ -124,7 +124,7 @@ fn g8_what_is_due_is_done_and_every_answer_knows_it() {
 }
 
 #[test]
-fn g9_a_freeze_waits_for_nobody() {
+fn g9_a_policy_cannot_delay_a_freeze() {
     let slow = Requirement {
         early: false,
         voting_seconds: Seconds::days(14),
@@ -191,7 +191,7 @@ fn g12_one_vote_replaces_a_version_in_one_instant() {
 }
 
 #[test]
-fn g13_other_weights_are_not_what_was_approved() {
+fn g13_unapproved_model_files_are_out_of_scope() {
     let mut group = TestGroup::of(&[1; 3]);
     let terms = GrantTerms {
         scope: scope(&[("artifact", "sha256:a")]),
@@ -229,7 +229,7 @@ fn g14_a_minority_freezes_once_in_thirty_days() {
 /// Four of ten are enough. Member 0's approval does not count in the second freeze, so it does not restart that
 /// member's thirty days.
 #[test]
-fn g14_who_approves_in_vain_has_frozen_nothing() {
+fn g14_an_uncounted_approval_does_not_restart_the_thirty_days() {
     let mut group = TestGroup::of(&[1; 10]);
     for (wait, by) in [
         (20, &[0, 1, 2, 3][..]),
@@ -243,7 +243,7 @@ fn g14_who_approves_in_vain_has_frozen_nothing() {
 }
 
 #[test]
-fn g16_a_thief_does_not_speak_for_its_victim() {
+fn g16_replacing_a_key_voids_its_earlier_approvals() {
     let mut group = TestGroup::of(&[1; 3]);
     let grant = group.propose(1, authorize("triage"));
     approve(&mut group, &[2], grant);
@@ -286,7 +286,7 @@ fn g17_one_member_records_a_hundred_statements_a_day() {
 }
 
 #[test]
-fn g17_the_end_of_a_freeze_is_no_recall() {
+fn g17_lifting_a_freeze_is_not_exempt_from_the_budget() {
     let mut group = TestGroup::of(&[1; 3]);
     group.pass(&[0, 1], freeze("triage", 3));
     (0..100).for_each(|_| drop(group.rotate(2).unwrap()));

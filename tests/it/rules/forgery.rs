@@ -155,7 +155,7 @@ proptest! {
 
     /// A derived event can't be omitted, delayed, repeated or invented.
     #[test]
-    fn no_consequence_can_be_tampered_with(history in strategies::histories_with_grants(16)) {
+    fn no_derived_event_can_be_tampered_with(history in strategies::histories_with_grants(16)) {
         let events = history.play().history;
         let known = read_step_by_step(&events);
         for place in 1..events.len() {

@@ -131,7 +131,7 @@ fn parameters_hold_whole_numbers() {
 }
 
 #[test]
-fn a_requirement_says_only_what_it_asks_for() {
+fn a_requirements_json_omits_default_values() {
     let least =
         json!({ "kinds": ["authorize-model", "authorize-agent", "delegation"], "name": "own" });
     assert_eq!(json!(requirement()), least);

@@ -45,7 +45,7 @@ fn planner_and_helper() -> (TestGroup, [GrantId; 2]) {
 }
 
 #[test]
-fn an_answer_says_what_is_outside_and_what_has_to_be_kept() {
+fn a_verdict_lists_the_keys_out_of_scope_and_the_obligations() {
     let (group, [_, grant]) = planner_and_helper();
     for (claims, reason, outside) in [
         (
@@ -88,7 +88,7 @@ fn an_answer_says_what_is_outside_and_what_has_to_be_kept() {
 }
 
 #[test]
-fn who_acts_for_another_does_so_while_that_one_may() {
+fn a_delegation_is_valid_only_while_its_parent_is() {
     let revoked = |grant_id| RevocationTerms {
         grant_id,
         subject: agent("planner"),
@@ -140,7 +140,7 @@ fn who_acts_for_another_does_so_while_that_one_may() {
 
 /// A grant's start is inclusive, and its end exclusive.
 #[test]
-fn a_grant_has_its_time() {
+fn a_grant_is_valid_from_its_start_until_just_before_its_expiry() {
     let mut group = TestGroup::of(&[1; 3]);
     let start = group.now;
     let day = |day| start.saturating_add(Seconds::days(day));
@@ -171,7 +171,7 @@ fn a_grant_has_its_time() {
 }
 
 #[test]
-fn of_several_grants_the_closest_answers_and_of_equals_the_newest() {
+fn a_verdict_names_the_closest_grant_and_ties_go_to_the_newest() {
     let mut group = TestGroup::of(&[1; 3]);
     let limited = |environment| {
         Action::AuthorizeModel(GrantTerms {
@@ -233,7 +233,7 @@ fn a_freeze_stops_no_vote() {
 }
 
 #[test]
-fn a_record_of_the_state_covers_what_holds_and_who_signs() {
+fn a_state_record_commits_to_live_grants_freezes_and_signers() {
     let mut group = TestGroup::of(&[1; 3]);
     let mut last = group.state.record();
     let removal = group.remove(2);
@@ -265,7 +265,7 @@ fn a_record_of_the_state_covers_what_holds_and_who_signs() {
 }
 
 #[test]
-fn a_requirement_is_for_what_is_passed_on_as_well() {
+fn a_requirement_can_apply_to_delegations() {
     let strict = Requirement {
         approvers: 3,
         kinds: [ProposalKind::Delegation].into(),

@@ -56,7 +56,7 @@ proptest! {
 
 /// A host delays, reorders and drops a member's ballots. Of those that it lets through, the last one signed counts.
 #[test]
-fn the_last_word_counts_in_whatever_order_it_comes() {
+fn the_latest_ballot_counts_in_any_order_of_arrival() {
     let orders: [&[usize]; 16] = [
         &[],
         &[0],

@@ -15,7 +15,7 @@ fn properties(member: &Member) -> String {
 }
 
 #[test]
-fn a_member_is_what_was_decided() {
+fn a_member_change_sets_only_the_properties_that_it_names() {
     let mut group = TestGroup::of(&[1; 3]);
     let Action::AddNode(mut new) = group.add(2) else {
         unreachable!()
@@ -62,7 +62,7 @@ fn a_member_is_what_was_decided() {
 
 /// The fifth of five votes before its removal, or after it. It makes the difference.
 #[test]
-fn who_was_removed_can_still_object_but_not_approve() {
+fn a_removed_members_rejection_counts_but_its_approval_does_not() {
     for (others, how, is_removed, status) in [
         (&[Approve, Approve][..], Approve, false, Passed),
         (&[Approve, Approve], Approve, true, Rejected),

@@ -30,7 +30,7 @@ fn repairs(group: &mut TestGroup, member: usize) -> Vec<Action> {
 /// Tries every subset of every group of up to four, with every kind of decision. Too little weight never passes it,
 /// enough weight does, and two thirds do so at once.
 #[test]
-fn a_part_of_a_group_decides_by_its_weight_and_number_alone() {
+fn a_coalition_decides_by_its_weight_and_size_alone() {
     // The strictest requirements that a group can write for grants change nothing about the rest.
     let strict = Requirement {
         approvers: 99,
@@ -124,7 +124,7 @@ proptest! {
 
     /// Whatever they do, in any order and at any time, they achieve at most one freeze in thirty days.
     #[test]
-    fn half_of_the_weight_takes_nothing_over(history in conspiracies()) {
+    fn half_of_the_weight_can_pass_only_a_freeze(history in conspiracies()) {
         let mut group = history.play();
         group.wait_days(91);
         let mut last: Option<Timestamp> = None;
@@ -144,7 +144,7 @@ proptest! {
     /// Whatever went before, any two members with more than half of the weight can repair the group while the others are
     /// silent.
     #[test]
-    fn nothing_locks_a_group_up(history in strategies::histories(24), silent in any::<u8>()) {
+    fn no_history_deadlocks_a_group(history in strategies::histories(24), silent in any::<u8>()) {
         let mut group = history.play();
         // Wait until the votes that the others took part in have ended.
         group.wait_days(91);

@@ -101,7 +101,7 @@ fn statements(group: &mut TestGroup) {
 }
 
 #[test]
-fn everything_happens_in_it() {
+fn the_story_contains_every_kind_of_event() {
     let group = story();
     let happened = group.history.iter().map(|it| it.event.operation());
     let happened: BTreeSet<&str> = happened.collect();

@@ -12,7 +12,7 @@ use althing::{GrantId, Policy, Requirement, Timestamp};
 use super::{approve, policy, requirement};
 
 #[test]
-fn a_proposal_is_what_was_signed() {
+fn a_proposal_opens_once_and_its_id_comes_from_its_hash() {
     let mut group = TestGroup::of(&[1; 3]);
     let draft = group.draft(0, authorize("triage"));
     let command = Command::Propose(group.signers[0].sign(draft));
@@ -120,7 +120,7 @@ const MEETINGS: &[(&str, Meeting, bool)] = &[
 ];
 
 #[test]
-fn the_later_decision_stands() {
+fn a_decision_supersedes_only_older_votes_that_conflict_with_it() {
     for (name, meeting, is_ended) in MEETINGS {
         let mut group = TestGroup::of(&[1; 5]);
         let most = [0, 1, 2, 3];
@@ -155,7 +155,7 @@ fn roles(group: &mut TestGroup, member: usize, roles: &[&str]) {
 
 /// The first of five members has the role, and three approve, the first among them.
 #[test]
-fn a_role_counts_if_it_was_had_then_and_is_had_now() {
+fn a_role_counts_only_if_held_both_at_the_opening_and_now() {
     let consent = Requirement {
         roles: [("safety".parse().unwrap(), 1)].into(),
         ..requirement()
@@ -190,7 +190,7 @@ fn a_role_counts_if_it_was_had_then_and_is_had_now() {
 }
 
 #[test]
-fn what_becomes_compulsory_today_binds_the_votes_that_are_open() {
+fn an_open_vote_must_meet_both_the_old_and_the_new_policy() {
     let many = Requirement {
         approvers: 4,
         voting_seconds: Seconds::days(14),

@@ -210,7 +210,7 @@ fn about_the_policy() -> Vec<(Action, String)> {
 }
 
 #[test]
-fn an_action_is_told_in_a_sentence_and_its_changes() {
+fn a_preview_describes_an_action_in_a_sentence_and_lists_its_changes() {
     let (group, samples) = samples();
     for (action, expected) in samples {
         let preview = group.state.preview(&action);
@@ -288,7 +288,7 @@ fn remarks(policy: Policy, weights: &[u64]) -> Vec<String> {
 }
 
 #[test]
-fn a_group_hears_who_can_stop_it() {
+fn remarks_name_the_members_and_roles_that_can_block_a_group() {
     let final_key = |name: &str| {
         format!("If {name} loses its key, the others do not have enough votes to replace it.")
     };
@@ -379,7 +379,7 @@ fn remarks_are_true() {
 
 /// Warnings cover the consequences that the terms alone don't show.
 #[test]
-fn an_action_is_shown_with_what_it_means_for_the_group() {
+fn a_preview_warns_of_consequences_for_the_group() {
     let doctors = Requirement {
         roles: [("doctor".parse().unwrap(), 1)].into(),
         scope: scope(&[("environment", "prod")]),

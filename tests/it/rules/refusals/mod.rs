@@ -38,7 +38,7 @@ fn attempts() -> impl Iterator<Item = &'static (&'static str, Attempt, &'static 
 }
 
 #[test]
-fn each_attempt_is_taken_or_refused_with_its_code() {
+fn each_attempt_is_accepted_or_refused_with_its_code() {
     let founded = TestGroup::of(&[1; 3]);
     for (name, attempt, expected) in attempts() {
         let refused = attempt(&mut founded.clone());
@@ -62,7 +62,7 @@ fn every_code_has_an_attempt() {
 
 /// A refusal has a hint, unless its message already says what to do.
 #[test]
-fn a_refusal_helps() {
+fn refusals_have_hints_that_say_what_to_do() {
     let founded = TestGroup::of(&[1; 3]);
     let refused = attempts().filter_map(|(_, attempt, _)| attempt(&mut founded.clone()));
     let hints: BTreeMap<&str, Option<&str>> = refused.map(|it| (it.code(), it.hint())).collect();
