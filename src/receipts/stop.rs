@@ -202,47 +202,19 @@ impl StopReceipt {
         let ((subject, cause), decision) =
             (effect.zip(decision)).ok_or(StopReceiptError::NoStop(proposal))?;
 
-        let (ledger, members) = (checkpoint.head().origin.ledger, &self.group.members);
-        for (signed, number) in self.confirmations.iter().zip(1..) {
-            let content = signed.content();
-            let member = members.iter().find(|member| member.node == content.member);
-            if content.proposal().is_some_and(|other| other != proposal)
-                || !Confirmation::is_valid(signed, ledger, member.map(|it| &it.key), verifier)
-            {
-                return Err(StopReceiptError::Confirmation(number));
-            }
-        }
+        let ledger = checkpoint.head().origin.ledger;
+        self.check_confirmations(ledger, verifier)?;
 
-        let joined_later = |node: NodeId| {
-            let mut later = history.iter().filter(|entry| entry.seq > decision.seq);
-            later.any(|entry| matches!(&entry.event, Event::NodeAdded { member, .. } if member.keys.node == node))
-        };
-        let members = members.iter().filter(|member| !joined_later(member.node));
-        let members = members.map(|member| Confirmer {
-            node: member.node,
-            name: member.name.to_string(),
-            has_machine_key: !is_voting_key(member, founding, history),
-        });
-        let mut members: Vec<_> = members.collect();
-        let members_at = |entry: &Entry| members_before(entry.seq, &self.group, founding, history);
-        // The receipt can't hold the confirmations of those who have left since, but removing a member that did not
-        // stop must not make the stop look complete.
-        let mut departed = members_at(decision);
-        departed.retain(|then| self.group.members.iter().all(|now| now.node != then.node));
-        members.extend(departed.into_iter().map(|member| Confirmer {
-            node: member.node,
-            name: member.name.to_string(),
-            has_machine_key: true,
-        }));
-
+        let members = self.confirmers(decision, founding, history);
         let stop = DecidedStop {
             proposal,
             at: decision.timestamp,
             entry: Some(decision.seq),
         };
         let mut statements: Vec<_> = self.confirmations.iter().map(Signed::content).collect();
-        statements.retain(|statement| !joined_later(statement.member));
+        statements.retain(|statement| !joined_after(statement.member, decision, history));
 
+        let members_at = |entry: &Entry| members_before(entry.seq, &self.group, founding, history);
         let opening = about().find(|entry| matches!(entry.event, Event::ProposalCreated(_)));
         // A vote counts against the larger of the weights at its opening and at its end.
         let weights = opening.into_iter().chain([decision]);
@@ -271,6 +243,62 @@ impl StopReceipt {
                 .timed_from(signed_at),
         })
     }
+
+    /// Checks that each confirmation was signed by a member of the state record, and reports on no other stop.
+    fn check_confirmations(
+        &self,
+        ledger: LedgerId,
+        verifier: &dyn SignatureVerifier,
+    ) -> Result<(), StopReceiptError> {
+        let members = &self.group.members;
+        for (signed, number) in self.confirmations.iter().zip(1..) {
+            let content = signed.content();
+            let member = members.iter().find(|member| member.node == content.member);
+            if content
+                .proposal()
+                .is_some_and(|other| other != self.proposal)
+                || !Confirmation::is_valid(signed, ledger, member.map(|it| &it.key), verifier)
+            {
+                return Err(StopReceiptError::Confirmation(number));
+            }
+        }
+        Ok(())
+    }
+
+    /// The members at the time of the decision, who all have to confirm the stop.
+    fn confirmers(
+        &self,
+        decision: &Entry,
+        founding: &Founding,
+        history: &[Entry],
+    ) -> Vec<Confirmer> {
+        let members = self.group.members.iter();
+        let members = members.filter(|member| !joined_after(member.node, decision, history));
+        let members = members.map(|member| Confirmer {
+            node: member.node,
+            name: member.name.to_string(),
+            has_machine_key: !is_voting_key(member, founding, history),
+        });
+        let mut members: Vec<_> = members.collect();
+
+        // The receipt can't hold the confirmations of those who have left since, but removing a member that did not
+        // stop must not make the stop look complete.
+        let mut departed = members_before(decision.seq, &self.group, founding, history);
+        departed.retain(|then| self.group.members.iter().all(|now| now.node != then.node));
+        members.extend(departed.into_iter().map(|member| Confirmer {
+            node: member.node,
+            name: member.name.to_string(),
+            has_machine_key: true,
+        }));
+        members
+    }
+}
+
+fn joined_after(node: NodeId, decision: &Entry, history: &[Entry]) -> bool {
+    let mut later = history.iter().filter(|entry| entry.seq > decision.seq);
+    later.any(
+        |entry| matches!(&entry.event, Event::NodeAdded { member, .. } if member.keys.node == node),
+    )
 }
 
 /// A member at some entry, as far as the receipt shows it.

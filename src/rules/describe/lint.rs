@@ -127,27 +127,7 @@ impl State {
 
     fn consequences(&self, action: &Action) -> Vec<String> {
         if let Some((_, terms)) = action.grants() {
-            let rules = self.constitution.rules(&self.policy, action);
-            let asked: BTreeSet<_> = rules
-                .iter()
-                .filter_map(|it| it.requirement.as_ref())
-                .collect();
-            let stopped = self.missing_roles().filter(|it| match it {
-                Remark::Role { requirement, .. } => {
-                    asked.iter().any(|it| it.as_str() == requirement)
-                }
-                _ => false,
-            });
-
-            let stopped = stopped.map(|it| it.to_string());
-            let uncounted = terms.scope.obligations().map(|(key, _)| {
-                format!("Althing does not count or add up {key}. It only checks a number that the caller states in one request; the application must enforce totals and rates.")
-            });
-            return stopped
-                .chain(self.unknown_values(terms))
-                .chain(uncounted)
-                .chain(terms.expires_at.and_then(midnight_expiry))
-                .collect();
+            return self.grant_warnings(action, terms);
         }
 
         if let Some(subject) = stopped_by(action).filter(|it| self.never_heard_of(it)) {
@@ -158,6 +138,30 @@ impl State {
 
         let new = self.lint_after(action).into_iter();
         new.map(|it| format!("If this passes: {it}")).collect()
+    }
+
+    /// Warns of roles that too few members have, unknown scope values, limits that Althing does not count, and an
+    /// expiry at midnight.
+    fn grant_warnings(&self, action: &Action, terms: &GrantTerms) -> Vec<String> {
+        let rules = self.constitution.rules(&self.policy, action);
+        let asked: BTreeSet<_> = rules
+            .iter()
+            .filter_map(|it| it.requirement.as_ref())
+            .collect();
+        let stopped = self.missing_roles().filter(|it| match it {
+            Remark::Role { requirement, .. } => asked.iter().any(|it| it.as_str() == requirement),
+            _ => false,
+        });
+
+        let stopped = stopped.map(|it| it.to_string());
+        let uncounted = terms.scope.obligations().map(|(key, _)| {
+            format!("Althing does not count or add up {key}. It only checks a number that the caller states in one request; the application must enforce totals and rates.")
+        });
+        stopped
+            .chain(self.unknown_values(terms))
+            .chain(uncounted)
+            .chain(terms.expires_at.and_then(midnight_expiry))
+            .collect()
     }
 
     /// Returns the remarks of [`lint`](Self::lint) that carrying out an action would add.
