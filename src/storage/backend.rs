@@ -13,13 +13,13 @@ pub trait Storage: Debug {
     /// An open file.
     type File: StorageFile + Send + 'static;
 
-    /// A lock that is held as long as one may write.
+    /// The write lock, which is held until this value is dropped.
     type Lock: HeldLock + Send + 'static;
 
-    /// Takes the lock on `path` that only one holds at a time.
+    /// Takes an exclusive lock on `path`.
     ///
     /// # Errors
-    /// If somebody else keeps holding it, or it can't be taken.
+    /// If another process holds the lock for longer than `wait`, or the lock file can't be used.
     fn lock(&self, path: &Path, wait: LockTimeout) -> Result<Self::Lock, LockError>;
 
     /// Makes one directory.
@@ -31,10 +31,10 @@ pub trait Storage: Debug {
     /// Returns whether something exists at `path`.
     ///
     /// # Errors
-    /// If that can't be told.
+    /// If the path can't be examined.
     fn exists(&self, path: &Path) -> io::Result<bool>;
 
-    /// The names in a directory, in order; names that are no text are left out.
+    /// Returns the sorted names in a directory, skipping those that are not UTF-8.
     ///
     /// # Errors
     /// If it can't be read.
@@ -46,25 +46,25 @@ pub trait Storage: Debug {
     /// If it does not exist or can't be opened.
     fn open(&self, path: &Path) -> io::Result<Self::File>;
 
-    /// Opens an existing file for reading and for writing at its end.
+    /// Opens an existing file for reading and appending.
     ///
     /// # Errors
     /// If it does not exist or can't be opened.
     fn open_append(&self, path: &Path) -> io::Result<Self::File>;
 
-    /// Makes a new file for writing at its end.
+    /// Creates a new file for appending.
     ///
     /// # Errors
     /// If it exists or can't be made.
     fn create_new(&self, path: &Path) -> io::Result<Self::File>;
 
-    /// The length of the file that now stands at `path`.
+    /// Returns the length of the file that `path` names now.
     ///
     /// # Errors
     /// If it does not exist or can't be examined.
     fn len(&self, path: &Path) -> io::Result<u64>;
 
-    /// Puts a file in another's place.
+    /// Renames a file or directory, replacing the destination.
     ///
     /// # Errors
     /// If it can't be renamed.
@@ -76,10 +76,10 @@ pub trait Storage: Debug {
     /// If it can't be removed.
     fn remove(&self, path: &Path) -> io::Result<()>;
 
-    /// Makes what was created, renamed or removed in a directory survive a crash.
+    /// Syncs a directory, so that creations, renames and removals in it survive a crash.
     ///
     /// # Errors
-    /// If that can't be promised.
+    /// If the directory can't be synced.
     fn sync_dir(&self, path: &Path) -> io::Result<()>;
 }
 
@@ -91,10 +91,10 @@ pub trait StorageFile: Read + Seek + Debug {
     /// If writing fails; some of the bytes may have been written.
     fn append(&mut self, bytes: &[u8]) -> io::Result<()>;
 
-    /// Makes the file's bytes and length survive a crash.
+    /// Syncs the file, so that its content and length survive a crash.
     ///
     /// # Errors
-    /// If that can't be promised; nothing is then known of what was written.
+    /// If the sync fails. It is then unknown which of the written bytes reached the disk.
     fn sync(&mut self) -> io::Result<()>;
 
     /// Cuts the file to `bytes`.
@@ -197,11 +197,12 @@ impl StorageFile for File {
     }
 }
 
-/// Makes `path` and whatever is missing above it, each entry synced into its parent.
+/// Creates `path` and any missing ancestors, and syncs the parent of each.
 pub(super) fn create_dirs<S: Storage>(storage: &S, path: &Path) -> io::Result<()> {
     if path.as_os_str().is_empty() {
         return Ok(());
     }
+
     let parent = parent_of(path);
     if storage.exists(path)? {
         // The process that created it may have ended before the sync. A parent that can't be opened
@@ -211,6 +212,7 @@ pub(super) fn create_dirs<S: Storage>(storage: &S, path: &Path) -> io::Result<()
             synced => synced,
         };
     }
+
     create_dirs(storage, parent)?;
     match storage.create_dir(path) {
         Err(error) if error.kind() != io::ErrorKind::AlreadyExists => Err(error),
@@ -218,7 +220,7 @@ pub(super) fn create_dirs<S: Storage>(storage: &S, path: &Path) -> io::Result<()
     }
 }
 
-/// Copies `bytes` bytes from one file to the end of another and shows each chunk to `see`.
+/// Appends `bytes` bytes of `from` to `to`, and passes each chunk to `see`.
 pub(super) fn copy<R: Read, F: StorageFile>(
     from: &mut R,
     to: &mut F,

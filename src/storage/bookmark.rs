@@ -22,11 +22,11 @@ use crate::chain::verify::DatedHead;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bookmark {
     tip: DatedHead,
-    /// The segment that was read last, and how much of it.
+    /// The last segment that was read. Its `bytes` is the length that was read.
     segment: SegmentFile,
-    /// Number of bytes that the segments before it have.
+    /// The total length of the earlier segments.
     before: u64,
-    /// The place of the next segment, if there was one; `None` if this one has no line yet.
+    /// The path that the next segment would have if it started here; `None` if the current segment is still empty.
     next: Option<PathBuf>,
 }
 
@@ -48,7 +48,8 @@ impl Bookmark {
         &self.tip.head
     }
 
-    /// Returns whether the files end here. Every entry behind it makes the segment longer or starts another.
+    /// Returns whether the ledger ends at this bookmark. A new entry either lengthens the segment or starts the next
+    /// one, so two lookups are enough.
     pub(super) fn is_at_end<S: Storage>(&self, storage: &S) -> io::Result<bool> {
         if storage.len(&self.segment.path)? != self.segment.bytes {
             return Ok(false);
@@ -66,7 +67,7 @@ impl Bookmark {
         reached(self) > reached(other)
     }
 
-    /// The number of bytes before it.
+    /// The bookmark's offset from the ledger's first byte.
     pub(crate) const fn offset(&self) -> u64 {
         self.before.saturating_add(self.segment.bytes)
     }
@@ -92,12 +93,12 @@ pub struct AppendedBatches<'a, S: Storage> {
     storage: &'a S,
     from: &'a Bookmark,
     segments: Vec<SegmentFile>,
-    /// Their end.
+    /// The bookmark after the last of these batches.
     pub end: Bookmark,
 }
 
 impl<S: Storage> AppendedBatches<'_, S> {
-    /// Returns the appended bytes, or `None` if only a new segment was started.
+    /// Returns the appended bytes. They are empty if only a new segment was started.
     #[must_use]
     pub fn appended(&self) -> AppendedBytes<'_> {
         let segments = self.segments.iter().collect();
@@ -123,8 +124,8 @@ impl<S: Storage> LedgerFiles<S> {
         bookmark.is_at_end(&self.storage)
     }
 
-    /// Returns what was read up to a bookmark, for a writer who need not read it again; `None` if the last segment has no
-    /// line yet.
+    /// Describes the ledger up to a bookmark as a verified prefix, which a writer can then skip when it opens the
+    /// ledger. Returns `None` if the bookmark's segment is still empty.
     ///
     /// # Errors
     /// If its last line can't be read.
@@ -163,11 +164,13 @@ impl<S: Storage> LedgerFiles<S> {
             path: dir.clone(),
             refusal,
         };
+
         let Bookmark { segment, tip, .. } = from;
         let is_another = is_another(storage, &segment.path, segment.bytes, &tip.head);
         if is_another.map_err(OpenError::io(dir))? {
             return Err(refused(LedgerDamage::other(tip, from.offset())));
         }
+
         let found = examine(
             storage,
             &self.layout,
@@ -178,6 +181,7 @@ impl<S: Storage> LedgerFiles<S> {
         if let SegmentDiagnosis::Refused(refusal) = found.diagnosis {
             return Err(refused(refusal));
         }
+
         let Some(last) = found.segments.last() else {
             return Ok(None);
         };
@@ -185,6 +189,7 @@ impl<S: Storage> LedgerFiles<S> {
         if end == *from {
             return Ok(None);
         }
+
         sync(storage, last).map_err(OpenError::io(dir))?;
         Ok(Some(AppendedBatches {
             storage,
@@ -195,7 +200,7 @@ impl<S: Storage> LedgerFiles<S> {
     }
 }
 
-/// Makes a segment durable. Those before it are since they were sealed.
+/// Syncs a segment. The earlier segments were already synced when they were sealed.
 pub(super) fn sync<S: Storage>(storage: &S, segment: &SegmentFile) -> io::Result<()> {
     storage.open(&segment.path)?.sync()
 }

@@ -1,4 +1,4 @@
-//! Segments of a ledger in use, their hashes, and its end.
+//! A writer's segments, and the rollover from a full segment to the next.
 
 use std::io;
 
@@ -11,6 +11,7 @@ use super::seals::{RunningHash, SegmentHashes, digest, hash_of};
 use crate::chain::verify::DatedHead;
 use crate::values::digest::Digest;
 
+/// The segments of a ledger that is open for writing.
 #[derive(Debug)]
 pub(super) struct OpenSegments<S: Storage> {
     /// The segments that are never written to again.
@@ -22,13 +23,13 @@ pub(super) struct OpenSegments<S: Storage> {
     /// The hash of the active segment so far; `None` if its beginning was not read.
     pub(super) hash: Option<RunningHash>,
     pub(super) tip: DatedHead,
-    /// True if starting another segment was begun and not completed.
+    /// True if a rollover was started and has not finished.
     pub(super) is_rolling: bool,
 }
 
 impl<S: Storage> OpenSegments<S> {
-    /// Recovers what was found if need be and gets ready to append. `sealed` are the segments
-    /// before those that were examined.
+    /// Prepares the examined segments for appending: quarantines a torn tail, and finishes an interrupted rollover.
+    /// `sealed` lists the segments before those in `found`.
     pub(super) fn adopt(
         storage: &S,
         layout: &Layout,
@@ -43,6 +44,7 @@ impl<S: Storage> OpenSegments<S> {
         let Some(active) = found.segments.pop() else {
             return Err(OpenError::NotInitialized { path: path.clone() });
         };
+
         let mut file = storage
             .open_append(&active.path)
             .map_err(OpenError::io(path))?;
@@ -53,6 +55,7 @@ impl<S: Storage> OpenSegments<S> {
             recovery::set_aside(storage, layout, &mut file, keep_bytes, &tail)
                 .map_err(OpenError::io(path))?;
         }
+
         sealed.append(&mut found.segments);
         let mut contents = Self {
             sealed,
@@ -69,8 +72,8 @@ impl<S: Storage> OpenSegments<S> {
         Ok(contents)
     }
 
-    /// Completes what a crash while sealing left. A segment is read for its seal only if it has none
-    /// and is not among the `known` hashes (FILE-2).
+    /// Adds the seals that are missing, and finishes a rollover that a crash interrupted (FILE-2). A segment is read
+    /// only if it has no seal and its hash is not in `known`.
     fn complete_seals(
         &mut self,
         storage: &S,
@@ -93,17 +96,19 @@ impl<S: Storage> OpenSegments<S> {
             self.seals.write(storage, layout)?;
             storage.sync_dir(&layout.ledger)?;
         }
+
+        // A sealed segment must never grow, so its successor has to be created first.
         if self.seals.of(self.active.first_seq).is_some() {
             self.roll(storage, layout)?;
         }
         Ok(())
     }
 
-    /// Seals the active segment and starts the next. Each step may be the last before a crash, and
-    /// all of them can be done again (FILE-2).
+    /// Seals the active segment and starts the next. A crash may follow any step, so every step is idempotent (FILE-2).
     pub(super) fn roll(&mut self, storage: &S, layout: &Layout) -> io::Result<()> {
         self.is_rolling = true;
         self.file.sync()?;
+
         let mut seals = self.seals.clone();
         let hash = match self.hash.take() {
             Some(hash) => hash,
@@ -114,6 +119,7 @@ impl<S: Storage> OpenSegments<S> {
         if is_new {
             seals.write(storage, layout)?;
         }
+
         let first_seq = self.tip.head.seq.saturating_add(1);
         let path = layout.segment(first_seq);
         if storage.exists(&path)? {
@@ -122,6 +128,7 @@ impl<S: Storage> OpenSegments<S> {
         }
         let file = storage.create_new(&path)?;
         storage.sync_dir(&layout.ledger)?;
+
         let next = SegmentFile {
             first_seq,
             path,
@@ -139,7 +146,7 @@ impl<S: Storage> OpenSegments<S> {
         self.sealed.iter().chain([&self.active]).collect()
     }
 
-    /// Returns how many bytes stand before the active segment.
+    /// Returns the total length of the segments before the active one.
     pub(super) fn offset_of_active(&self) -> u64 {
         self.sealed.iter().map(|segment| segment.bytes).sum()
     }

@@ -38,8 +38,10 @@ pub fn make_copy<S: Storage + Clone>(
             return Err(OpenError::Exists { path });
         }
     }
+
     let layout = Layout::new(&partial);
     write(storage, &layout, source, pieces).map_err(OpenError::io(&partial))?;
+
     // Opening the copy for writing seals the segments that need it.
     let options = OpenOptions {
         wait: LockTimeout::No,

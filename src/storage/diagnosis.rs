@@ -43,9 +43,9 @@ pub enum SegmentDiagnosis {
 /// The remains of a write that a crash cut short.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TornTail {
-    /// Their start, from the ledger's first byte.
+    /// The offset at which the tail starts, counted from the ledger's first byte.
     pub offset: u64,
-    /// Their length in bytes.
+    /// The tail's length in bytes.
     pub bytes: u64,
 }
 
@@ -65,12 +65,12 @@ pub struct LedgerDamage {
     pub seq: u64,
     /// The start of the damaged line, from the ledger's first byte.
     pub offset: u64,
-    /// The problem, for people.
+    /// A human-readable description.
     pub message: String,
 }
 
 impl LedgerDamage {
-    /// A torn tail, for those who can't accept even that.
+    /// Reports a torn tail as damage, for callers that don't recover from one.
     pub(super) fn torn(tip: &DatedHead, tail: &TornTail) -> Self {
         Self {
             code: "tail.torn",
@@ -80,7 +80,7 @@ impl LedgerDamage {
         }
     }
 
-    /// More than one write can have left (TAIL-1).
+    /// The tail is longer than any single write, so a crash can't explain it (TAIL-1).
     fn too_long(tip: &DatedHead, tail: &TornTail) -> Self {
         Self {
             code: "tail.too-long",
@@ -92,7 +92,7 @@ impl LedgerDamage {
         }
     }
 
-    /// Returns where the last known line stood, another stands.
+    /// The last line that was read earlier has since been replaced by a different one.
     pub(super) fn other(tip: &DatedHead, offset: u64) -> Self {
         Self {
             code: "segment.other",
@@ -105,7 +105,7 @@ impl LedgerDamage {
         }
     }
 
-    /// Lines that a checkpoint covers are not there.
+    /// The ledger ends before line `checkpoint`, which is known to have been acknowledged.
     pub(super) fn below(checkpoint: Option<u64>, tip: &DatedHead, tail: &TornTail) -> Self {
         Self {
             code: "tail.checkpoint",
@@ -142,17 +142,17 @@ pub fn diagnose<R: Read + Seek>(
     diagnose_behind(segment, &mut KnownBytes::nothing(), start, checkpoint)
 }
 
-/// The known part of a segment: its first bytes, which end a batch.
+/// The start of a segment that was already verified. It ends with a complete batch.
 #[derive(Debug, Clone)]
 pub(super) struct KnownBytes {
-    /// Their number.
+    /// Its length.
     pub(super) bytes: u64,
-    /// Their hash so far; `None` if they were trusted without being read.
+    /// Its running hash; `None` if it was trusted without being read.
     pub(super) hash: Option<RunningHash>,
 }
 
 impl KnownBytes {
-    /// A segment of which nothing is known.
+    /// An empty known part, for reading a segment from its start.
     pub(super) fn nothing() -> Self {
         Self {
             bytes: 0,
@@ -161,8 +161,8 @@ impl KnownBytes {
     }
 }
 
-/// As [`diagnose`], but reads only what stands behind the part that is `known`, and extends that by
-/// the complete batches found. `start.tip` is the last line of the known part.
+/// As [`diagnose`], but reads only the bytes after `known`, and extends `known` by the complete batches that it finds.
+/// `start.tip` must be the last line of the known part.
 pub(super) fn diagnose_behind<R: Read + Seek>(
     segment: &mut R,
     known: &mut KnownBytes,
@@ -179,6 +179,7 @@ pub(super) fn diagnose_behind<R: Read + Seek>(
         let bytes = scan.keep_bytes;
         return Ok(SegmentDiagnosis::Clean { tip, bytes });
     }
+
     let offset = start.offset + scan.keep_bytes;
     segment.seek(SeekFrom::Start(scan.keep_bytes))?;
     let bytes = length.saturating_sub(scan.keep_bytes);
@@ -186,6 +187,7 @@ pub(super) fn diagnose_behind<R: Read + Seek>(
     if let Some(refusal) = tail::find_damage(segment.take(bytes.min(longest)), tip, offset)? {
         return Ok(SegmentDiagnosis::Refused(refusal));
     }
+
     let tail = TornTail { offset, bytes };
     if bytes > longest {
         return Ok(SegmentDiagnosis::Refused(LedgerDamage::too_long(
@@ -197,6 +199,7 @@ pub(super) fn diagnose_behind<R: Read + Seek>(
             checkpoint, &tip, &tail,
         )));
     }
+
     Ok(SegmentDiagnosis::Torn {
         tip,
         keep_bytes: scan.keep_bytes,
@@ -208,12 +211,12 @@ struct Scan {
     /// The end of the last complete batch in the segment.
     keep_bytes: u64,
     committed: DatedHead,
-    /// The hash of the segment up to there, where its beginning was read.
+    /// The hash of the first `keep_bytes` bytes; `None` if the start of the segment was not read.
     hash: Option<RunningHash>,
     clean: bool,
 }
 
-/// Follows the chain as far as it holds.
+/// Verifies the hash chain after `known`, up to `length` or the first invalid line.
 fn scan<R: Read + Seek>(
     segment: &mut R,
     known: &KnownBytes,
@@ -227,6 +230,7 @@ fn scan<R: Read + Seek>(
     let behind = segment.take(unknown);
     let mut lines = LineReader::new(behind).starting_at(known.bytes);
     let mut verifier = ChainVerifier::resume(start.tip);
+
     let mut keep_bytes = known.bytes;
     let mut hash = known.hash.clone();
     let mut committed_hash = known.hash.clone();
@@ -250,6 +254,7 @@ fn scan<R: Read + Seek>(
             Err(ReadLineError::Io(error)) => return Err(error),
         }
     };
+
     Ok(Scan {
         keep_bytes,
         committed: verifier.committed(),

@@ -13,14 +13,14 @@ use super::seals::SegmentHashes;
 use crate::chain::line::{LinePosition, MAX_LINE_BYTES};
 use crate::values::digest::Digest;
 
-/// The lines of a ledger.
+/// Read access to a ledger's files, by line number or from a [`Bookmark`](super::Bookmark). It takes no lock.
 #[derive(Debug, Clone)]
 pub struct LedgerFiles<S: Storage = Disk> {
     pub(super) storage: S,
     pub(super) layout: Layout,
 }
 
-/// A file of a ledger.
+/// One of the files, called segments, in which a ledger's lines are stored.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SegmentInfo {
     /// The number of its first line.
@@ -32,7 +32,7 @@ pub struct SegmentInfo {
 }
 
 impl LedgerFiles {
-    /// The lines of the ledger in `dir`.
+    /// Refers to the ledger in `dir`, without opening any file.
     #[must_use]
     pub fn of_dir(dir: &Path) -> Self {
         Self::of_dir_on(Disk, dir)
@@ -40,7 +40,7 @@ impl LedgerFiles {
 }
 
 impl<S: Storage> LedgerFiles<S> {
-    /// As [`of_dir`](LedgerFiles::of_dir), of a given storage.
+    /// As [`of_dir`](LedgerFiles::of_dir), on the given storage.
     pub(crate) fn of_dir_on(storage: S, dir: &Path) -> Self {
         Self {
             storage,
@@ -69,7 +69,7 @@ impl<S: Storage> LedgerFiles<S> {
             .collect())
     }
 
-    /// Returns how many bytes of a segment hold lines up to number `last`.
+    /// Returns the length of the part of a segment that ends with line `last`.
     ///
     /// # Errors
     /// If it can't be read, or its content does not match its name.
@@ -78,7 +78,7 @@ impl<S: Storage> LedgerFiles<S> {
         place_of::<S>(&mut file, last.saturating_add(1))
     }
 
-    /// At most `most` bytes of a segment, from `offset` on.
+    /// Reads up to `most` bytes of a segment, starting at `offset`.
     ///
     /// # Errors
     /// If it can't be read.
@@ -95,8 +95,8 @@ impl<S: Storage> LedgerFiles<S> {
         Ok(bytes)
     }
 
-    /// The line with the number `seq`, without its line feed, and where it starts from the ledger's first byte;
-    /// `None` if there is none.
+    /// Returns the offset of line `seq` from the ledger's first byte, and the line without its line feed. Returns
+    /// `None` if there is no such line.
     ///
     /// # Errors
     /// If the segments can't be read.
@@ -110,11 +110,13 @@ impl<S: Storage> LedgerFiles<S> {
         for segment in segments {
             before += self.storage.len(&self.layout.segment(segment))?;
         }
+
         let mut file = self.storage.open(&self.layout.segment(last))?;
         let place = place_of::<S>(&mut file, seq)?;
         file.seek(SeekFrom::Start(place))?;
         let mut line = Vec::new();
         BufReader::new(file.take(LONGEST)).read_until(b'\n', &mut line)?;
+
         let is_whole = line.pop() == Some(b'\n');
         let position = LinePosition::parse(&line).ok().filter(|_| is_whole);
         let found = position.filter(|found| found.seq == seq);
@@ -149,7 +151,7 @@ pub struct LineRange<'a, S: Storage> {
 }
 
 impl<S: Storage> LineRange<'_, S> {
-    /// The next line.
+    /// Reads the next line, opening the next segment if necessary.
     fn advance(&mut self) -> io::Result<Vec<u8>> {
         loop {
             if self.current.is_none() {
@@ -163,12 +165,14 @@ impl<S: Storage> LineRange<'_, S> {
             let Some(file) = &mut self.current else {
                 continue;
             };
+
             let mut line = Vec::new();
             file.take(LONGEST).read_until(b'\n', &mut line)?;
             if line.is_empty() {
                 self.current = None;
                 continue;
             }
+
             let is_whole = line.pop() == Some(b'\n');
             let position = LinePosition::parse(&line).ok().filter(|_| is_whole);
             if position.is_none_or(|found| found.seq != self.next) {
@@ -195,10 +199,10 @@ impl<S: Storage> Iterator for LineRange<'_, S> {
     }
 }
 
-/// A line with its line feed.
+/// The maximum length of a line, including its line feed.
 const LONGEST: u64 = MAX_LINE_BYTES as u64 + 1;
 
-/// Number of bytes that are looked through from one end: lines are mostly far shorter.
+/// The binary search switches to a linear scan once the range is this short. Most lines are far shorter.
 const NEAR: u64 = 64 << 10;
 
 fn not_there(seq: u64) -> io::Error {
@@ -206,25 +210,25 @@ fn not_there(seq: u64) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, message)
 }
 
-/// Returns where the first line starts whose number is `seq` or more; the end of the file if there is none.
+/// Returns the offset of the first line whose number is at least `seq`, or the end of the last line if there is none.
 fn place_of<S: Storage>(file: &mut S::File, seq: u64) -> io::Result<u64> {
     let mut low = 0;
     let mut high = file.file_len()?;
-    // Every line that starts before `low` is an earlier one; `high` is the start of a later one, or the
-    // end.
+    // Invariant: every line that starts before `low` has a smaller number, and no line that starts at or after `high`
+    // does.
     while high - low > NEAR {
         let middle = low + (high - low) / 2;
         match line_behind::<S>(file, middle, high)? {
             Some((start, number)) if number < seq => low = start + 1,
             Some((start, _)) => high = start.min(high),
-            // One long line reaches from the middle to the end.
+            // No line starts between `middle` and `high`.
             None => high = middle,
         }
     }
     scan::<S>(file, low, seq)
 }
 
-/// The first line that starts behind `offset` and before `end`, and its number.
+/// Returns the offset and number of the first line that starts after `offset` and before `end`.
 fn line_behind<S: Storage>(
     file: &mut S::File,
     offset: u64,
@@ -237,28 +241,30 @@ fn line_behind<S: Storage>(
     if start >= end {
         return Ok(None);
     }
+
     let mut head = Vec::new();
     reader.set_limit(HEAD);
     reader.read_to_end(&mut head)?;
-    // What is not a line's beginning yet stands behind all lines.
+    // A line that is still being written may not parse yet. It sorts after all others.
     let number = LinePosition::parse(&head).map_or(u64::MAX, |found| found.seq);
     Ok(Some((start, number)))
 }
 
-/// No line's number and place in its batch are longer.
+/// This many bytes at the start of a line always include its number and its position in its batch.
 const HEAD: u64 = 128;
 
-/// Looks line by line, from the first that starts at or behind `low`. What is no line between lines is
-/// passed over, so that one that was changed does not hide others; behind the last line it does not count.
+/// Searches line by line for the first number that is at least `seq`, starting at or after offset `low`. Unparsable
+/// lines are skipped, so that a damaged line does not hide the later ones. Trailing ones don't count towards the end.
 fn scan<S: Storage>(file: &mut S::File, low: u64, seq: u64) -> io::Result<u64> {
     let mut at = low;
-    // `low` is a line's start, or the byte behind one.
+    // Reading from one byte earlier keeps a line that starts exactly at `low`.
     let from = low.saturating_sub(1);
     file.seek(SeekFrom::Start(from))?;
     let mut reader = BufReader::new(file);
     if low > 0 {
         at = from + reader.skip_until(b'\n')? as u64;
     }
+
     let mut line = Vec::new();
     let mut end = at;
     loop {
@@ -266,9 +272,10 @@ fn scan<S: Storage>(file: &mut S::File, low: u64, seq: u64) -> io::Result<u64> {
         let read = (&mut reader).take(LONGEST).read_until(b'\n', &mut line)?;
         let is_whole = line.last() == Some(&b'\n');
         if !is_whole {
-            // The end, or what a writer is just putting down.
+            // This is the end of the file, or a line that is still being written.
             return Ok(end);
         }
+
         let position = LinePosition::parse(&line).ok();
         if position.is_some_and(|found| found.seq >= seq) {
             return Ok(at);
@@ -295,6 +302,7 @@ mod tests {
             ..OpenOptions::default()
         };
         let mut ledger = FileStore::create_on(Disk, dir, options).unwrap();
+
         for number in 1..=count {
             let long = if number % 7 == 0 { 100_000 } else { 10 };
             let content = "x".repeat(long);
@@ -307,6 +315,7 @@ mod tests {
             ledger.append(&{ head }, &batch).unwrap();
             head = *batch.head();
         }
+
         LedgerFiles::of_dir(dir)
     }
 
@@ -330,6 +339,7 @@ mod tests {
                 assert_eq!(numbers(&entries, first, last), expected, "{first} {last}");
             }
         }
+
         let mut start = 0;
         for seq in 1..=40 {
             let (offset, line) = entries.find(seq).unwrap().unwrap();
@@ -337,6 +347,7 @@ mod tests {
             start += line.len() as u64 + 1;
         }
         assert_eq!(entries.find(41).unwrap(), None);
+
         let mut beyond = entries.range(40, 41).unwrap();
         assert!(beyond.next().unwrap().is_ok());
         assert!(beyond.next().unwrap().is_err());
@@ -358,7 +369,7 @@ mod tests {
                 let found = Line::decode(&end[..end.len() - 1]).unwrap().seq;
                 let is_last = found == segment.first_seq + lines.len() as u64 - 1;
                 assert!(is_last && found <= last, "{found} {last}");
-                // Nothing is missing, either: the next line is beyond, or of the next segment.
+                // No line is missing either: the result ends with line `last`, or is the whole segment.
                 let whole = entries.bytes_of(&segment, 40).unwrap();
                 assert!(found == last || bytes == whole, "{found} {last}");
             }

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex};
 use super::backend::{Disk, Storage, StorageFile};
 use super::lock::{LockError, LockTimeout, WriterLock};
 
-/// Amount of the failing operation that takes place.
+/// How much of the failing operation takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Effect {
     Nothing,
@@ -21,7 +21,7 @@ pub(crate) enum Effect {
 /// The fault at the chosen operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Fault {
-    /// The operation that changes or syncs something, counted from 0.
+    /// The index of the operation that fails, from 0. Only operations that change or sync something count.
     pub(crate) at: usize,
     pub(crate) effect: Effect,
     pub(crate) kind: io::ErrorKind,
@@ -29,16 +29,16 @@ pub(crate) struct Fault {
     pub(crate) dies: bool,
 }
 
-/// Images of a disk after a loss of power.
+/// What a power loss does to the bytes that were not synced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum PowerLoss {
-    /// All of them: only the process ended.
+    /// All of them survive, as if only the process had died.
     Spares,
-    /// The first half.
+    /// The first half survives.
     Halves,
-    /// Their number, but not their values: the sectors were never written.
+    /// The file keeps its length, but the bytes read as zeroes because their sectors were never written.
     Zeroes,
-    /// None, and no directory entry that was not synced.
+    /// None survive, and neither do unsynced directory entries.
     Takes,
 }
 
@@ -49,7 +49,7 @@ struct State {
     dead: bool,
     /// Files with bytes that were not synced, and how many of their bytes were.
     unsynced: Vec<Unsynced>,
-    /// The steps that undo what was done to directories that were not synced.
+    /// How to undo each unsynced change, with the directory that it was made in.
     undo: Vec<(PathBuf, Undo)>,
 }
 
@@ -70,7 +70,7 @@ enum Undo {
     },
 }
 
-/// A storage on the real disk that never waits for a sync.
+/// A storage on the real disk that injects faults. Syncs are only recorded, never performed, which keeps tests fast.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Faulty(Arc<Mutex<State>>);
 
@@ -93,12 +93,12 @@ impl Faulty {
         state.faults.iter().all(|fault| state.done > fault.at)
     }
 
-    /// Another process goes on with the same disk.
+    /// Lets operations succeed again after a fatal fault, as for a new process on the same disk.
     pub(crate) fn revive(&self) {
         self.0.lock().unwrap().dead = false;
     }
 
-    /// Returns how many operations took place that could have failed.
+    /// Returns how many operations have run at which a fault could be injected.
     pub(crate) fn operations(&self) -> usize {
         self.0.lock().unwrap().done
     }
@@ -107,7 +107,7 @@ impl Faulty {
         self.0.lock().unwrap().dead
     }
 
-    /// Takes everything as it now is for synced.
+    /// Treats everything that was written so far as synced.
     pub(crate) fn settle(&self) {
         let mut state = self.0.lock().unwrap();
         state.unsynced.clear();
@@ -143,6 +143,7 @@ impl Faulty {
         let Some(fault) = fault else {
             return all();
         };
+
         match fault.effect {
             Effect::Nothing => {}
             Effect::Half => half()?,
@@ -190,7 +191,7 @@ fn spoil(file: &File, synced: u64, loss: PowerLoss) {
 }
 
 impl Undo {
-    /// Returns what a later undone step removed already is gone either way.
+    /// Reverts the change. Errors are ignored, because undoing another change may already have removed the file.
     fn run(self) {
         match self {
             Self::Created(path) if path.is_dir() => drop(fs::remove_dir_all(path)),

@@ -27,13 +27,13 @@ use crate::chain::verify::DatedHead;
 /// Options for opening a ledger for writing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpenOptions {
-    /// Time to wait for another writer.
+    /// How long to wait for another writer to release the lock.
     pub wait: LockTimeout,
     /// The last line that a checkpoint is known to cover. A tail that should contain it counts as damage.
     pub checkpoint: Option<u64>,
     /// The last line that this user has seen acknowledged. A torn tail that should contain it counts as damage.
     pub acknowledged: Option<u64>,
-    /// The part that is not read again.
+    /// The part of the ledger that is trusted without being read again.
     pub known: KnownPart,
     /// The maximum size of a segment in bytes, unless a single batch is longer.
     pub segment_bytes: u64,
@@ -93,13 +93,15 @@ pub struct FileStore<S: Storage = Disk> {
     layout: Layout,
     segment_bytes: u64,
     pub(super) contents: OpenSegments<S>,
+    /// The prefix that was trusted without being read when the store was opened.
     prefix: Option<CheckedPrefix>,
-    /// The original, if the files are a copy.
+    /// The shared store that has the real ledger, if these files are only its cache.
     pub(super) upstream: Option<Arc<dyn Upstream>>,
     poisoned: bool,
-    /// Up to where the caller knows the ledger, where that is not its end: taking it up failed half-way.
+    /// The offset and last line that the caller has seen, if a failed `resume` has moved the store past them. The next
+    /// `resume` returns everything from there on.
     known: Option<(u64, DatedHead)>,
-    /// `None` while the ledger is released to others.
+    /// `None` while the store is released, so that other processes can write.
     lock: Option<S::Lock>,
 }
 
@@ -136,7 +138,7 @@ impl FileStore {
 }
 
 impl<S: Storage> FileStore<S> {
-    /// Makes an empty ledger in `dir` of a given storage (FILE-1).
+    /// Creates an empty ledger in `dir` on the given storage (FILE-1).
     ///
     /// # Errors
     /// As [`create`](FileStore::create).
@@ -145,8 +147,10 @@ impl<S: Storage> FileStore<S> {
         for made in [&layout.dir, &layout.ledger] {
             create_dirs(&storage, made).map_err(OpenError::io(dir))?;
         }
+
         let lock = acquire(&storage, &layout, options.wait)?;
         create_first_segment(&storage, &layout).map_err(OpenError::io(dir))?;
+
         let found = settle_and_examine(&storage, &layout, &lock, &OpenOptions::default())
             .map_err(OpenError::io(dir))?;
         match &found.diagnosis {
@@ -164,7 +168,7 @@ impl<S: Storage> FileStore<S> {
         }
     }
 
-    /// Opens the ledger in `dir` of a given storage for writing.
+    /// Opens the ledger in `dir` on the given storage for writing.
     ///
     /// # Errors
     /// As [`open`](FileStore::open).
@@ -172,6 +176,7 @@ impl<S: Storage> FileStore<S> {
         let layout = Layout::new(dir);
         check_found(&storage, &layout)?;
         let lock = acquire(&storage, &layout, options.wait)?;
+
         let found =
             settle_and_examine(&storage, &layout, &lock, &options).map_err(OpenError::io(dir))?;
         match &found.diagnosis {
@@ -203,6 +208,7 @@ impl<S: Storage> FileStore<S> {
                 return Err(error);
             }
         };
+
         Ok(Self {
             storage,
             layout,
@@ -274,7 +280,7 @@ impl<S: Storage> FileStore<S> {
         self.poisoned
     }
 
-    /// Refuses another ledger in this one's place.
+    /// Fails if the last known line has changed, which means that the ledger was replaced.
     fn check_last_line(&self) -> Result<(), OpenError> {
         let OpenSegments { active, tip, .. } = &self.contents;
         let dir = &self.layout.dir;
@@ -289,6 +295,7 @@ impl<S: Storage> FileStore<S> {
         Ok(())
     }
 
+    /// Examines what other processes have appended since the store was released, after making it durable.
     fn examine_the_rest(&self, lock: &S::Lock) -> io::Result<ExaminedSegments> {
         let active = &self.contents.active;
         let position = ScanPosition {
@@ -302,6 +309,7 @@ impl<S: Storage> FileStore<S> {
                 offset: self.contents.offset_of_active(),
             },
         };
+
         let is_as_left = lock.was_left_in_order()
             && self.layout.segments(&self.storage)?.last() == Some(&active.first_seq)
             && self.storage.len(&active.path)? == active.bytes;
@@ -314,6 +322,7 @@ impl<S: Storage> FileStore<S> {
                 position,
             )
         };
+
         if is_as_left {
             return examine();
         }
@@ -321,7 +330,7 @@ impl<S: Storage> FileStore<S> {
     }
 
     /// Tests whether there is room for an append. It writes 1 MiB to a temporary file, at an offset equal to the
-    /// segment's length, and removes the file.
+    /// segment's length, and removes the file. The offset makes the test hit a limit on file sizes too.
     ///
     /// # Errors
     /// The error that an append would probably get.
@@ -345,8 +354,7 @@ impl<S: Storage> FileStore<S> {
     /// that the disk does not have, so the old file is never written to again.
     ///
     /// # Errors
-    /// If the new file can't be made durable; the ledger stays poisoned, and this can be tried
-    /// again.
+    /// If the new file can't be made durable. The store stays poisoned, and the call can be retried.
     pub fn recover_after_failure(&mut self) -> io::Result<()> {
         if !self.poisoned {
             return Ok(());
@@ -356,18 +364,18 @@ impl<S: Storage> FileStore<S> {
         self.storage.sync_dir(&self.layout.ledger)?;
         self.contents.file = file;
         if self.contents.is_rolling {
-            // The seal may stand on the disk already, so nothing more may go into the segment.
+            // The seal may already be on disk, so nothing more may be appended to this segment.
             self.contents.roll(&self.storage, &self.layout)?;
         }
         self.poisoned = false;
         Ok(())
     }
 
-    /// Refuses a file that is not as this writer left it (WRITE-1).
+    /// Fails if the active segment's length differs from what this writer left (WRITE-1).
     fn check_length(&self) -> Result<(), AppendError> {
         let expected = self.contents.active.bytes;
         let open = self.contents.file.file_len().map_err(AppendError::Io)?;
-        // Under the path there may be another file by now.
+        // The path may name a different file by now, so its length is checked as well.
         let named = (self.storage.len(&self.contents.active.path)).map_err(AppendError::Io)?;
         for found in [open, named] {
             if found != expected {
@@ -377,10 +385,10 @@ impl<S: Storage> FileStore<S> {
         Ok(())
     }
 
-    /// Starts another segment, unless this one is empty.
+    /// Seals the active segment and starts a new one, unless the active segment is empty.
     ///
     /// # Errors
-    /// [`AppendError`]; the next append says whether the ledger has to be recovered.
+    /// [`AppendError`]. After an I/O error, the store is poisoned and has to be recovered.
     pub fn begin_segment(&mut self) -> Result<(), AppendError> {
         if self.poisoned {
             return Err(AppendError::Poisoned);
@@ -397,10 +405,10 @@ impl<S: Storage> FileStore<S> {
         Ok(())
     }
 
-    /// Deletes the files whose lines all come before line `seq`, the oldest first. The one that is written to stays.
+    /// Deletes the segments whose lines all come before line `seq`, oldest first. The active segment is never deleted.
     ///
     /// # Errors
-    /// If one can't be deleted; those before it are gone then.
+    /// If a segment can't be deleted. The older ones are already gone by then.
     pub fn delete_files_before(&mut self, seq: u64) -> io::Result<()> {
         let OpenSegments { sealed, active, .. } = &mut self.contents;
         while let [first, rest @ ..] = sealed.as_slice() {
@@ -414,10 +422,11 @@ impl<S: Storage> FileStore<S> {
         self.storage.sync_dir(&self.layout.ledger)
     }
 
-    /// Starts another segment where a batch would make this one too long (FILE-2).
+    /// Prepares for an append, and rolls over to a new segment if the batch would make the active one too long
+    /// (FILE-2).
     pub(super) fn make_room(&mut self, batch_bytes: u64) -> io::Result<()> {
         if self.contents.file.has_hard_link()? {
-            // A backup was made since the file was opened.
+            // A hard-link backup was made since the file was opened. Reopening replaces it with a private copy.
             self.contents.file = self.storage.open_append(&self.contents.active.path)?;
         }
         let bytes = self.contents.active.bytes;
@@ -427,7 +436,7 @@ impl<S: Storage> FileStore<S> {
         self.contents.roll(&self.storage, &self.layout)
     }
 
-    /// Writes a batch behind the last one.
+    /// Appends a batch to the files and syncs it.
     fn write(&mut self, batch: &EncodedBatch) -> Result<(), AppendError> {
         let bytes = batch.bytes();
         self.make_room(bytes.len() as u64)
@@ -454,7 +463,8 @@ impl<S: Storage> EntryStore for FileStore<S> {
         }
         check_continues(&self.contents.tip, expected, batch)?;
         self.check_length()?;
-        // Until the write has ended well, or did not begin.
+
+        // Poisoned in advance, so that any failure to write the files leaves the store poisoned.
         self.poisoned = true;
         let outcome = match &self.upstream {
             None => {
@@ -464,9 +474,10 @@ impl<S: Storage> EntryStore for FileStore<S> {
             Some(upstream) => upstream.append(batch),
         };
         if self.upstream.is_some() && outcome.is_ok() {
-            // The upstream has it, whatever becomes of the copy.
+            // The batch is durable in the upstream, even if writing it to the cache fails.
             self.keep(batch).map_err(AppendError::DurabilityUnknown)?;
         }
+
         self.poisoned = false;
         outcome
     }
@@ -483,8 +494,8 @@ impl<S: Storage> EntryStore for FileStore<S> {
         self.recover_after_failure()
     }
 
-    /// Lets another process write. A poisoned ledger is kept: what others would find of the failed
-    /// write may not be on the disk.
+    /// Releases the write lock, unless the store is poisoned. Other processes could otherwise build on bytes of the
+    /// failed write that never reached the disk.
     fn release(&mut self) {
         if self.poisoned {
             return;
@@ -497,7 +508,7 @@ impl<S: Storage> EntryStore for FileStore<S> {
         }
     }
 
-    /// Goes on from the ledger's real end; only what others appended is read (FILE-3).
+    /// Reacquires the write lock, and reads only what other processes have appended since (FILE-3).
     fn resume(&mut self, wait: LockTimeout) -> Result<Option<AppendedBytes<'_>>, OpenError> {
         if self.lock.is_some() {
             return Ok(None);
@@ -505,11 +516,13 @@ impl<S: Storage> EntryStore for FileStore<S> {
         let lock = acquire(&self.storage, &self.layout, wait)?;
         let dir = self.layout.dir.clone();
         let (offset, tip) = self.known.unwrap_or((self.bytes(), self.contents.tip));
+
         self.check_last_line()?;
         let found = self.examine_the_rest(&lock).map_err(OpenError::io(&dir))?;
-        // Under the path there may be another file by now, even one of the same length.
+        // The segment is always reopened, because its path may name a different file now, even one of the same length.
         let sealed = self.contents.sealed.clone();
         self.contents = OpenSegments::adopt(&self.storage, &self.layout, sealed, found)?;
+
         if let Some(upstream) = self.upstream.clone()
             && let Err(error) = self.take_turn(upstream.as_ref(), wait)
         {
@@ -519,6 +532,7 @@ impl<S: Storage> EntryStore for FileStore<S> {
             self.known = Some((offset, tip));
             return Err(error.into());
         }
+
         self.known = None;
         self.lock = Some(lock);
         Ok((self.bytes() > offset).then(|| AppendedBytes {
@@ -528,7 +542,7 @@ impl<S: Storage> EntryStore for FileStore<S> {
         }))
     }
 
-    /// Of a copy, the files don't tell what others appended.
+    /// Always true for a released cache, because its files don't show what was appended to the upstream.
     fn may_have_grown(&self) -> bool {
         let is_at_end = || self.bookmark().is_at_end(&self.storage).unwrap_or(false);
         self.lock.is_none() && (self.is_copy() || !is_at_end())
@@ -549,7 +563,7 @@ fn acquire<S: Storage>(
     (storage.lock(&layout.lock, wait)).map_err(|error| OpenError::lock(&layout.dir, error))
 }
 
-/// Lets go of a ledger in which nothing was changed.
+/// Releases the lock of a ledger that was not modified, and preserves whether its last writer finished cleanly.
 fn leave_as_found(lock: impl HeldLock) {
     if lock.was_left_in_order() {
         lock.leave_in_order();

@@ -18,16 +18,16 @@ use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, rena
 use super::hard_links::open_unshared;
 use super::ownership;
 
-/// The most names that a directory may hold to be listed.
+/// The maximum number of entries in a directory that [`list`] accepts.
 pub const MAX_NAMES: usize = 100_000;
 
-/// The longest file that is opened, 4 TiB: the lengths of [`MAX_NAMES`] files add up without overflow.
+/// The maximum size of a file, 4 TiB. It ensures that the lengths of [`MAX_NAMES`] files add up without overflow.
 const MAX_BYTES: u64 = 1 << 42;
 
 /// The most attempts to find a temporary name that no other writer is using.
 const MAX_WRITERS: usize = 1_000;
 
-/// Something else stands where this program puts its files.
+/// A path names something other than the expected kind of file, or exceeds a limit.
 #[derive(Debug, thiserror::Error)]
 #[error("expected {expected} at {}, found {found}", path.display())]
 struct Unexpected {
@@ -82,7 +82,7 @@ pub fn resolve(named: &Path) -> PathBuf {
     }
 }
 
-/// Of what does not exist yet, the part that does is followed.
+/// Resolves symbolic links. If the path does not exist yet, its longest existing ancestor is resolved.
 pub(super) fn without_links(path: &Path) -> PathBuf {
     match (fs::canonicalize(path), path.file_name()) {
         (Ok(real), _) => real,
@@ -128,7 +128,7 @@ pub(crate) fn lock_dir(path: &Path) -> io::Result<File> {
     Ok(dir)
 }
 
-/// The directory that holds `path`, open, and the name of `path` in it.
+/// Opens the parent directory of `path`, and returns it with the file's name.
 fn place(path: &Path) -> io::Result<(OwnedFd, &OsStr)> {
     let dir = open_dir(parent_of(path))?;
     Ok((dir, path.file_name().unwrap_or(OsStr::new("."))))
@@ -142,7 +142,7 @@ pub fn open(path: &Path) -> io::Result<File> {
     open_with(path, OFlags::RDONLY, 0)
 }
 
-/// The text of a file, at most `most` bytes of it; `None` if there is no file.
+/// Reads up to `most` bytes of a text file; `None` if the file does not exist.
 ///
 /// # Errors
 /// As for [`open`], or if it is not UTF-8.
@@ -153,12 +153,12 @@ pub fn read_if_there(path: &Path, most: u64) -> io::Result<Option<String>> {
     }
 }
 
-/// Opens an existing file for reading and for writing at its end.
+/// Opens an existing file for reading and appending.
 pub fn open_append(path: &Path) -> io::Result<File> {
     open_to_write(path, OFlags::APPEND, 0)
 }
 
-/// Opens a file for reading and for writing at its end, and creates it if it is missing.
+/// Opens a file for reading and appending, and creates it if it is missing.
 pub fn open_append_or_create(path: &Path, mode: u32) -> io::Result<File> {
     open_to_write(path, OFlags::APPEND | OFlags::CREATE, mode)
 }
@@ -181,7 +181,7 @@ fn open_to_write(path: &Path, flags: OFlags, mode: u32) -> io::Result<File> {
 }
 
 fn open_with(path: &Path, access: OFlags, mode: u32) -> io::Result<File> {
-    // Merely opening a device can do something.
+    // The type is checked first, because merely opening a device can have side effects.
     match fs::symlink_metadata(path) {
         Ok(found) => check(path, &found)?,
         Err(_) if access.contains(OFlags::CREATE) => match create_new(path, mode) {
@@ -190,15 +190,17 @@ fn open_with(path: &Path, access: OFlags, mode: u32) -> io::Result<File> {
         },
         Err(_) => {}
     }
+
     let (dir, name) = place(path)?;
     let flags = access | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::NOCTTY | OFlags::CLOEXEC;
     let file = File::from(openat(dir, name, flags, permissions(mode))?);
-    // What was opened, not what the path named before.
+
+    // Checked again on the open file, because the path may have been swapped since the first check.
     check(path, &file.metadata()?)?;
     Ok(file)
 }
 
-/// Refuses what is no regular file of a plausible length.
+/// Fails unless `found` is a regular file of a plausible size.
 fn check(path: &Path, found: &Metadata) -> io::Result<()> {
     if !found.is_file() {
         return Err(unexpected(path, "a regular file", kind(found.file_type())));
@@ -220,7 +222,7 @@ pub fn len(path: &Path) -> io::Result<u64> {
     Ok(found.len())
 }
 
-/// Makes a new file, for reading and for writing at its end.
+/// Creates a new file for reading and appending.
 ///
 /// # Errors
 /// If anything exists at `path`, or it can't be made.
@@ -261,7 +263,7 @@ pub fn exists(path: &Path) -> io::Result<bool> {
 pub fn list(path: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for (index, entry) in Dir::new(open_dir(path)?)?.enumerate() {
-        // The directory itself and the one above are among them.
+        // The count includes `.` and `..`.
         if index >= MAX_NAMES + 2 {
             let expected = format!("at most {MAX_NAMES} files");
             return Err(unexpected(path, expected, "more"));
@@ -293,8 +295,8 @@ pub fn create_private_dirs(path: &Path) -> io::Result<()> {
     create_missing(path, |dir| create_dir(dir, 0o700))
 }
 
-/// As [`create_private_dirs`], for files without secrets. What root makes goes to the owner of the directory above,
-/// who would otherwise be locked out of it.
+/// As [`create_private_dirs`], for files without secrets. A directory that root creates is given to the owner of its
+/// parent, who would otherwise be locked out of it.
 #[doc(hidden)]
 pub fn create_state_dirs(path: &Path) -> io::Result<()> {
     create_missing(path, |dir| {
@@ -353,6 +355,7 @@ fn create_temporary(path: &Path, mode: u32) -> io::Result<(PathBuf, File)> {
         }
         name.push(".tmp");
         let name = PathBuf::from(name);
+
         match create_new(&name, mode) {
             Ok(file) if holds(&file, &name) => return Ok((name, file)),
             Ok(_) => {}
@@ -364,11 +367,12 @@ fn create_temporary(path: &Path, mode: u32) -> io::Result<(PathBuf, File)> {
             },
         }
     }
+
     let message = format!("too many processes are writing {}", path.display());
     Err(io::Error::new(io::ErrorKind::WouldBlock, message))
 }
 
-/// Locks `file`, and returns whether nobody else had it and `path` still names it.
+/// Tries to lock `file`. Returns true if no other process has it locked and `path` still names it.
 fn holds(file: &File, path: &Path) -> bool {
     let identity = |found: Metadata| (found.dev(), found.ino());
     !matches!(file.try_lock(), Err(TryLockError::WouldBlock))
@@ -396,7 +400,7 @@ pub fn remove_if_there(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Makes what was created, renamed or removed in a directory survive a crash.
+/// Syncs a directory, so that creations, renames and removals in it survive a crash.
 ///
 /// # Errors
 /// If the directory can't be synced.
@@ -448,6 +452,7 @@ mod tests {
         for (name, bytes) in [("longest", MAX_BYTES), ("too long", MAX_BYTES + 1)] {
             File::create(path(name)).unwrap().set_len(bytes).unwrap();
         }
+
         for (name, reading, writing) in [
             ("file", "", ""),
             ("longest", "", ""),
@@ -476,6 +481,7 @@ mod tests {
                 assert_eq!(found, expected, "{name}");
             }
         }
+
         assert!(!path("nowhere").exists());
     }
 
@@ -487,9 +493,11 @@ mod tests {
         fs::write(path("real/inner/file"), "content").unwrap();
         symlink(path("real"), path("named")).unwrap();
         symlink(path("real/inner"), path("real/linked")).unwrap();
+
         let named = resolve(&path("named"));
         assert!(open(&named.join("inner/file")).is_ok());
         assert_eq!(list(&named.join("inner")).unwrap(), ["file"]);
+
         let linked = named.join("linked");
         for (what, refused) in [
             ("open", open(&linked.join("file")).err()),

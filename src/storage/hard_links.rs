@@ -31,7 +31,7 @@ pub(crate) fn is_same_file(file: &File, path: &Path) -> io::Result<bool> {
     Ok((open.dev(), open.ino()) == (named.dev(), named.ino()))
 }
 
-/// Returns the result of `open` once the file at `path` has no other name.
+/// Calls `open` until it returns a file without other hard links, replacing a linked file with a copy in between.
 pub(super) fn open_unshared(path: &Path, open: impl Fn() -> io::Result<File>) -> io::Result<File> {
     loop {
         let file = open()?;

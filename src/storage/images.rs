@@ -6,21 +6,21 @@ use std::sync::Arc;
 
 use super::simulated::{Image, Operation, move_dir};
 
-/// Bytes that a disk writes as one, and a loss of power may yet tear.
+/// The size of a disk sector. A power loss usually keeps or drops whole sectors, but can also tear one.
 pub(super) const SECTOR: usize = 512;
 
-/// The fate of the bytes that were not synced.
+/// What a crash image has kept of the unsynced bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum UnsyncedBytes {
     /// Nothing was unsynced, or all of it is there.
     Kept,
-    /// None of them is there.
+    /// All unsynced bytes are lost.
     Dropped,
     /// The file ends at the end of a sector.
     CutAtSector,
     /// The file ends within a sector.
     CutWithin,
-    /// The length is there, the bytes are not.
+    /// The file has its new length, but the new bytes read as zeroes.
     LengthOnly,
     /// Some sectors were never written.
     Sectors,
@@ -34,7 +34,7 @@ pub(super) enum UnsyncedBytes {
     Entries,
 }
 
-/// The disk after some operations: certain content, and the rest.
+/// A disk after a series of operations: what is durable, and what a power loss could still undo.
 #[derive(Debug, Clone, Default)]
 pub(super) struct CrashImage {
     entries: BTreeMap<PathBuf, Option<usize>>,
@@ -46,7 +46,7 @@ pub(super) struct CrashImage {
 struct Contents {
     certain: Vec<u8>,
     uncertain: Vec<Operation>,
-    /// A sync of uncertain bytes failed: nothing more becomes certain.
+    /// True once a sync of pending writes has failed. Later syncs then make nothing durable.
     is_lost: bool,
 }
 
@@ -71,7 +71,7 @@ fn applied<'a>(before: &[u8], operations: impl IntoIterator<Item = &'a Operation
     bytes
 }
 
-/// Numbers of files are those of the disk that the image was loaded into.
+/// Inodes are numbered as in `Simulated::holding`, so that its log of operations can be applied here.
 impl CrashImage {
     pub(super) fn holding(image: &Image) -> Self {
         let mut disk = Self::default();
@@ -90,7 +90,7 @@ impl CrashImage {
         disk
     }
 
-    /// Returns what comes of one more operation.
+    /// Applies the next operation.
     pub(super) fn take(&mut self, operation: &Operation) {
         match operation {
             Operation::Create(_, inode) => {
@@ -148,7 +148,7 @@ impl CrashImage {
         }
     }
 
-    /// Every combination of what the files may hold.
+    /// Calls `see` with every combination of the files' possible contents.
     fn contents_of(&self, entries: &Entries<'_>, mut see: impl FnMut(Image, UnsyncedBytes)) {
         let mut certain = Image::new();
         let mut uncertain = Vec::new();
@@ -160,6 +160,7 @@ impl CrashImage {
                 uncertain.push((*path, variants(&file.certain, &file.uncertain)));
             }
         }
+
         let mut images = vec![(certain, UnsyncedBytes::Kept)];
         for (index, (path, variants)) in uncertain.iter().enumerate() {
             let mut more = Vec::new();
@@ -177,6 +178,7 @@ impl CrashImage {
             }
             images = more;
         }
+
         for (image, kind) in images {
             see(image, kind);
         }
@@ -209,7 +211,7 @@ fn enter(entries: &mut BTreeMap<PathBuf, Option<usize>>, operation: &Operation) 
         Operation::Create(path, inode) => drop(entries.insert(path.clone(), Some(*inode))),
         Operation::Remove(path) => drop(entries.remove(path)),
         Operation::Rename(from, to, inode) => {
-            // Where the making of the file is missing, another may have had its name.
+            // If the file's creation was lost, its old name may belong to another file, which has to stay.
             if entries.get(from) == Some(&Some(*inode)) {
                 entries.remove(from);
             }
@@ -220,7 +222,8 @@ fn enter(entries: &mut BTreeMap<PathBuf, Option<usize>>, operation: &Operation) 
     }
 }
 
-/// All ways to take some of `count` operations; of many, those that leave out one or all behind one.
+/// Returns the subsets of `count` operations, as masks. Above six operations, it returns only the prefixes and the
+/// subsets that omit a single operation.
 fn subsets(count: usize) -> Vec<Vec<bool>> {
     if count <= 6 {
         let all = 0..1_u32 << count;
@@ -233,7 +236,7 @@ fn subsets(count: usize) -> Vec<Vec<bool>> {
     prefixes.chain(without_one).collect()
 }
 
-/// Returns what a file may hold whose last operations were not synced.
+/// Returns the possible contents of a file whose last operations were not synced.
 fn variants(before: &[u8], uncertain: &[Operation]) -> Vec<(Vec<u8>, UnsyncedBytes)> {
     let full = applied(before, uncertain);
     let mut found = vec![
@@ -249,7 +252,7 @@ fn variants(before: &[u8], uncertain: &[Operation]) -> Vec<(Vec<u8>, UnsyncedByt
     found
 }
 
-/// Returns what may be left of bytes written behind `start`.
+/// Adds the possible contents of a file whose bytes from `start` on were appended but not synced.
 fn growths(full: &[u8], start: usize, found: &mut Vec<(Vec<u8>, UnsyncedBytes)>) {
     let sectors = sectors(start, full.len());
     let without = |ranges: &[(usize, usize)]| {
@@ -260,7 +263,8 @@ fn growths(full: &[u8], start: usize, found: &mut Vec<(Vec<u8>, UnsyncedBytes)>)
         bytes
     };
     found.push((without(&[(start, full.len())]), UnsyncedBytes::LengthOnly));
-    // Every place near an edge, and some in between.
+
+    // Cut at every offset near a sector boundary or the end, and at a sample of the others.
     for cut in start + 1..full.len() {
         let to_edge = (cut % SECTOR).min(SECTOR - cut % SECTOR);
         if to_edge == 0 {
@@ -269,6 +273,7 @@ fn growths(full: &[u8], start: usize, found: &mut Vec<(Vec<u8>, UnsyncedBytes)>)
             found.push((full[..cut].to_vec(), UnsyncedBytes::CutWithin));
         }
     }
+
     for written in subsets(sectors.len()) {
         let missing: Vec<_> = (sectors.iter().zip(&written))
             .filter(|(_, there)| !**there)
@@ -280,6 +285,7 @@ fn growths(full: &[u8], start: usize, found: &mut Vec<(Vec<u8>, UnsyncedBytes)>)
         }
         found.push((bytes, UnsyncedBytes::Sectors));
     }
+
     for (from, to) in sectors {
         for middle in (from + 1..to).step_by(97) {
             found.push((without(&[(from, middle)]), UnsyncedBytes::TornSector));
@@ -288,7 +294,7 @@ fn growths(full: &[u8], start: usize, found: &mut Vec<(Vec<u8>, UnsyncedBytes)>)
     }
 }
 
-/// The parts of `start..end` by sector.
+/// Splits `start..end` at sector boundaries.
 fn sectors(start: usize, end: usize) -> Vec<(usize, usize)> {
     let mut found = Vec::new();
     let mut from = start;

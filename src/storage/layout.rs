@@ -23,11 +23,11 @@ pub(super) struct Layout {
     pub(super) lock: PathBuf,
 }
 
-/// The ending of files that were being written: what a crash leaves of them is worthless.
+/// The suffix of files that are still being written. Any that a crash leaves can be deleted.
 pub(super) const TEMPORARY: &str = ".tmp";
 
 impl Layout {
-    /// Below `dir`, which may be reached through links.
+    /// Returns the paths of the ledger in `dir`, after resolving symbolic links in `dir`.
     pub(super) fn new(dir: &Path) -> Self {
         let dir = files::resolve(dir);
         Self {
@@ -56,7 +56,7 @@ impl Layout {
         all_digits.then(|| digits.parse().ok()).flatten()
     }
 
-    /// The first numbers of all segments, ascending. Other files are none of ours.
+    /// Returns each segment's first line number, in ascending order. Files with other names are ignored.
     pub(super) fn segments<S: Storage>(&self, storage: &S) -> io::Result<Vec<u64>> {
         let names = storage.list(&self.ledger)?;
         Ok(names
@@ -65,7 +65,7 @@ impl Layout {
             .collect())
     }
 
-    /// Removes what crashes left half written.
+    /// Removes the temporary files that crashes have left among the segments.
     pub(super) fn remove_temporaries<S: Storage>(&self, storage: &S) -> io::Result<()> {
         for name in storage.list(&self.ledger)? {
             if name.ends_with(TEMPORARY) {
@@ -76,7 +76,7 @@ impl Layout {
     }
 }
 
-/// A path for writing what is to stand at `path` once it is whole.
+/// Returns the temporary path at which a file is written before it is renamed to `path`.
 pub(super) fn temporary(path: &Path) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
     name.push(TEMPORARY);

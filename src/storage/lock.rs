@@ -1,4 +1,4 @@
-//! One writer at a time.
+//! The write lock, which lets only one process at a time write to a ledger.
 
 use std::fs::{File, TryLockError};
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -25,7 +25,7 @@ impl Default for LockTimeout {
     }
 }
 
-/// Others hold the lock for about one sync.
+/// The first delay between attempts to take the lock. It is short, because a writer holds the lock for about one sync.
 const SHORTEST_PAUSE: Duration = Duration::from_micros(200);
 const LONGEST_PAUSE: Duration = Duration::from_millis(5);
 
@@ -37,7 +37,7 @@ pub enum LockError {
         /// Its process id, if it could be read.
         pid: Option<u32>,
     },
-    /// The lock file failed.
+    /// The lock file can't be opened, locked or written.
     Io(io::Error),
 }
 
@@ -46,10 +46,11 @@ pub enum LockError {
 /// It also records whether the last holder finished cleanly. That flag need not survive a power loss: it warns of data
 /// that is only in the page cache, which a power loss clears too.
 pub trait HeldLock: std::fmt::Debug {
-    /// Returns whether the last holder said so before it let go. One that was killed did not.
+    /// Returns whether the last holder called [`leave_in_order`](Self::leave_in_order). If not, it may have been killed
+    /// during a write.
     fn was_left_in_order(&self) -> bool;
 
-    /// Notes that everything is in order, and lets go.
+    /// Records that this holder finished cleanly, and releases the lock.
     fn leave_in_order(self);
 }
 
@@ -64,8 +65,8 @@ pub struct WriterLock {
 }
 
 impl Drop for WriterLock {
-    /// Closing the file is not enough: a process that another thread is just starting holds it, too,
-    /// until it runs its program.
+    /// Unlocks explicitly. Closing the file is not enough, because a child that another thread has just forked shares
+    /// the lock until it calls `exec`.
     fn drop(&mut self) {
         let _ = self.file.unlock();
     }
@@ -77,7 +78,7 @@ impl HeldLock for WriterLock {
     }
 
     fn leave_in_order(self) {
-        // Where it can't be noted, the next writer takes more care than it has to.
+        // If this fails, the next writer merely assumes a crash and makes a needless copy of the segment.
         let _ = self.file.set_len(0);
     }
 }
@@ -95,8 +96,10 @@ impl WriterLock {
             LockTimeout::No => None,
             LockTimeout::For(duration) => Instant::now().checked_add(duration),
         };
+
         let queue = files::open_lock(&queue_path(path), FILE_MODE).map_err(LockError::Io)?;
         let is_first = take(&queue, deadline).map_err(LockError::Io)?;
+
         // Only the process at the front of the queue opens the file to lock it, so that one may safely replace it.
         let mut file = loop {
             let mut file = files::open_lock(path, FILE_MODE).map_err(LockError::Io)?;
@@ -110,6 +113,7 @@ impl WriterLock {
             hard_links::replace_with_copy(&file, path).map_err(LockError::Io)?;
         };
         queue.unlock().map_err(LockError::Io)?;
+
         let was_left_in_order = file.metadata().map_err(LockError::Io)?.len() == 0;
         write_pid(&mut file).map_err(LockError::Io)?;
         Ok(Self {
@@ -119,7 +123,7 @@ impl WriterLock {
     }
 }
 
-/// Tries until the deadline, or once.
+/// Tries to lock `file` until the deadline, or once if there is none. Returns whether it got the lock.
 pub(super) fn take(file: &File, deadline: Option<Instant>) -> io::Result<bool> {
     let mut pause = SHORTEST_PAUSE;
     loop {
@@ -142,7 +146,7 @@ fn queue_path(path: &Path) -> PathBuf {
     name.into()
 }
 
-/// Never empties the file on the way: it would say that everything is in order.
+/// Overwrites the file without emptying it first, because an empty file means that the last holder finished cleanly.
 fn write_pid(file: &mut File) -> io::Result<()> {
     let number = format!("{}\n", std::process::id());
     file.rewind()?;
@@ -150,8 +154,8 @@ fn write_pid(file: &mut File) -> io::Result<()> {
     file.set_len(number.len() as u64)
 }
 
-/// The number is only for the message: it may be missing, half written or, on some systems,
-/// unreadable under the lock.
+/// Reads the lock holder's process id. It is only for error messages, since it may be missing, half written or, on some
+/// systems, unreadable while the file is locked.
 fn holder(file: &mut File) -> Option<u32> {
     let mut text = String::new();
     file.rewind().ok()?;

@@ -2,7 +2,16 @@
 //!
 //! A store appends only complete batches, and only at the head that the caller expects, so a moved head is a conflict
 //! and never a fork. Whatever [`FileStore`] acknowledges is on disk. After a crash it either recovers without loss or
-//! refuses to open.
+//! refuses to open. A store checks the hash chain, and leaves signatures and rules to replay.
+//!
+//! On disk, a ledger is a series of files called *segments*. Only the last, *active* segment grows. When it is full, it
+//! is *sealed*: its hash, the *seal*, is added to `SHA256SUMS`. A crash can leave an incomplete batch at the end, a
+//! *torn tail*, which the next writer moves to a quarantine directory. Any other defect is *damage*, and is refused.
+//!
+//! - [`FileStore`] writes, and holds the write lock while it does.
+//! - [`LedgerReader`] reads and diagnoses a whole ledger without the lock.
+//! - [`LedgerFiles`] finds lines by number, and reads what was appended after a [`Bookmark`].
+//! - An [`Upstream`] keeps the ledger in a database, with the files as a cache.
 
 #![allow(
     clippy::disallowed_methods,
@@ -96,41 +105,42 @@ pub trait EntryStore {
     /// If the bytes can't be read.
     fn reader(&self) -> io::Result<Box<dyn Read + '_>>;
 
-    /// Returns whether an append failed, so that nothing is taken until [`recover`](Self::recover).
+    /// Returns whether an append has failed. If so, all appends are refused until [`recover`](Self::recover) succeeds.
     fn is_poisoned(&self) -> bool {
         false
     }
 
-    /// After a failed append, returns to exactly what was acknowledged.
+    /// After a failed append, rolls the store back to the last acknowledged batch.
     ///
     /// # Errors
-    /// If that can't be made durable; nothing is taken then, and this can be tried again.
+    /// If the rollback can't be made durable. Appends are still refused, and the call can be retried.
     fn recover(&mut self) -> io::Result<()> {
         Ok(())
     }
 
-    /// Lets others append until [`resume`](Self::resume). Nothing where nobody else can.
+    /// Releases the write lock, so that other writers can append until [`resume`](Self::resume). By default this does
+    /// nothing, which suits a store with a single writer.
     fn release(&mut self) {}
 
-    /// Takes the ledger up again after [`release`](Self::release), and returns what others
-    /// appended meanwhile; `None` if nobody did.
+    /// Reacquires the write lock after [`release`](Self::release), and returns what other writers appended meanwhile,
+    /// or `None` if they appended nothing.
     ///
     /// # Errors
-    /// [`OpenError`]; the ledger stays released then.
+    /// [`OpenError`], in which case the store stays released.
     fn resume(&mut self, _wait: LockTimeout) -> Result<Option<AppendedBytes<'_>>, OpenError> {
         Ok(None)
     }
 
-    /// Returns whether others may have appended since [`release`](Self::release). Cheap: it is asked before every
-    /// answer.
+    /// Returns whether other writers may have appended since [`release`](Self::release). This is polled often, so it
+    /// must be cheap.
     fn may_have_grown(&self) -> bool {
         false
     }
 }
 
-/// Raw bytes that others appended.
+/// Raw bytes that other writers appended.
 pub struct AppendedBytes<'a> {
-    /// Their start, from the ledger's first byte.
+    /// The offset at which they start, counted from the ledger's first byte.
     pub offset: u64,
     /// The last line before them.
     pub tip: DatedHead,
@@ -149,7 +159,7 @@ impl std::fmt::Debug for AppendedBytes<'_> {
 /// Why a batch was not acknowledged.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
-    /// Somebody else appended first. Nothing was written.
+    /// Another writer appended first. Nothing was written.
     #[error("the head moved: expected {expected}, found {found}")]
     HeadMoved {
         /// The head that the batch continues.
@@ -157,7 +167,7 @@ pub enum AppendError {
         /// The head of the ledger.
         found: Head,
     },
-    /// The batch is earlier than the head. Nothing was written.
+    /// The batch is dated before the head. Nothing was written.
     #[error("the batch starts at {found}, before the time {head} of the head")]
     Time {
         /// The time of the head.
@@ -168,7 +178,7 @@ pub enum AppendError {
     /// A process without the lock wrote to the file. Nothing was written.
     #[error("another program changed the file: expected {expected} bytes, found {found}")]
     ForeignWriter {
-        /// The length that the writer knows.
+        /// The length that the writer expected.
         expected: u64,
         /// The length of the file.
         found: u64,
@@ -207,7 +217,7 @@ impl AppendError {
     }
 }
 
-/// A stable identifier of why the disk does not do what it is asked to (WRITE-2).
+/// Returns the stable error code for an I/O error (WRITE-2).
 pub(crate) fn io_code(error: &io::Error) -> &'static str {
     match error.kind() {
         _ if is_full(error) => "ledger.full",
@@ -222,7 +232,7 @@ fn is_full(error: &io::Error) -> bool {
     matches!(error.kind(), StorageFull | QuotaExceeded | FileTooLarge)
 }
 
-/// [`AppendError::Full`] if there is no room, `or` otherwise.
+/// Returns [`AppendError::Full`] if `error` means that space ran out, and otherwise wraps it with `or`.
 fn full_or(error: io::Error, or: impl FnOnce(io::Error) -> AppendError) -> AppendError {
     if is_full(&error) {
         return AppendError::Full(error);
@@ -244,6 +254,7 @@ fn check_continues(
             });
         }
     }
+
     match tip.timestamp {
         Some(head) if batch.first_timestamp() < head => Err(AppendError::Time {
             head,

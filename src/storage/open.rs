@@ -1,4 +1,5 @@
-//! Examines a ledger when it is opened: its segments, and the state of the last one.
+//! Examines a ledger when it is opened: walks its segments in order, verifies the chain and the seals, and finds the
+//! end of the last complete batch. Nothing here writes, so readers and writers share it.
 
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::path::{Path, PathBuf};
@@ -94,7 +95,7 @@ impl OpenError {
         }
     }
 
-    /// Makes an I/O error of the ledger at `path` into one that says so.
+    /// Returns a function that wraps an I/O error with the ledger's path.
     pub(super) fn io(path: &Path) -> impl Fn(io::Error) -> Self + '_ {
         |source| Self::Io {
             path: path.to_owned(),
@@ -111,7 +112,7 @@ impl OpenError {
     }
 }
 
-/// A segment and how much of it counts.
+/// A segment's file. `bytes` is the length that may be read, which excludes a torn tail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct SegmentFile {
     pub(super) first_seq: u64,
@@ -119,19 +120,19 @@ pub(super) struct SegmentFile {
     pub(super) bytes: u64,
 }
 
-/// Distance that a ledger has been read: up to the end of a batch.
+/// How far a ledger has been read. It is always the end of a batch.
 #[derive(Debug, Clone)]
 pub(super) struct ScanPosition {
-    /// The segment in which reading goes on, by its first line.
+    /// The first line number of the segment in which reading continues.
     pub(super) first_seq: u64,
     /// The known part of that segment.
     pub(super) known: KnownBytes,
-    /// The last line read, and the length of all segments before that one.
+    /// The last line read, and the total length of the earlier segments.
     pub(super) start: SegmentStart,
 }
 
 impl ScanPosition {
-    /// Nothing is read yet.
+    /// The start of the ledger.
     pub(super) fn beginning() -> Self {
         Self {
             first_seq: 1,
@@ -156,18 +157,18 @@ impl ScanPosition {
     }
 }
 
-/// The last lines of which somebody knows that they were acknowledged.
+/// The last lines that are known, from outside the ledger, to have been acknowledged.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct AcknowledgedLines {
-    /// By a checkpoint: a ledger that ends before it was cut.
+    /// The last line that a checkpoint covers. A ledger that ends before it was truncated.
     pub(super) checkpoint: Option<u64>,
-    /// By this user's pinned head. Here it only distinguishes corruption from a torn write; a ledger that was truncated
-    /// or replaced is reported by the rollback check.
+    /// The line of this user's pinned head. Here it only distinguishes corruption from a torn write; a ledger that was
+    /// truncated or replaced is reported by the rollback check.
     pub(super) seen: Option<u64>,
 }
 
 impl AcknowledgedLines {
-    /// The last line that no torn tail can hold.
+    /// The last line that is known to be acknowledged. A torn tail must start after it.
     fn acknowledged(self) -> Option<u64> {
         self.checkpoint.max(self.seen)
     }
@@ -176,14 +177,14 @@ impl AcknowledgedLines {
 /// Segments and the state of the last one, or of the first one that is damaged.
 #[derive(Debug)]
 pub(super) struct ExaminedSegments {
-    /// With the lengths of their complete batches.
+    /// The segments, each with the length of its complete batches, or its full length if it is damaged.
     pub(super) segments: Vec<SegmentFile>,
     pub(super) diagnosis: SegmentDiagnosis,
-    /// The end of the last complete batch; worth nothing if the diagnosis is a refusal.
+    /// The end of the last complete batch. It is meaningless if the diagnosis is a refusal.
     pub(super) end: ScanPosition,
-    /// The seals as they stand in their file.
+    /// The seals that `SHA256SUMS` lists.
     pub(super) seals: SegmentHashes,
-    /// The hashes of the segments that others follow, as far as they were read from their beginning.
+    /// The hashes of the segments that were read from their start, except the last segment.
     pub(super) hashes: Vec<(u64, Digest)>,
     /// The prefix that was trusted without being read.
     pub(super) prefix: Option<CheckedPrefix>,
@@ -192,7 +193,7 @@ pub(super) struct ExaminedSegments {
 /// Refuses a directory that holds no ledger.
 ///
 /// # Errors
-/// [`OpenError::NotFound`], and where the directory can't be examined.
+/// [`OpenError::NotFound`], or [`OpenError::Io`] if the directory can't be examined.
 pub fn check_exists(dir: &Path) -> Result<(), OpenError> {
     check_found(&super::backend::Disk, &Layout::new(dir))
 }
@@ -207,8 +208,8 @@ pub(super) fn check_found<S: Storage>(storage: &S, layout: &Layout) -> Result<()
     }
 }
 
-/// Reads the segments in order without writing anything, but for what is known. Damage there is for a verification to
-/// find.
+/// Examines the segments, skipping the part that is `known`. Damage in that part goes unnoticed until a full
+/// verification. A known prefix that the ledger does not contain is ignored, and everything is read.
 pub(super) fn examine_behind<S: Storage>(
     storage: &S,
     layout: &Layout,
@@ -259,6 +260,7 @@ fn examine_from<S: Storage>(
 ) -> io::Result<ExaminedSegments> {
     let first_examined = from.first_seq;
     let mut examined = examine(storage, layout, covered, from)?;
+
     let mut segments = Vec::new();
     for first_seq in layout.segments(storage)? {
         if first_seq >= first_examined {
@@ -272,12 +274,13 @@ fn examine_from<S: Storage>(
             bytes,
         });
     }
+
     segments.append(&mut examined.segments);
     examined.segments = segments;
     Ok(examined)
 }
 
-/// The start of the last file that has a line, which says what it follows.
+/// Returns the start of the last segment that has a valid first line, or else the start of the ledger.
 fn last_file<S: Storage>(storage: &S, layout: &Layout) -> io::Result<ScanPosition> {
     for first_seq in layout.segments(storage)?.into_iter().rev() {
         if let Some(start) = start_of(storage, layout, first_seq)? {
@@ -287,7 +290,8 @@ fn last_file<S: Storage>(storage: &S, layout: &Layout) -> io::Result<ScanPositio
     Ok(ScanPosition::beginning())
 }
 
-/// The start of a segment; `None` if it has no first line to say what it follows.
+/// Returns the position at the start of a segment, trusting its first line for the hash of the line before. Returns
+/// `None` if the first line is missing or invalid.
 fn start_of<S: Storage>(
     storage: &S,
     layout: &Layout,
@@ -299,6 +303,7 @@ fn start_of<S: Storage>(
     let Some(Ok(line)) = line.strip_suffix(b"\n").map(Line::decode) else {
         return Ok(None);
     };
+
     let mut earlier = layout.segments(storage)?;
     earlier.retain(|other| *other < first_seq);
     let lengths = earlier.iter().map(|it| storage.len(&layout.segment(*it)));
@@ -326,7 +331,7 @@ pub(super) fn examine<S: Storage>(
     covered: AcknowledgedLines,
     from: ScanPosition,
 ) -> io::Result<ExaminedSegments> {
-    // The seals come first: a writer may be sealing, and never takes back a seal.
+    // The seals are read first. A writer may be sealing meanwhile, but a segment that has a seal never changes again.
     let seals = SegmentHashes::read(storage, layout)?;
     let none = SegmentHashes::EMPTY;
     let mut numbers = layout.segments(storage)?;
@@ -340,6 +345,7 @@ pub(super) fn examine<S: Storage>(
         position: from,
         hashes: Vec::new(),
     };
+
     let mut segments = Vec::with_capacity(numbers.len());
     let mut diagnosis = walk.nothing_yet();
     for (index, first_seq) in numbers.iter().copied().enumerate() {
@@ -355,11 +361,12 @@ pub(super) fn examine<S: Storage>(
             path,
             bytes,
         });
-        // What comes behind damage is kept for those who look, but nothing hides the damage.
+        // Segments after a damaged one are still listed, for repair, but the first damage remains the diagnosis.
         if !matches!(diagnosis, SegmentDiagnosis::Refused(_)) {
             diagnosis = found;
         }
     }
+
     let diagnosis = walk.as_a_whole(diagnosis, &numbers, seals.as_ref().err());
     Ok(ExaminedSegments {
         segments,
@@ -371,13 +378,13 @@ pub(super) fn examine<S: Storage>(
     })
 }
 
-/// The way from segment to segment.
+/// The state of [`examine`] as it moves from one segment to the next.
 struct Walk<'a, S> {
     storage: &'a S,
     layout: &'a Layout,
     covered: AcknowledgedLines,
     seals: &'a SegmentHashes,
-    /// The first segment that is read.
+    /// The first line number of the first segment that is read.
     from: u64,
     position: ScanPosition,
     hashes: Vec<(u64, Digest)>,
@@ -391,6 +398,7 @@ impl<S: Storage> Walk<'_, S> {
         }
     }
 
+    /// Diagnoses the next segment, checks its seal, and advances the position.
     fn segment(
         &mut self,
         first_seq: u64,
@@ -412,6 +420,7 @@ impl<S: Storage> Walk<'_, S> {
             self.position.known = KnownBytes::nothing();
             self.position.first_seq = first_seq;
         }
+
         let path = self.layout.segment(first_seq);
         let mut file = self.storage.open(&path)?;
         let ScanPosition { known, start, .. } = &mut self.position;
@@ -420,6 +429,7 @@ impl<S: Storage> Walk<'_, S> {
         if seal.is_some() || !is_last {
             diagnosis = sealed(diagnosis);
         }
+
         let SegmentDiagnosis::Clean { tip, .. } = &diagnosis else {
             if let SegmentDiagnosis::Torn { tip, .. } = &diagnosis {
                 self.position.start.tip = *tip;
@@ -427,6 +437,7 @@ impl<S: Storage> Walk<'_, S> {
             return Ok(diagnosis);
         };
         self.position.start.tip = *tip;
+
         if is_last && seal.is_none() {
             return Ok(diagnosis);
         }
@@ -440,6 +451,7 @@ impl<S: Storage> Walk<'_, S> {
         if !is_last {
             self.hashes.push((first_seq, hash));
         }
+
         if seal.is_some_and(|seal| *seal != hash || self.position.known.bytes == 0) {
             let message = format!(
                 "the segment hashes to {hash}, {} states {}",
@@ -455,8 +467,8 @@ impl<S: Storage> Walk<'_, S> {
         Ok(diagnosis)
     }
 
-    /// Returns what only the whole shows: seals that can't be read or that have no segment, lines that are
-    /// not there.
+    /// Adds the checks that need the whole ledger: an unreadable file of seals, a missing segment, and an end before
+    /// the checkpoint.
     fn as_a_whole(
         &self,
         diagnosis: SegmentDiagnosis,
@@ -466,6 +478,7 @@ impl<S: Storage> Walk<'_, S> {
         if matches!(diagnosis, SegmentDiagnosis::Refused(_)) {
             return diagnosis;
         }
+
         let end = self.position.start.offset + self.position.known.bytes;
         if let Some(error) = unreadable {
             return SegmentDiagnosis::Refused(seal_refusal(1, 0, error.to_string()));
@@ -473,6 +486,7 @@ impl<S: Storage> Walk<'_, S> {
         if numbers.is_empty() && self.position.start.tip.head.seq > 0 {
             return SegmentDiagnosis::Refused(self.gap(None, self.from));
         }
+
         let missing = (self.seals.first_seqs())
             .find(|first_seq| *first_seq >= self.from && numbers.binary_search(first_seq).is_err());
         if let Some(missing) = missing {
@@ -482,6 +496,7 @@ impl<S: Storage> Walk<'_, S> {
             );
             return SegmentDiagnosis::Refused(seal_refusal(missing, end, message));
         }
+
         match &diagnosis {
             SegmentDiagnosis::Clean { tip, .. }
                 if (self.covered.checkpoint)
@@ -508,7 +523,7 @@ impl<S: Storage> Walk<'_, S> {
     }
 }
 
-/// Only the last segment is ever written to, so no crash explains a torn end in another one (TAIL-2).
+/// Turns a torn tail into damage. Only the active segment is written to, so a crash can't tear any other (TAIL-2).
 fn sealed(diagnosis: SegmentDiagnosis) -> SegmentDiagnosis {
     match diagnosis {
         SegmentDiagnosis::Torn { tip, tail, .. } => SegmentDiagnosis::Refused(LedgerDamage {

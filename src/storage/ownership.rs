@@ -1,7 +1,7 @@
 //! Who may change a ledger directory.
 //!
-//! A private file of another user would lock the service out. Root hands what it creates to the directory's owner.
-//! Nobody else can, and is refused.
+//! If another user created a private file there, the service that owns the ledger could not read it. So root gives the
+//! files that it creates to the directory's owner. Other users can't do that, and are refused.
 //!
 //! Users are compared by the owner that their files get. That is not always their own id: an NFS export that squashes
 //! users, an EFS access point or an SMB mount gives every file one fixed owner.
@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use super::layout::{LOCK, SEGMENTS, TEMPORARY};
 
-/// How far below its ledger directory a file can be.
+/// How many ancestors of a file are searched for its ledger directory.
 const DEPTH: usize = 4;
 
 static PROTECTED: OnceLock<PathBuf> = OnceLock::new();
@@ -43,7 +43,7 @@ pub(super) fn check_not_protected(path: &Path) -> io::Result<()> {
     }
 }
 
-/// Returns whether the files of `owner` in `dir` are this process's own.
+/// Returns whether `owner` is this process's user, or the user to which the volume of `dir` maps it.
 pub(crate) fn is_own(owner: u32, dir: &Path) -> bool {
     owner == geteuid().as_raw() || owner_of_new_files(dir).is_ok_and(|mapped| mapped == owner)
 }
@@ -68,7 +68,7 @@ pub(crate) fn is_root() -> bool {
     geteuid().is_root()
 }
 
-/// The user who writes the ledger in whose directory `path` lies.
+/// Returns the owner of the ledger that contains `path`, which is the owner of its lock file.
 pub(super) fn of_ledger_around(path: &Path) -> Option<u32> {
     let mut dirs = path.ancestors().skip(1).take(DEPTH);
     dirs.find_map(|dir| Some(fs::symlink_metadata(dir.join(LOCK)).ok()?.uid()))
@@ -83,7 +83,7 @@ pub(super) fn belongs_to_a_service(path: &Path) -> bool {
         || parent.is_ok_and(|parent| parent.mode() & 0o077 == 0)
 }
 
-/// Refuses to create what the user of the surrounding ledger could not read.
+/// Refuses to create a private file that the owner of the surrounding ledger could not read.
 pub(super) fn check_readable_by_owner(path: &Path, mode: u32) -> io::Result<()> {
     check_not_protected(path)?;
     let is_private = mode & 0o004 == 0;

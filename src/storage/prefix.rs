@@ -30,8 +30,8 @@ impl fmt::Display for PrefixMismatch {
     }
 }
 
-/// Returns whether a ledger holds `prefix`: its last line stands where it should, and its hash, which stands for all lines
-/// before it, is the one that is known. None of those is read.
+/// Returns how the ledger differs from `prefix`, or `None` if it contains it. Only the prefix's last line is read,
+/// because that line's hash covers all earlier ones.
 pub(super) fn compare<S: Storage>(
     storage: &S,
     layout: &Layout,
@@ -43,10 +43,12 @@ pub(super) fn compare<S: Storage>(
         end,
         line,
     } = prefix.place;
+
     let numbers = layout.segments(storage)?;
     if !numbers.contains(&segment) {
         return Ok(Some(PrefixMismatch::Shorter));
     }
+
     let mut found_before: u64 = 0;
     for number in numbers.into_iter().filter(|number| *number < segment) {
         found_before = found_before.saturating_add(storage.len(&layout.segment(number))?);
@@ -55,11 +57,13 @@ pub(super) fn compare<S: Storage>(
     if storage.len(&path)? < end {
         return Ok(Some(PrefixMismatch::Shorter));
     }
+
     let longest = MAX_LINE_BYTES as u64 + 1;
     let start = end.checked_sub(line).filter(|_| line <= longest);
     let Some(start) = start.filter(|_| found_before == before) else {
         return Ok(Some(PrefixMismatch::Other));
     };
+
     let mut file = storage.open(&path)?;
     file.seek(SeekFrom::Start(start))?;
     let mut bytes = Vec::new();
@@ -80,8 +84,8 @@ fn is_last_line(bytes: &[u8], prefix: &CheckedPrefix) -> bool {
         && line.batch.is_last()
 }
 
-/// Returns whether a segment of at least `bytes` states another hash there than that of `head`, which was its last line.
-/// A segment that is missing or shorter is for others to find.
+/// Returns whether the line that ends at offset `bytes` of a segment has a hash other than that of `head`. A missing or
+/// shorter segment gives `false`, and is left to other checks.
 pub(super) fn is_another<S: Storage>(
     storage: &S,
     path: &Path,
@@ -101,7 +105,7 @@ pub(super) fn is_another<S: Storage>(
     Ok(found != expected.as_bytes())
 }
 
-/// Returns where the last line of these segments stands; `None` if there is no line.
+/// Returns the position of the last line in these segments; `None` if they are all empty.
 pub(super) fn place_of_last_line<'a, S: Storage>(
     storage: &S,
     segments: impl IntoIterator<Item = &'a SegmentFile>,
@@ -117,11 +121,13 @@ pub(super) fn place_of_last_line<'a, S: Storage>(
     let Some(last) = found else {
         return Ok(None);
     };
+
     let read = last.bytes.min(MAX_LINE_BYTES as u64 + 2);
     let mut file = storage.open(&last.path)?;
     file.seek(SeekFrom::Start(last.bytes - read))?;
     let mut bytes = Vec::new();
     file.take(read).read_to_end(&mut bytes)?;
+
     let line = bytes
         .strip_suffix(b"\n")
         .ok_or(io::ErrorKind::InvalidData)?;

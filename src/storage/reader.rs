@@ -65,7 +65,7 @@ impl LedgerReader {
 }
 
 impl<S: Storage> LedgerReader<S> {
-    /// Opens the ledger in `dir` of a given storage.
+    /// Opens the ledger in `dir` on the given storage.
     ///
     /// # Errors
     /// As [`open`](LedgerReader::open).
@@ -148,8 +148,8 @@ impl<S: Storage> LedgerReader<S> {
         Ok(Bookmark::new(tip, last.clone(), before))
     }
 
-    /// The raw bytes from the first line: complete batches only, but all bytes of a damaged
-    /// ledger, so that a verifier meets the damage itself.
+    /// Reads the raw bytes from the first line. It yields only complete batches, unless the ledger is damaged. Then it
+    /// yields every byte, so that a verifier runs into the damage itself.
     #[must_use]
     pub fn reader(&self) -> SegmentReader<'_, S> {
         self.reader_behind(0)
@@ -174,7 +174,7 @@ impl<S: Storage> LedgerReader<S> {
         Some((&segment.path, segment.first_seq))
     }
 
-    /// Returns where the segments start in what [`reader`](Self::reader) yields.
+    /// Returns the offset of each segment in the bytes that [`reader`](Self::reader) yields.
     #[must_use]
     pub fn segment_starts(&self) -> Vec<u64> {
         let starts = self.segments.iter().scan(0, |start, segment| {
@@ -207,13 +207,15 @@ impl UnreadLedger {
 }
 
 impl<S: Storage> UnreadLedger<S> {
-    /// As [`list`](UnreadLedger::list), of a given storage.
+    /// As [`list`](UnreadLedger::list), on the given storage.
     pub(crate) fn list_on(storage: S, dir: &Path) -> io::Result<Option<Self>> {
         let layout = Layout::new(dir);
-        // The seals come first: a writer may be sealing, and never takes back a seal.
+        // The seals are read first. A writer may be sealing meanwhile, but a segment that has a seal never changes
+        // again.
         let Ok(seals) = SegmentHashes::read(&storage, &layout)? else {
             return Ok(None);
         };
+
         let segment = |first_seq| {
             let path = layout.segment(first_seq);
             let bytes = storage.len(&path)?;
@@ -225,6 +227,7 @@ impl<S: Storage> UnreadLedger<S> {
         };
         let numbers = layout.segments(&storage)?.into_iter();
         let segments = numbers.map(segment).collect::<io::Result<_>>()?;
+
         Ok(Some(Self {
             seals,
             segments,
@@ -257,6 +260,7 @@ impl<S: Storage> UnreadLedger<S> {
                 self.starts_batch(segment).unwrap_or(false)
             }
         });
+
         let is_there = |first_seq| {
             let at = (self.segments).binary_search_by_key(&first_seq, |segment| segment.first_seq);
             at.is_ok_and(|at| self.segments.get(at).is_some_and(|it| it.bytes > 0))
@@ -279,8 +283,8 @@ impl<S: Storage> UnreadLedger<S> {
         })
     }
 
-    /// Returns whether a segment starts with the first line of a batch, and that with the segment's number.
-    /// The line before it then ends a batch.
+    /// Returns whether a segment's first line starts a batch and has the number in the segment's name. If so, no batch
+    /// spans two segments there.
     fn starts_batch(&self, segment: &SegmentFile) -> io::Result<bool> {
         let mut head = Vec::new();
         let file = self.storage.open(&segment.path)?;
@@ -291,8 +295,7 @@ impl<S: Storage> UnreadLedger<S> {
 }
 
 impl UnreadLedger {
-    /// Returns whether every seal is the hash of its segment. The sealed segments are read for this, on as many
-    /// threads as the machine runs at once.
+    /// Returns whether every seal is the hash of its segment. This reads all sealed segments, on all cores.
     #[must_use]
     pub fn seals_hold(&self) -> bool {
         let threads = thread::available_parallelism().map_or(1, NonZeroUsize::get);
@@ -302,6 +305,7 @@ impl UnreadLedger {
                 iter::from_fn(|| self.segments.get(next.fetch_add(1, Ordering::Relaxed)));
             left.all(|segment| self.seal_holds(segment))
         };
+
         thread::scope(|scope| {
             let helpers: Vec<_> = (1..threads.min(self.segments.len()))
                 .map(|_| scope.spawn(hold_from_next))
@@ -321,14 +325,14 @@ pub struct SegmentReader<'a, S: Storage> {
     storage: &'a S,
     segments: vec::IntoIter<&'a SegmentFile>,
     current: Option<S::File>,
-    /// Amount of the current segment that is still to come.
+    /// How many bytes of the current segment are still to be read.
     left: u64,
-    /// Amount that is to be left out before anything is read.
+    /// How many bytes are still to be skipped before the first one is read.
     skip: u64,
 }
 
 impl<'a, S: Storage> SegmentReader<'a, S> {
-    /// Leaves the first `bytes` bytes out.
+    /// Creates a reader that skips the first `bytes` bytes.
     pub(super) fn behind(storage: &'a S, segments: Vec<&'a SegmentFile>, bytes: u64) -> Self {
         Self {
             storage,
@@ -339,7 +343,7 @@ impl<'a, S: Storage> SegmentReader<'a, S> {
         }
     }
 
-    /// Opens segments until one has bytes to give; false at the end of the last.
+    /// Moves to the next segment that has bytes to read, if the current one has none. Returns `false` after the last.
     fn advance(&mut self) -> io::Result<bool> {
         while self.left == 0 {
             let Some(segment) = self.segments.next() else {
@@ -359,7 +363,7 @@ impl<'a, S: Storage> SegmentReader<'a, S> {
 }
 
 impl<S: Storage> Read for SegmentReader<'_, S> {
-    /// A segment that became shorter than it was is an error, never a quiet end.
+    /// Fails if a segment has shrunk, so that truncation never looks like the end of the ledger.
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         if buffer.is_empty() || !self.advance()? {
             return Ok(0);

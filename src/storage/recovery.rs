@@ -12,9 +12,9 @@ use super::diagnosis::TornTail;
 use super::layout::{Layout, TEMPORARY};
 use crate::values::digest::Digest;
 
-/// Moves the bytes behind `keep_bytes` of a segment to the quarantine (TAIL-1).
+/// Moves a segment's bytes after `keep_bytes` to the quarantine directory (TAIL-1).
 ///
-/// In this order, so that a crash at any point leaves the tail in at least one of the two places.
+/// The copy is durable before the segment is truncated, so a crash at any point leaves the tail in at least one place.
 pub(super) fn set_aside<S: Storage>(
     storage: &S,
     layout: &Layout,

@@ -1,4 +1,4 @@
-//! The hashes of the segments that are never written to again.
+//! Seals: the hashes of the segments that are never written to again.
 //!
 //! They are stored in `SHA256SUMS`, in the format that `sha256sum -c` checks. The file is always replaced atomically.
 
@@ -12,8 +12,8 @@ use super::layout::{Layout, temporary};
 use crate::storage::files;
 use crate::values::digest::Digest;
 
-/// One byte more than the seals of as many segments as a directory may hold: a line has 64 digits, two spaces, a
-/// name of 26 bytes and a line feed.
+/// The read limit for `SHA256SUMS`: one byte more than a line for every file that a directory may hold. A line has 64
+/// digits, two spaces, a name of 26 bytes and a line feed.
 const MAX_BYTES: u64 = 93 * files::MAX_NAMES as u64 + 1;
 
 /// The seals of a ledger, in the order of its segments (FILE-2).
@@ -36,7 +36,7 @@ impl SegmentHashes {
 
     pub(super) const EMPTY: Self = Self(Vec::new());
 
-    /// Reads the file; none is the same as an empty one.
+    /// Reads `SHA256SUMS`. A missing file counts as an empty one.
     pub(super) fn read<S: Storage>(
         storage: &S,
         layout: &Layout,
@@ -44,7 +44,7 @@ impl SegmentHashes {
         if !storage.exists(&layout.seals)? {
             return Ok(Ok(Self::EMPTY));
         }
-        // What is cut short does not end with a whole line.
+        // An oversized file is cut off inside a line, so it fails to parse.
         let mut file = storage.open(&layout.seals)?.take(MAX_BYTES);
         let mut bytes = Vec::new();
         file.read_to_end(&mut bytes)?;
@@ -78,7 +78,7 @@ impl SegmentHashes {
         self.0.iter().map(|(first_seq, _)| *first_seq)
     }
 
-    /// Adds a seal unless there is one; answers whether there was none.
+    /// Adds a seal unless the segment has one. Returns whether it was added.
     pub(super) fn add(&mut self, first_seq: u64, digest: Digest) -> bool {
         match self.0.binary_search_by_key(&first_seq, |seal| seal.0) {
             Ok(_) => false,
@@ -89,7 +89,7 @@ impl SegmentHashes {
         }
     }
 
-    /// Puts the seals in their file's place. The directory is the caller's to sync.
+    /// Atomically replaces `SHA256SUMS`. The caller must sync the directory.
     pub(super) fn write<S: Storage>(&self, storage: &S, layout: &Layout) -> io::Result<()> {
         let temporary = temporary(&layout.seals);
         if storage.exists(&temporary)? {
@@ -131,14 +131,14 @@ pub(super) fn hash_of<S: Storage>(storage: &S, path: &Path, bytes: u64) -> io::R
     }
 }
 
-/// Returns what a hash comes to so far.
+/// Returns the digest of the bytes hashed so far.
 pub(super) fn digest(hash: &RunningHash) -> Digest {
     let hash = hash.0.clone().finish();
     Digest::from_bytes(hash.as_ref().first_chunk().copied().unwrap_or_default())
 }
 
-/// The hash of a segment that may still grow. Every write waits for it, and AWS-LC is also fast on processors without
-/// SHA instructions.
+/// The SHA-256 of a segment that may still grow. It uses AWS-LC because every write waits for the hash, and AWS-LC is
+/// fast even on processors without SHA instructions.
 #[derive(Clone)]
 pub(super) struct RunningHash(Context);
 

@@ -10,8 +10,8 @@ use super::layout::{Layout, temporary};
 use super::lock::HeldLock as _;
 use super::open::{AcknowledgedLines, ExaminedSegments, examine_behind};
 
-/// Examines a ledger for its writer, who must not rely on what only the page cache holds: the
-/// last writer may have ended before its last sync.
+/// Makes a ledger durable and examines it, for a new writer. The previous writer may have died before its last sync,
+/// and nothing may be built on bytes that are only in the page cache.
 pub(super) fn settle_and_examine<S: Storage>(
     storage: &S,
     layout: &Layout,
@@ -27,8 +27,8 @@ pub(super) fn settle_and_examine<S: Storage>(
     })
 }
 
-/// Examines, makes durable, and examines what then stands there. What no crash leaves behind is not touched, and
-/// not copied either, however long it is.
+/// Makes the ledger durable, and then calls `examine`. If that involves copying the last segment, the ledger is
+/// examined beforehand too, so that a damaged one is refused without being changed or copied.
 pub(super) fn settle_between<S: Storage>(
     storage: &S,
     layout: &Layout,
@@ -53,15 +53,15 @@ fn ends_in_hard_link<S: Storage>(storage: &S, layout: &Layout) -> io::Result<boo
     }
 }
 
-/// Makes durable what only the page cache may hold (WRITE-2).
+/// Flushes the last segment and the directories to disk (WRITE-2).
 ///
-/// If the last writer did not leave in order, its last sync may have failed. Then another sync of
-/// the same file can succeed without anything reaching the disk, so the file is replaced by a copy.
+/// If the last writer did not finish cleanly, its last sync may have failed. Another sync of the same file could then
+/// succeed without anything reaching the disk, so the file is replaced with a copy.
 fn settle<S: Storage>(storage: &S, layout: &Layout, lock: &S::Lock) -> io::Result<()> {
     layout.remove_temporaries(storage)?;
     if let Some(last) = layout.segments(storage)?.last() {
         let path = layout.segment(*last);
-        // What can't be written to is not replaced either.
+        // Opening it for writing first ensures that a read-only segment is not replaced.
         let mut file = storage.open_append(&path)?;
         if lock.was_left_in_order() {
             file.sync()?;
@@ -74,8 +74,7 @@ fn settle<S: Storage>(storage: &S, layout: &Layout, lock: &S::Lock) -> io::Resul
     storage.sync_dir(&layout.dir)
 }
 
-/// Puts a new, synced file with the first `bytes` bytes of the segment at `path` in its place. The
-/// directory is the caller's to sync.
+/// Replaces the segment at `path` with a synced copy of its first `bytes` bytes. The caller must sync the directory.
 pub(super) fn replace_by_copy<S: Storage>(
     storage: &S,
     path: &Path,
@@ -84,7 +83,7 @@ pub(super) fn replace_by_copy<S: Storage>(
     let temporary = temporary(path);
     let copied = copy_prefix(storage, path, bytes, &temporary);
     if copied.is_err() && storage.exists(&temporary)? {
-        // Half a copy only takes up room that may be what is missing.
+        // A partial copy would keep a full disk full.
         storage.remove(&temporary)?;
     }
     let file = copied?;

@@ -1,10 +1,9 @@
-//! A disk in memory that remembers every operation, so that every state in which a loss of power
-//! can leave it can be made.
+//! An in-memory disk that logs every operation, so that tests can construct every state in which a power loss could
+//! leave it.
 //!
-//! The model is meaner than real file systems: a new or renamed entry survives only if its
-//! directory was synced, even where the file itself was; unsynced operations on entries survive in
-//! any combination; of unsynced bytes any sectors may be missing; and after a failed sync a later
-//! one succeeds without anything having reached the disk.
+//! The model is harsher than real file systems. A new or renamed entry is sure to survive only if its directory was
+//! synced, even if the file itself was. Unsynced directory operations survive in any combination, and any sector of
+//! unsynced bytes may be missing. After a failed sync, a later one succeeds without anything reaching the disk.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -27,13 +26,13 @@ pub(super) enum Operation {
     Append(Inode, Arc<Vec<u8>>),
     Truncate(Inode, usize),
     Sync(Inode),
-    /// A sync that said it failed: what was unsynced stays so for ever.
+    /// A failed sync. The bytes that were unsynced never become durable.
     FailedSync(Inode),
     Rename(PathBuf, PathBuf, Inode),
     RenameDir(PathBuf, PathBuf),
     Remove(PathBuf),
     SyncDir(PathBuf),
-    /// The writer was told that everything it holds now is durable.
+    /// A marker that the test adds whenever it changes what it expects to be durable.
     Told,
 }
 
@@ -42,7 +41,7 @@ pub(super) enum Operation {
 pub(super) struct SimulatedFailure {
     pub(super) at: usize,
     pub(super) kind: io::ErrorKind,
-    /// Both halves.
+    /// How many halves of the operation take effect: 0, 1 or 2.
     pub(super) halves: usize,
 }
 
@@ -53,14 +52,14 @@ struct State {
     log: Vec<Operation>,
     failure: Option<SimulatedFailure>,
     done: usize,
-    /// True if the last writer did not say that it left everything in order.
+    /// True if the last lock holder did not finish cleanly.
     is_in_disorder: bool,
 }
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Simulated(Arc<Mutex<State>>);
 
-/// Held by nobody in particular: tests have one writer at a time.
+/// A lock that excludes nothing, because these tests have only one writer at a time.
 #[derive(Debug)]
 pub(super) struct SimulatedLock {
     disk: Simulated,
@@ -112,7 +111,7 @@ impl Simulated {
         (state.failure).is_some_and(|failure| state.done > failure.at)
     }
 
-    /// Returns what it holds now, as if all of it were synced.
+    /// Returns the current content, as if all of it were synced.
     pub(super) fn image(&self) -> Image {
         let state = self.0.lock().unwrap();
         let content = |inode: Inode| Arc::new(state.files[inode].clone());
@@ -129,7 +128,7 @@ impl Simulated {
         self.0.lock().unwrap().log.push(Operation::Told);
     }
 
-    /// Counts an operation that may fail; the error comes with how many halves of it take place.
+    /// Counts an operation, and fails if it is the chosen one. The error includes how many halves take effect.
     fn operation(&self) -> Result<(), (io::Error, usize)> {
         let mut state = self.0.lock().unwrap();
         let now = state.done;
@@ -140,7 +139,7 @@ impl Simulated {
         }
     }
 
-    /// All of an operation on entries, or nothing.
+    /// Runs a directory operation. One that fails takes effect completely or not at all.
     fn entry<T>(&self, all: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
         match self.operation() {
             Ok(()) => all(&mut self.0.lock().unwrap()),

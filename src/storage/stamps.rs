@@ -25,7 +25,7 @@ type FileTime = (i64, i64);
 struct FileStamp {
     inode: u64,
     size: u64,
-    /// Unlike the time of modification, no program can set this.
+    /// The inode's change time. Unlike the modification time, no program can set it.
     changed: FileTime,
     modified: FileTime,
 }
@@ -41,7 +41,7 @@ impl FileStamp {
     }
 }
 
-/// From `first` to `last`, nothing has happened to a file but this process's appends.
+/// A run of changes to a file, from stamp `first` to stamp `last`, that were all this process's own appends.
 #[derive(Debug, Clone, Copy)]
 struct OwnAppends {
     first: FileStamp,
@@ -61,14 +61,14 @@ impl OwnAppends {
     }
 }
 
-/// The segments that were the last of their ledger when they were stamped, by device and inode.
+/// The current run of each segment that was its ledger's last when it was stamped, by device and inode.
 static OWN_APPENDS: Mutex<BTreeMap<(u64, u64), OwnAppends>> = Mutex::new(BTreeMap::new());
 
 fn own_appends() -> MutexGuard<'static, BTreeMap<(u64, u64), OwnAppends>> {
     OWN_APPENDS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Writes at the end of a file, and notes that the change was only that.
+/// Appends to a file, and records the change as this process's own.
 pub(super) fn append(file: &mut File, bytes: &[u8]) -> io::Result<()> {
     let mut runs = own_appends();
     let before = file.metadata()?;
@@ -90,17 +90,17 @@ struct SegmentStamp {
     seal: Option<Digest>,
 }
 
-/// A ledger's segments at one time, by their first lines.
+/// The stamps of a ledger's segments at one moment, by first line number.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Stamps {
     segments: BTreeMap<u64, SegmentStamp>,
-    /// Since when the last segment has only been appended to, and only by this process.
+    /// The last segment's stamp at the start of the current run of this process's own appends.
     #[serde(skip)]
     appended_since: Option<FileStamp>,
 }
 
 impl Stamps {
-    /// Take them before reading the ledger, so that a change in between shows later.
+    /// Stamps all segments. Call this before reading the ledger, so that a change during the read is detected later.
     pub(crate) fn of(files: &LedgerFiles) -> io::Result<Self> {
         let mut stamps = Self::default();
         let segments = files.segments()?;
@@ -126,7 +126,8 @@ impl Stamps {
         self.segments == earlier.segments
     }
 
-    /// The first segment whose bytes at the time of `earlier` may have been changed since.
+    /// Returns the first line number of the first segment that is new, or may have been modified since `earlier`. This
+    /// process's own appends don't count.
     pub(crate) fn first_changed(&self, earlier: &Self) -> Option<u64> {
         let mut segments = self.segments.iter();
         let changed = segments.find(|(first_seq, now)| {
@@ -146,7 +147,7 @@ impl Stamps {
         })
     }
 
-    /// Waits until any further change would get a later time than these stamps have.
+    /// Waits for the file system's clock to tick, so that any further change gets a later time than these stamps.
     pub(crate) fn wait_for_tick(&self) {
         let times = self.segments.values().map(|segment| segment.file.changed);
         let (seconds, nanoseconds) = times.max().unwrap_or_default();

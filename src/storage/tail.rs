@@ -13,7 +13,7 @@ use crate::chain::line::{LINE_START, Line, LineError, LinePosition, contains_who
 use crate::chain::lines::{LineEnding, LineReader, RawLine, ReadLineError};
 use crate::chain::verify::{ChainVerifier, DatedHead};
 
-/// Reads the bytes behind the last complete batch to their end; `None` if they are torn (TAIL-1).
+/// Searches the bytes after the last complete batch for damage. Returns `None` if they are only a torn write (TAIL-1).
 pub(super) fn find_damage<R: Read>(
     tail: R,
     committed: DatedHead,
@@ -21,6 +21,7 @@ pub(super) fn find_damage<R: Read>(
 ) -> io::Result<Option<LedgerDamage>> {
     let mut pieces = LineReader::new(tail).starting_at(offset).stopping_at_nul();
     let mut examination = Examination::new(committed);
+
     loop {
         match pieces.next_line() {
             Ok(None) => return Ok(None),
@@ -42,12 +43,13 @@ pub(super) fn find_damage<R: Read>(
     }
 }
 
+/// The state of [`find_damage`], which reads the tail in pieces that end at a line feed or a NUL byte.
 struct Examination {
     /// Follows the lines of the torn batch as far as they are intact.
     verifier: ChainVerifier,
-    /// The first line of the torn batch: no other batch may have left a trace.
+    /// The first line number of the torn batch. A line of any other batch means damage.
     batch: u64,
-    /// The start of the first damaged line, once a NUL byte was met.
+    /// The offset of the first line that contains a NUL byte, once one is found.
     damage: Option<u64>,
     previous: LineEnding,
 }
@@ -62,7 +64,7 @@ impl Examination {
         }
     }
 
-    /// The line that the examination has come to, as far as lines could be counted.
+    /// The number of the line after the last intact one.
     const fn seq(&self) -> u64 {
         self.verifier.head().seq.saturating_add(1)
     }
@@ -82,6 +84,7 @@ impl Examination {
         if self.damage.is_none() && piece.ending == LineEnding::LineFeed {
             return self.intact_line(piece);
         }
+
         self.only_this_batch(piece)?;
         let plausible = match (self.damage, piece.ending) {
             (None, _) => self.is_start_of_next_line(piece.bytes),
@@ -93,6 +96,7 @@ impl Examination {
             let message = "these bytes cannot be the result of a torn write";
             return Err(self.refuse("tail.damaged", piece.offset, message));
         }
+
         if piece.ending == LineEnding::Nul {
             self.damage.get_or_insert(piece.offset);
         }
@@ -107,7 +111,7 @@ impl Examination {
         }
     }
 
-    /// No line of another batch may start anywhere, whether or not it is intact.
+    /// Fails if the piece contains the start of a line of another batch, intact or not, or of any line in its middle.
     fn only_this_batch(&self, piece: &RawLine<'_>) -> Result<(), LedgerDamage> {
         for at in memmem::find_iter(piece.bytes, LINE_START) {
             let rest = piece.bytes.get(at..).unwrap_or_default();
@@ -142,14 +146,15 @@ impl Examination {
     }
 }
 
-/// Returns whether `bytes` are a line that carries its own hash.
+/// Returns whether `bytes` are a well-formed line whose hash matches its content.
 fn is_intact(bytes: &[u8]) -> bool {
     Line::decode(bytes).is_ok_and(|line| line.hash_matches())
 }
 
-/// Returns whether a line can start with `bytes`, and its position if they reach that far.
+/// Returns `None` unless `bytes` can be the start of a line. The inner value is the line's position, if `bytes` are
+/// long enough to include it.
 ///
-/// A whole line followed by anything else is no start of a line: its line feed was overwritten.
+/// A whole line followed by other bytes does not count, because its line feed must have been overwritten.
 fn is_start_of_line(bytes: &[u8]) -> Option<Option<LinePosition>> {
     let position = match LinePosition::parse(bytes) {
         Ok(position) => Some(position),
@@ -159,7 +164,7 @@ fn is_start_of_line(bytes: &[u8]) -> Option<Option<LinePosition>> {
     (is_fragment(bytes) && !contains_whole_line(bytes)).then_some(position)
 }
 
-/// Returns whether `bytes` can stand inside a line: it holds no control characters.
+/// Returns whether `bytes` could be part of a line, which never contains control characters.
 fn is_fragment(bytes: &[u8]) -> bool {
     bytes.iter().all(|byte| *byte >= b' ')
 }

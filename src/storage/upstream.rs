@@ -25,52 +25,52 @@ use crate::chain::verify::{DatedHead, VerifyError};
 /// Safety depends only on [`append`](Self::append), which is an atomic compare-and-append. The write lock merely avoids
 /// wasted work.
 pub trait Upstream: Debug + Send + Sync {
-    /// Makes what a new ledger needs there, or brings it up to date. Doing it again does no harm.
+    /// Creates or upgrades the schema that a ledger needs in the store. It is idempotent.
     ///
     /// # Errors
     /// [`UpstreamError::Failed`]
     fn set_up(&self) -> Result<(), UpstreamError>;
 
-    /// Checks that it is there and of a form that this program knows.
+    /// Checks that the store is reachable, and has a schema that this version understands.
     ///
     /// # Errors
     /// [`UpstreamError::Failed`]
     fn check(&self) -> Result<(), UpstreamError>;
 
-    /// Waits until something is appended, or for so long; which of them is not told.
+    /// Waits until something is appended, or until `at_most` has passed. The result does not say which happened.
     ///
     /// # Errors
     /// [`UpstreamError::Failed`]
     fn wait_for_more(&self, at_most: Duration) -> Result<(), UpstreamError>;
 
-    /// Waits until no other writer has its turn.
+    /// Acquires the upstream's write lock, waiting for up to `wait`.
     ///
     /// # Errors
     /// [`UpstreamError::InUse`], [`UpstreamError::Failed`]
     fn take_turn(&self, wait: LockTimeout) -> Result<(), UpstreamError>;
 
-    /// Lets the next writer have its turn.
+    /// Releases the upstream's write lock.
     fn end_turn(&self);
 
-    /// Appends `batch` durably if the head is still the one that it continues: all of it or nothing. A
-    /// batch that is there already, because the answer to an earlier attempt was lost, is there once.
+    /// Appends `batch` atomically and durably, if the head is still the one that it continues. If the batch is already
+    /// there, because the response to an earlier attempt was lost, it is not stored again.
     ///
     /// # Errors
     /// [`AppendError`]; its documentation says for each case what became of the batch.
     fn append(&self, batch: &EncodedBatch) -> Result<(), AppendError>;
 
-    /// Passes the rows from `head` on to `take`, in order, the one that ends with `head` first, whose lines
-    /// may be left out; that there is none if `head` is the genesis.
+    /// Calls `take` for each row in order, starting with the row that ends with `head`. That first row's lines may be
+    /// omitted. If `head` is the genesis, there is no such row, and all rows are passed in full.
     ///
     /// # Errors
-    /// [`UpstreamError`], that of `take` among them.
+    /// [`UpstreamError`], including any that `take` returns.
     fn rows_from(
         &self,
         head: &Head,
         take: &mut dyn FnMut(&UpstreamBatch<'_>) -> Result<(), UpstreamError>,
     ) -> Result<(), UpstreamError>;
 
-    /// Its name for people, without secrets.
+    /// The store's name for messages. It must not contain secrets.
     fn name(&self) -> String;
 }
 
@@ -111,7 +111,7 @@ impl<'a> UpstreamBatch<'a> {
         })
     }
 
-    /// Holds the columns to a line.
+    /// Checks that the row's columns agree with one of its lines.
     fn check(&self, piece: &Piece<'_>, line: &Line<'_>) -> Result<(), Refused> {
         let (first, last) = (!piece.is_first, !piece.is_last);
         let columns = [
@@ -127,10 +127,10 @@ impl<'a> UpstreamBatch<'a> {
     }
 }
 
-/// Why a row is not taken.
+/// Why a row was refused.
 enum Refused {
     Chain(VerifyError),
-    /// This column of its row.
+    /// The named column disagrees with the row's lines.
     Column(&'static str),
 }
 
@@ -149,12 +149,12 @@ pub enum UpstreamError {
         /// The upstream.
         name: String,
     },
-    /// It can't be reached, or fails.
+    /// The upstream can't be reached, or returned an error.
     #[error("{name}: {source}")]
     Failed {
         /// The upstream.
         name: String,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
     /// An entry differs from the one that it returned earlier.
@@ -180,7 +180,7 @@ pub enum UpstreamError {
         name: String,
         /// The entry.
         seq: u64,
-        /// Why.
+        /// The reason.
         error: VerifyError,
     },
     /// A batch's columns do not match its lines.
@@ -201,12 +201,12 @@ pub enum UpstreamError {
         /// The last entry of the last complete batch.
         seq: u64,
     },
-    /// The copy can't be read or written.
+    /// The local cache can't be read or written.
     #[error("the cache of {name}: {source}")]
     Copy {
         /// The upstream.
         name: String,
-        /// Why.
+        /// The underlying error.
         source: io::Error,
     },
 }
@@ -242,20 +242,20 @@ impl UpstreamError {
 }
 
 impl<S: Storage> FileStore<S> {
-    /// Makes this store a copy of `upstream`. Others may append until [`resume`](super::EntryStore::resume), which
-    /// fetches their lines.
+    /// Makes this store a cache of `upstream`, and releases it. Other writers may append until
+    /// [`resume`](super::EntryStore::resume), which fetches their lines.
     pub fn follow(&mut self, upstream: Arc<dyn Upstream>) {
         self.release();
         self.upstream = Some(upstream);
     }
 
-    /// Returns whether it is a copy of an upstream.
+    /// Returns whether this store is the cache of an upstream.
     #[must_use]
     pub const fn is_copy(&self) -> bool {
         self.upstream.is_some()
     }
 
-    /// Takes this writer's turn, and what others appended before it.
+    /// Acquires the upstream's write lock, and fetches what other writers have appended.
     pub(super) fn take_turn(
         &mut self,
         upstream: &dyn Upstream,
@@ -310,7 +310,7 @@ impl<S: Storage> FileStore<S> {
         self.contents.file.sync()
     }
 
-    /// Writes a batch of which it is known that it continues the tip.
+    /// Appends a batch to the files without syncing it. The caller has verified that it continues the tip.
     pub(super) fn keep(&mut self, batch: &EncodedBatch) -> io::Result<()> {
         let bytes = batch.bytes();
         self.make_room(bytes.len() as u64)?;
@@ -336,6 +336,7 @@ pub fn compare(upstream: &dyn Upstream, copy: impl Read) -> Result<u64, Upstream
     };
     let mut lines = LineReader::new(copy);
     let mut incoming = Incoming::of(name.clone(), DatedHead::default());
+
     upstream.rows_from(&Head::GENESIS, &mut |row| {
         for piece in row.pieces() {
             let ours = lines.next_line().map_err(unreadable)?;
@@ -349,6 +350,7 @@ pub fn compare(upstream: &dyn Upstream, copy: impl Read) -> Result<u64, Upstream
         }
         Ok(())
     })?;
+
     incoming.end(&Head::GENESIS)?;
     let rest = lines.next_line().map_err(unreadable)?;
     match rest.filter(|line| line.ending == LineEnding::LineFeed) {
@@ -357,11 +359,11 @@ pub fn compare(upstream: &dyn Upstream, copy: impl Read) -> Result<u64, Upstream
     }
 }
 
-/// Rows on their way into a copy.
+/// Verifies the upstream's rows as they arrive, and assembles their lines into batches.
 struct Incoming {
     name: String,
     lines: BatchAssembler,
-    /// True if the row of the head was seen.
+    /// True once the row that ends with the local head was seen, or if the cache is empty.
     has_begun: bool,
 }
 
@@ -374,7 +376,7 @@ impl Incoming {
         }
     }
 
-    /// Returns whether this is the row that ends with `head`, which comes first.
+    /// Returns whether this is the first row, which is already cached. Fails if that row does not end with `head`.
     fn is_of_head(&mut self, row: &UpstreamBatch<'_>, head: &Head) -> Result<bool, UpstreamError> {
         if std::mem::replace(&mut self.has_begun, true) {
             return Ok(false);
@@ -386,7 +388,7 @@ impl Incoming {
         Err(self.differs(head.seq, is_there.then_some(head.seq)))
     }
 
-    /// Takes the next line, which is one of `row`; `Some` if a batch is whole.
+    /// Verifies the next line of `row`, and returns the batch if the line completes one.
     fn take(
         &mut self,
         row: &UpstreamBatch<'_>,
@@ -419,7 +421,8 @@ impl Incoming {
         })
     }
 
-    /// Returns where entry `seq` should be, there is another number, another line, or nothing.
+    /// Returns the error for an upstream that lacks the expected entry `seq`. `found` is the number of the entry in its
+    /// place, if there is one.
     fn differs(&self, seq: u64, found: Option<u64>) -> UpstreamError {
         let name = self.name.clone();
         if found.is_none_or(|found| found > seq) {

@@ -6,11 +6,12 @@ use super::backend::StorageFile;
 use super::seals::RunningHash;
 use super::{AppendError, full_or};
 
-/// From here on it takes longer to hash a batch than to start a thread that does so during the sync.
+/// A batch of at least this size is hashed on another thread during the sync. A smaller one is quicker to hash than a
+/// thread is to start.
 const BYTES_OF_THEIR_OWN_THREAD: usize = 256 << 10;
 
-/// Writes and syncs a batch (WRITE-1). `hash` is that of the segment so far. Returns that behind the batch; `None` if it is
-/// not known.
+/// Writes and syncs a batch (WRITE-1). `hash` is the segment's running hash. Returns it with the batch added, or `None`
+/// if it is unknown.
 pub(super) fn write(
     file: &mut impl StorageFile,
     bytes: &[u8],
@@ -21,6 +22,7 @@ pub(super) fn write(
         hash.update(bytes);
         Some(hash)
     };
+
     file.append(bytes)
         .map_err(|error| full_or(error, AppendError::DurabilityUnknown))?;
     let mut sync = || file.sync().map_err(AppendError::DurabilityUnknown);
@@ -28,6 +30,7 @@ pub(super) fn write(
         sync()?;
         return Ok(hashed());
     }
+
     thread::scope(|scope| {
         let hashing = thread::Builder::new().spawn_scoped(scope, hashed);
         sync()?;

@@ -1,4 +1,4 @@
-//! Reading on behind a bookmark, while others write.
+//! Incremental reading from a bookmark while a writer appends.
 
 use super::*;
 use crate::storage::backend::{Storage as _, StorageFile as _};
@@ -9,7 +9,7 @@ fn entries(dir: &Path, storage: &Faulty) -> LedgerFiles<Faulty> {
     LedgerFiles::of_dir_on(storage.clone(), dir)
 }
 
-/// Reads what stands behind a bookmark, and moves it there.
+/// Reads the bytes after a bookmark, and advances the bookmark past them.
 fn read_on(entries: &LedgerFiles<Faulty>, bookmark: &mut Bookmark) -> Result<Vec<u8>, OpenError> {
     let mut bytes = Vec::new();
     let end = match entries.behind(bookmark)? {
@@ -93,6 +93,7 @@ fn whoever_reads_on_refuses_another_ledger_and_damage() {
         (start[..start.len() - 1].to_vec(), "ledger.io"),
         (other, "segment.other"),
     ];
+
     for (found, code) in cases {
         let dir = dir_with(&start);
         let mut bookmark = read(dir.path()).unwrap().bookmark(dir.path()).unwrap();

@@ -1,5 +1,5 @@
-//! Every state in which a loss of power can leave a ledger: it opens without help, nothing that was
-//! acknowledged is missing, no half of a batch shows, and it goes on.
+//! Tries every state in which a power loss can leave a ledger. Each must open without manual repair, contain every
+//! acknowledged batch and no partial one, and accept new appends.
 //!
 //! ```sh
 //! ALTHING_CRASH_IMAGES=100000 cargo test --release --lib storage::tests::crash -- --nocapture
@@ -15,11 +15,11 @@ use crate::storage::simulated::{Image, Operation, Simulated, SimulatedFailure};
 
 const DIR: &str = "/althing";
 
-/// Promises to a writer, to be held against what is left.
+/// What the store has acknowledged to a writer, for comparison with what survives a crash.
 #[derive(Debug, Clone, Default)]
 struct Told {
     acknowledged: Vec<u8>,
-    /// The batch that is being written, whose fate is open.
+    /// The batch that is being written, which may or may not survive.
     unsure: Vec<u8>,
 }
 
@@ -27,9 +27,9 @@ struct Told {
 struct Writer {
     disk: Simulated,
     options: OpenOptions,
-    /// What it was told, before the first and after each [`Operation::Told`].
+    /// The expectations at the start, and after each [`Operation::Told`].
     told: Vec<Told>,
-    /// True if a write that fails is its last, so that another writer goes on.
+    /// True if the writer dies when a write fails, so that another writer takes over.
     dies: bool,
 }
 
@@ -48,7 +48,7 @@ impl Writer {
 
     fn create(&mut self) -> FileStore<Simulated> {
         let create = || FileStore::create_on(self.disk.clone(), Path::new(DIR), self.options);
-        // An error is injected once; who meets it tries again.
+        // A fault is injected only once, so one retry is enough.
         let ledger = create().or_else(|_| create()).unwrap();
         self.opened(&ledger);
         ledger
@@ -70,6 +70,7 @@ impl Writer {
             unsure: batch.bytes().to_vec(),
         };
         self.tell(unsure);
+
         if ledger.append(&head, &batch).is_err() {
             if ledger.is_poisoned() && self.dies {
                 return self.succeed(ledger, size, &before);
@@ -82,6 +83,7 @@ impl Writer {
             assert_eq!(self.told.last().unwrap().acknowledged, before);
             return self.append(ledger, size);
         }
+
         self.tell(Told {
             acknowledged: [&before[..], batch.bytes()].concat(),
             unsure: Vec::new(),
@@ -90,10 +92,10 @@ impl Writer {
 }
 
 impl Writer {
-    /// The machine stays up and another process takes over: what it finds of the batch that failed
-    /// is in the page cache, perhaps on the disk, and acknowledged from then on.
+    /// Continues as a new process, without a reboot. If the failed batch is complete in the page cache, it counts as
+    /// acknowledged from then on, whether or not it had reached the disk.
     fn succeed(&mut self, ledger: &mut FileStore<Simulated>, size: u64, before: &[u8]) {
-        // Of a founding that failed there may be nothing or a half.
+        // A failed first batch may be missing or incomplete.
         let is_founded = LedgerReader::open_on(self.disk.clone(), Path::new(DIR)).is_ok();
         *ledger = if is_founded {
             self.open()
@@ -118,7 +120,7 @@ enum Step {
 
 use Step::{Append, Reopen};
 
-/// Sizes of batches, as a single command, a whole one and a group give them.
+/// The workload, with batch sizes that are typical of single commands and of group commits.
 const WORK: [Step; 8] = [
     Append(3),
     Append(1),
@@ -150,11 +152,11 @@ fn work(disk: Simulated, options: OpenOptions, dies: bool) -> Writer {
     writer
 }
 
-/// What is tried, and how much of it.
+/// Samples crash images, and counts those that were tested.
 struct Trial {
-    /// Of so many images only one is tried.
+    /// Only one in this many images is tested.
     stride: usize,
-    /// Number that are tried until something else has its turn.
+    /// Testing stops once this many distinct images have been seen, until `next` raises the limit.
     limit: usize,
     met: usize,
     seen: BTreeSet<Digest>,
@@ -172,7 +174,7 @@ impl Trial {
         }
     }
 
-    /// Tries one image of `stride`, and `more` at most.
+    /// Starts a phase that tests one in every `stride` images, and at most `more` of them.
     fn next(&mut self, stride: usize, more: usize) -> &mut Self {
         self.stride = stride;
         self.limit = self.seen.len().saturating_add(more);
@@ -183,8 +185,8 @@ impl Trial {
         self.seen.len() >= self.limit
     }
 
-    /// Tries the images that a crash during `writer`'s work may leave of the disk that held
-    /// `before`; returns those that took more to recover than reading.
+    /// Tests the images that a crash during `writer`'s work can leave on a disk that started as `before`. Returns those
+    /// whose recovery had to write.
     fn crashes(
         &mut self,
         what: &'static str,
@@ -215,7 +217,7 @@ impl Trial {
         recovered
     }
 
-    /// The process that recovers ends, too.
+    /// Tests crashes during the recovery from `image`.
     fn interrupted_recovery(&mut self, image: &Image, told: Told, options: OpenOptions) {
         let mut writer = Writer {
             disk: Simulated::holding(image),
@@ -223,7 +225,7 @@ impl Trial {
             told: vec![told],
             dies: false,
         };
-        // What was never acknowledged may be half a founding.
+        // An unacknowledged first batch may be incomplete.
         let is_founded = LedgerReader::open_on(writer.disk.clone(), Path::new(DIR)).is_ok();
         let mut ledger = if is_founded {
             writer.open()
@@ -234,7 +236,7 @@ impl Trial {
         self.crashes("recovery", image, &writer);
     }
 
-    /// The same disk after the same promises is tried once.
+    /// Returns whether this combination of image and expectations has not been tested yet.
     fn is_new(&mut self, image: &Image, told: &Told) -> bool {
         let mut bytes = Vec::new();
         for (path, content) in image {
@@ -251,8 +253,8 @@ impl Trial {
     }
 }
 
-/// Opens what is left, holds it against what the writer was told, and goes on. Answers what
-/// recovering it changed on the disk.
+/// Opens a crash image, compares it with what was acknowledged, and appends to it. Returns the changes that recovery
+/// made to the disk.
 fn check(image: &Image, told: &Told, options: OpenOptions) -> Vec<Operation> {
     let disk = Simulated::holding(image);
     let dir = Path::new(DIR);
@@ -283,6 +285,7 @@ fn check(image: &Image, told: &Told, options: OpenOptions) -> Vec<Operation> {
     let recovery = changes(&disk);
     let found = contents(&ledger);
     assert_whole(&found, told);
+
     fill(&mut ledger, &[2]);
     let after = contents(&ledger);
     assert!(after.starts_with(&found));
@@ -320,7 +323,7 @@ fn small(segment_bytes: u64) -> OpenOptions {
     }
 }
 
-/// All ways in which an operation fails once.
+/// The injected failures: the kind of error, and how many halves of the operation take effect.
 const FAILURES: [(ErrorKind, usize); 3] = [
     (ErrorKind::StorageFull, 1),
     (ErrorKind::Other, 0),
@@ -337,15 +340,17 @@ fn try_all(wanted: usize, stride: usize) -> Trial {
         let recovered = trial
             .next(stride.min(13), usize::MAX)
             .crashes("work", &nothing, &writer);
+
         // Half of the images are those of recoveries that were interrupted.
         let share = wanted / 8 / recovered.len().max(1) + 1;
         for (image, told) in recovered {
             trial.next(stride, share);
             trial.interrupted_recovery(&image, told, options);
         }
-        // Every operation fails once, in each of its ways, and the writer goes on.
+
+        // Each operation fails once in each way, and the writer continues.
         let rest = (wanted * (round + 1) / segments.len()).saturating_sub(trial.seen.len());
-        // Shortened, every eleventh operation fails.
+        // In a short run, only every eleventh operation fails.
         let step = stride.min(11);
         let share = rest * step / 100 + 1;
         for (kind, halves) in FAILURES {
@@ -360,13 +365,14 @@ fn try_all(wanted: usize, stride: usize) -> Trial {
                     .crashes("errors", &nothing, &writer);
             }
         }
+
         deaths(&mut trial, options, stride);
     }
     trial
 }
 
-/// Every operation fails once, and who met that ends; the next writer relies on nothing that only
-/// the page cache shows.
+/// Fails each operation once, and replaces a poisoned writer with a new one. The new writer must not rely on bytes that
+/// are only in the page cache.
 fn deaths(trial: &mut Trial, options: OpenOptions, stride: usize) {
     let nothing = Image::new();
     let step = stride.min(7);
@@ -429,7 +435,7 @@ fn every_image_that_a_crash_may_leave_opens_and_holds_what_was_acknowledged() {
     let wanted = std::env::var("ALTHING_CRASH_IMAGES").ok();
     let wanted = wanted.map(|number| number.parse().expect("a number of images"));
     let (wanted, stride) = wanted.map_or((SHORT, 53), |wanted| (wanted, 1));
-    // Some are the same as others and are not counted.
+    // Asks for extra images, because duplicates are not counted.
     let trial = try_all(wanted * 5 / 4, stride);
     let by_kind: Vec<String> = (trial.tried.iter())
         .map(|((what, kind), count)| format!("{what:>10} {kind:?}: {count}"))

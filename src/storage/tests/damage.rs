@@ -29,7 +29,7 @@ fn place(bytes: &[u8], at: usize) -> (u64, u64) {
     (seq as u64, start as u64)
 }
 
-/// No byte of these lines is one bit away from NUL, which the last batch may hold.
+/// A NUL byte in the last batch would count as a torn write, but no byte of these lines is one bit away from NUL.
 #[test]
 fn every_flipped_bit_is_refused_at_its_line() {
     let bytes = batches(&[1, 3, 1]).concat();
@@ -61,6 +61,7 @@ fn batches_with_a_later_one_behind_them_can_be_neither_cut_nor_zeroed() {
                 "{start}..{end} cut: {:?}",
                 diagnosis(&cut)
             );
+
             let mut zeroed = bytes.clone();
             zeroed[start..end].fill(0);
             let refusal = refusal(&zeroed).unwrap_or_else(|| panic!("{start}..{end} zeroed"));
@@ -161,13 +162,13 @@ fn tails_that_no_crash_leaves_behind_are_refused() {
     }
 }
 
-/// An incomplete batch before another one is no torn tail.
+/// An incomplete batch that another batch follows is not a torn tail.
 #[test]
 fn a_batch_that_starts_within_another_is_refused() {
     let parts = batches(&[1, 3]);
     let first_two: Vec<_> = parts[1].split_inclusive(|b| *b == b'\n').take(2).collect();
     let open = [parts[0].clone(), first_two.concat()].concat();
-    // The hash stands before the last three bytes: quote, brace, line feed.
+    // The hash comes just before the last three bytes: quote, brace, line feed.
     let hash = &open[open.len() - 67..open.len() - 3];
     let head = Head {
         seq: 3,
@@ -195,8 +196,7 @@ fn opening_a_damaged_ledger_names_the_place_and_changes_nothing() {
 proptest! {
     #![proptest_config(crate::test_support::config(256))]
 
-    /// Whatever stands behind acknowledged batches, nothing panics and what is kept is a prefix
-    /// made of whole batches.
+    /// Whatever bytes follow the acknowledged batches, nothing panics and those batches are kept.
     #[test]
     fn any_bytes_can_be_diagnosed(
         kept in 0_usize..4,

@@ -1,5 +1,5 @@
-//! Whatever operation fails, and however: nothing acknowledged is lost, no half batch shows, and
-//! the ledger goes on.
+//! Injects a fault into each disk operation. No acknowledged batch may be lost, no partial batch may be visible, and
+//! the ledger must accept new appends.
 
 use std::io::ErrorKind;
 
@@ -7,7 +7,7 @@ use super::*;
 use crate::storage::AppendError;
 use crate::storage::faulty::{Effect, Fault, PowerLoss};
 
-/// What a run was told, to be held against what it left.
+/// What the store acknowledged during a run, for comparison with what is left on disk.
 #[derive(Debug, Default)]
 struct Told {
     acknowledged: Vec<u8>,
@@ -15,8 +15,8 @@ struct Told {
     unsure: Vec<u8>,
 }
 
-/// Makes a ledger, appends, ends within a write, recovers and appends again. Goes on after an
-/// error as a caller would; stops where the process has ended.
+/// Creates a ledger, appends, simulates a torn write, recovers and appends again. It retries after an error as a caller
+/// would, and returns `None` if the simulated process has died.
 fn run(storage: &Faulty, dir: &Path, told: &mut Told) -> Option<()> {
     let create = || FileStore::create_on(storage.clone(), dir, SMALL);
     let mut ledger = create().or_else(|_| create()).ok()?;
@@ -42,6 +42,7 @@ fn append(
     let head = *ledger.head();
     let batch = batch(&head, size);
     told.unsure = batch.bytes().to_vec();
+
     if ledger.append(&head, &batch).is_err() {
         assert!(ledger.is_poisoned());
         if !storage.is_dead() {
@@ -51,6 +52,7 @@ fn append(
         recover(storage, ledger)?;
         ledger.append(&head, &batch).ok()?;
     }
+
     told.acknowledged.append(&mut told.unsure);
     assert_eq!(contents(ledger), told.acknowledged);
     Some(())
@@ -64,7 +66,7 @@ fn recover(storage: &Faulty, ledger: &mut FileStore<Faulty>) -> Option<()> {
     Some(())
 }
 
-/// Another process began to write this batch and ended.
+/// Leaves most of `batch` in the last segment, as if another process had died while writing it.
 fn tear(storage: &Faulty, dir: &Path, batch: &EncodedBatch) {
     let last = segments(dir).pop().unwrap();
     let mut bytes = fs::read(&last).unwrap();
@@ -97,7 +99,7 @@ fn lines(bytes: &[u8]) -> u64 {
     bytes.iter().filter(|byte| **byte == b'\n').count() as u64
 }
 
-/// Injects `fault` at every operation in turn; answers how many there were.
+/// Injects `fault` at each operation in turn, and returns the number of operations.
 fn at_every_operation(fault: Fault, loss: PowerLoss) -> usize {
     for at in 0.. {
         let dir = tempfile::tempdir().unwrap();
@@ -105,6 +107,7 @@ fn at_every_operation(fault: Fault, loss: PowerLoss) -> usize {
         let storage = Faulty::with([Fault { at, ..fault }]);
         let mut told = Told::default();
         let finished = run(&storage, &inner, &mut told);
+
         if !storage.has_failed() {
             assert_eq!(finished, Some(()));
             return at;
@@ -113,6 +116,7 @@ fn at_every_operation(fault: Fault, loss: PowerLoss) -> usize {
             finished.is_some() || fault.dies,
             "operation {at}: {fault:?}"
         );
+
         storage.lose_power(loss);
         check(&inner, &told);
     }
@@ -137,7 +141,7 @@ fn nothing_acknowledged_is_lost_whatever_fails() {
     }
 }
 
-/// The number of the operation that writes a batch behind those of [`filled`].
+/// Returns the index of the operation that writes the first batch after those of [`filled`].
 fn next_write() -> usize {
     let dir = tempfile::tempdir().unwrap();
     let storage = Faulty::default();
@@ -194,11 +198,13 @@ fn a_failed_append_says_what_became_of_it() {
             kind,
             dies: false,
         }]);
+
         let mut ledger = filled(&storage, dir.path());
         let head = *ledger.head();
         let error = ledger.append(&head, &batch(&head, 1)).unwrap_err();
         assert_eq!(error.code(), code, "operation {at}: {kind}");
         assert_eq!(*ledger.head(), head);
+
         let again = ledger.append(&head, &batch(&head, 1)).unwrap_err();
         assert_eq!(again.code(), "ledger.poisoned");
         ledger.recover_after_failure().unwrap();
@@ -245,6 +251,7 @@ fn recovery_after_a_failure_may_itself_be_interrupted() {
             ledger.append(&head, &batch).unwrap_err();
             let recovered = ledger.recover_after_failure().is_ok();
             assert_eq!(recovered, !storage.is_dead());
+
             drop(ledger);
             storage.lose_power(loss);
             let told = Told {

@@ -1,4 +1,4 @@
-//! The file ledger beside other programs and other files.
+//! Tests of `FileStore` together with other writers, readers and unrelated files.
 
 use std::io::Write as _;
 use std::time::{Duration, Instant};
@@ -282,20 +282,22 @@ fn a_segment_is_replaced_unless_its_writer_left_in_order() {
     assert_eq!(fs::read_to_string(&lock).unwrap(), number);
     drop(ledger);
     assert_eq!(fs::read(&lock).unwrap(), b"");
-    // Both are kept open, so that no number is used again.
+
+    // The old files are kept open, so that their inode numbers are not reused.
     let kept = fs::File::open(segment(dir.path())).unwrap();
     let first = inode();
     drop(open().unwrap());
     assert_eq!(inode(), first);
 
-    // It was killed, and another one has to take its place at the opening.
+    // The last writer was killed, so opening replaces the segment.
     fs::write(&lock, "1\n").unwrap();
     let mut released = open().unwrap();
     let second = inode();
     assert_ne!(second, first);
     assert_eq!(contents(&released), whole);
     released.release();
-    // Or where a ledger is taken up again.
+
+    // Resuming replaces it too.
     let kept_too = fs::File::open(segment(dir.path())).unwrap();
     fs::write(&lock, "1\n").unwrap();
     assert!(released.resume(LockTimeout::No).unwrap().is_none());
@@ -304,7 +306,7 @@ fn a_segment_is_replaced_unless_its_writer_left_in_order() {
     drop((released, kept, kept_too));
     assert_eq!(fs::read(&lock).unwrap(), b"");
 
-    // What is refused is not copied, and nobody says that it is in order unless it was.
+    // A damaged ledger is not copied, and its lock file keeps showing whether the last writer finished cleanly.
     append_to_file(dir.path(), b"nonsense\n");
     let third = inode();
     for (left, is_in_order) in [("", true), ("1\n", false)] {

@@ -1,4 +1,4 @@
-//! Tests of the ledgers, and what they share.
+//! Tests of the stores, and their shared helpers.
 
 mod bookmark;
 mod crash;
@@ -50,7 +50,7 @@ const SMALL: OpenOptions = OpenOptions {
     ..AT_ONCE
 };
 
-/// The torn tails that were set aside, each with its place in the ledger, in order.
+/// Returns the quarantined tails with their offsets in the ledger, in order.
 fn set_aside(dir: &Path) -> Vec<(u64, Vec<u8>)> {
     let kept = fs::read_dir(dir.join("quarantine")).into_iter().flatten();
     let mut tails: Vec<_> = kept
@@ -79,7 +79,7 @@ fn segments(dir: &Path) -> Vec<PathBuf> {
     found
 }
 
-/// Lines 1 and 2, 3 and 4, and 5, a batch for each segment but the first; two segments are sealed.
+/// A ledger of three segments, with lines 1 and 2, 3 and 4, and 5. Lines 3 and 4 are one batch.
 fn three_segments() -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     let mut ledger = FileStore::create_on(Faulty::default(), dir.path(), SMALL).unwrap();
@@ -88,7 +88,7 @@ fn three_segments() -> TempDir {
     dir
 }
 
-/// Opens without waiting for the disk.
+/// Opens the ledger on a storage that skips real syncs.
 fn open(dir: &Path) -> Result<FileStore<Faulty>, OpenError> {
     FileStore::open_on(Faulty::default(), dir, AT_ONCE)
 }

@@ -1,4 +1,4 @@
-//! A ledger is told from one line.
+//! Recognizing a known prefix from its last line alone.
 
 use super::super::layout::Layout;
 use super::super::prefix::{PrefixMismatch, compare};
@@ -7,7 +7,7 @@ use crate::chain::line::{MAX_LINE_BYTES, NewEntry, encode_batch};
 use crate::chain::place::CheckedPrefix;
 use crate::testing::stores::entry;
 
-/// All that is known of the ledger in `dir`.
+/// Returns the whole ledger in `dir` as a verified prefix.
 fn known(dir: &Path) -> CheckedPrefix {
     let ledger = open(dir).unwrap();
     CheckedPrefix {

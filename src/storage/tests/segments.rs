@@ -1,4 +1,4 @@
-//! Segments: when one ends, how it is sealed, and what is found of it later.
+//! Segments: rollover, sealing, and the detection of later damage.
 
 use std::process::Command;
 
@@ -6,7 +6,7 @@ use super::*;
 use crate::storage::simulated::{Image, Simulated};
 use crate::storage::{AppendError, SegmentDiagnosis};
 
-/// A code, and the damage that it stands for.
+/// An error code, and a function that causes that damage.
 type Damage<'a> = (&'a str, &'a dyn Fn(&Path));
 
 fn seals(dir: &Path) -> PathBuf {
@@ -17,7 +17,7 @@ fn open_small(dir: &Path) -> Result<FileStore<Faulty>, OpenError> {
     FileStore::open_on(Faulty::default(), dir, SMALL)
 }
 
-/// Returns what a writer and a reader say of a damaged ledger, which must be the same.
+/// Returns the error code for a damaged ledger, after checking that a reader and a writer report the same damage.
 fn refused(dir: &Path) -> String {
     let reader = read(dir).unwrap();
     let refusal = reader.refusal().expect("a reader finds it").clone();
@@ -37,6 +37,7 @@ fn a_segment_ends_before_a_batch_that_would_make_it_too_long() {
     assert_eq!(contents(&ledger), batches(&sizes).concat());
     assert_eq!(ledger.bytes(), batches(&sizes).concat().len() as u64);
     drop(ledger);
+
     let names: Vec<_> = segments(dir.path())
         .iter()
         .map(|path| path.file_stem().unwrap().to_str().unwrap().to_owned())
@@ -44,6 +45,7 @@ fn a_segment_ends_before_a_batch_that_would_make_it_too_long() {
     // A batch is never divided, so one of five lines has a segment of its own.
     let starts = [1, 3, 5, 6, 11, 13].map(|seq| format!("{seq:020}"));
     assert_eq!(names, starts);
+
     assert_eq!(
         contents(&open_small(dir.path()).unwrap()),
         batches(&sizes).concat()
@@ -78,6 +80,7 @@ fn seals_are_what_sha256sum_checks() {
         })
         .collect();
     assert_eq!(fs::read_to_string(seals(dir.path())).unwrap(), expected);
+
     let tool = if cfg!(target_os = "macos") {
         "shasum"
     } else {
@@ -94,7 +97,7 @@ fn seals_are_what_sha256sum_checks() {
 fn a_batch_that_is_hashed_beside_its_write_is_sealed_alike() {
     let dir = tempfile::tempdir().unwrap();
     let mut ledger = FileStore::create_on(Faulty::default(), dir.path(), SMALL).unwrap();
-    // The one in the middle is longer than what its own thread hashes.
+    // The middle batch is long enough to be hashed on a separate thread.
     fill(&mut ledger, &[1, 1_200, 1]);
     drop(ledger);
     let sealed = segments(dir.path());
@@ -129,7 +132,7 @@ fn missing_seals_are_put_back() {
     }
 }
 
-/// The process ended between the seal and the next segment.
+/// The process died after writing the seal, and before creating the next segment.
 #[test]
 fn a_sealed_segment_is_never_written_to_again() {
     let dir = three_segments();
@@ -167,7 +170,7 @@ fn image() -> (Image, Vec<PathBuf>) {
     (image, paths)
 }
 
-/// Returns what a reader says of a ledger one of whose files holds `bytes`.
+/// Returns a reader's diagnosis of the ledger after the file at `path` is replaced with `bytes`.
 fn diagnosis_with(image: &Image, path: &Path, bytes: Vec<u8>) -> SegmentDiagnosis {
     let mut image = image.clone();
     image.insert(path.to_owned(), Some(bytes.into()));
@@ -206,7 +209,7 @@ fn every_cut_of_every_segment_is_found() {
         for at in 0..whole.len() {
             match diagnosis_with(&image, path, whole[..at].to_vec()) {
                 SegmentDiagnosis::Refused(refusal) => assert!(!is_last, "{at} bytes: {refusal}"),
-                // The last batch alone may be missing for a crash.
+                // A crash can explain a cut only in the last batch.
                 SegmentDiagnosis::Torn { .. } => assert!(is_last && at > 0),
                 SegmentDiagnosis::Clean { .. } => assert!(is_last && at == 0),
             }
@@ -229,6 +232,7 @@ fn every_truncation_is_refused_for_a_checkpoints_sake() {
     };
     let whole = FileStore::open_on(Simulated::holding(&image), dir, options);
     assert_eq!(whole.unwrap().head().seq, 4);
+
     for (number, path) in segments.iter().enumerate() {
         let bytes = image[*path].clone().unwrap();
         for at in 0..bytes.len() {
@@ -286,6 +290,7 @@ fn segments_and_seals_must_fit_together() {
         let text = format!("{text}{}  {name}\n", Digest::of(b""));
         fs::write(seals(dir), text).unwrap();
     };
+
     let cases: [Damage<'_>; 4] = [
         ("segment.seal", &cut_to_a_batch),
         ("segment.gap", &without_the_middle),
@@ -321,6 +326,7 @@ fn writers_take_turns_without_reading_everything_again() {
         ledger.release();
         ledger
     });
+
     for round in 0..4_u64 {
         for ledger in &mut ledgers {
             let head = *ledger.head();
@@ -343,6 +349,7 @@ fn writers_take_turns_without_reading_everything_again() {
             ledger.release();
         }
     }
+
     let sizes = [&[1, 1, 2, 1][..], &[2; 12]].concat();
     assert_eq!(
         contents(&open_small(dir.path()).unwrap()),
@@ -369,6 +376,7 @@ fn a_ledger_that_is_taken_up_again_must_hold_what_it_held() {
             fs::write(last(dir), bytes).unwrap();
         }),
     ];
+
     for (code, damage) in damages {
         let dir = three_segments();
         let mut ledger = open_small(dir.path()).unwrap();
@@ -382,7 +390,7 @@ fn a_ledger_that_is_taken_up_again_must_hold_what_it_held() {
     }
 }
 
-/// Somebody repaired the ledger meanwhile: the same bytes, in another file.
+/// The ledger was repaired meanwhile, so the same bytes are in a different file.
 #[test]
 fn a_file_of_the_same_length_in_the_segments_place_is_written_to() {
     let dir = three_segments();
@@ -415,6 +423,7 @@ fn a_segment_whose_beginning_was_not_read_is_sealed() {
         place: ledger.place().unwrap().unwrap(),
     };
     drop(ledger);
+
     let behind = OpenOptions {
         known: KnownPart::Prefix(prefix),
         ..three_lines

@@ -1,4 +1,4 @@
-//! What every ledger does alike.
+//! Runs the shared conformance suite against each store.
 
 use tempfile::TempDir;
 

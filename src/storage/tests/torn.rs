@@ -1,4 +1,4 @@
-//! What a crash leaves behind is recovered without help and without loss.
+//! Recovery from a torn write needs no manual repair, and loses nothing that was acknowledged.
 
 use std::io::{self, Cursor, Read, Seek, SeekFrom};
 
@@ -7,7 +7,8 @@ use crate::storage::{SegmentDiagnosis, SegmentStart, diagnose};
 
 const SIZES: [u64; 3] = [1, 2, 3];
 
-/// Opens a ledger of [`SIZES`] whose last batch is `tail`, and checks that it goes on without it.
+/// Opens a ledger of [`SIZES`] whose last batch is replaced with `tail`, and checks that it continues without that
+/// batch.
 fn assert_recovers(tail: &[u8], what: &str) {
     let parts = batches(&SIZES);
     let kept = parts[..2].concat();
@@ -119,7 +120,7 @@ impl Seek for Growing {
         match position {
             SeekFrom::End(0) => self.bytes.seek(SeekFrom::Start(self.seen)),
             SeekFrom::Start(0) => self.bytes.rewind().map(|()| 0),
-            // Someone looks again, from further on.
+            // The second pass seeks past the start, and by then the file has grown.
             other => {
                 self.seen = self.bytes.get_ref().len() as u64;
                 self.bytes.seek(other)

@@ -1,5 +1,4 @@
-//! A ledger whose segments are only listed: a replay reads every line of them, and what it can't see
-//! is asked of the list.
+//! Tests of `UnreadLedger`, which checks the file structure that a replay of the lines can't see.
 
 use super::*;
 use crate::storage::UnreadLedger;
@@ -14,7 +13,7 @@ fn name(first_seq: u64) -> String {
     format!("ledger/{first_seq:020}.jsonl")
 }
 
-/// Moves what stands behind the first line of a segment to the next one, of the right number.
+/// Moves everything after a segment's first line to the start of the segment that begins with line `next`.
 fn cut_behind_a_line(dir: &Path, segment: usize, next: u64) {
     let path = &segments(dir)[segment];
     let bytes = fs::read(path).unwrap();
@@ -46,7 +45,7 @@ fn a_whole_ledger_fits_and_its_seals_hold() {
     // A writer starts a segment before it has a line for it.
     fs::write(dir.path().join(name(6)), b"").unwrap();
     assert!(list(dir.path()).fits(5));
-    // Two batches in two segments instead of one: the seal of the one does not fit any more.
+    // The first segment may be split between its two batches, once its seal is removed.
     unseal(dir.path());
     cut_behind_a_line(dir.path(), 0, 2);
     assert!(list(dir.path()).fits(5));
@@ -86,6 +85,7 @@ fn segments_that_are_not_those_of_the_history_do_not_fit() {
             cut_behind_a_line(dir, 1, 4);
         }),
     ];
+
     for (what, damage) in cases {
         let dir = three_segments();
         damage(dir.path());
@@ -99,13 +99,14 @@ fn a_sealed_segment_with_another_hash_is_told() {
         let dir = three_segments();
         let path = &segments(dir.path())[segment];
         let mut bytes = fs::read(path).unwrap();
-        // Where no replay looks for it: the number of a line stays what it was.
+        // Changes the content, but not the line numbers that `fits` checks.
         *bytes.last_mut().unwrap() = b' ';
         fs::write(path, bytes).unwrap();
         let listed = UnreadLedger::list(dir.path()).unwrap();
         assert_eq!(listed.seals_hold(), holds, "{segment}");
     }
-    // Seals that can't be read are for a closer look.
+
+    // Unreadable seals make the listing fail, so that the caller falls back to a full diagnosis.
     let dir = three_segments();
     fs::write(
         dir.path().join("ledger/SHA256SUMS"),
