@@ -1,5 +1,5 @@
-//! Standard error for servers and wrappers. A reader that stalls must not hold them up, so lines are queued, and
-//! dropped when the queue is full.
+//! Non-blocking logging to standard error, for servers and wrappers. A stalled reader of the log must not block them,
+//! so lines are queued for a background thread, and dropped when the queue is full.
 //!
 //! This is shared between Althing's own programs and is not part of the stable API.
 
@@ -28,10 +28,11 @@ pub struct LogWriter {
     dropped: Arc<AtomicU64>,
 }
 
-/// Gives the queue a moment to empty when it is dropped.
+/// A guard that, when dropped, waits up to a second for the queued lines to be written.
 pub struct Drain(SyncSender<Message>);
 
-/// Starts a queue for so many lines. `report_dropped` is told how many were lost, once the reader is back.
+/// Starts the logging thread, with a queue that holds `lines` lines. `report_dropped` is called with the number of
+/// dropped lines once writing resumes.
 pub fn start(lines: usize, report_dropped: fn(u64)) -> (LogWriter, Drain) {
     let ((queue, queued), dropped) = (sync_channel(lines), Arc::<AtomicU64>::default());
     let count = Arc::clone(&dropped);

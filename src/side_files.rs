@@ -78,7 +78,7 @@ pub const FORMER_ANCHORS: SideFile = SideFile::versioned("former-anchors.json");
 pub const FOUNDERS: SideFile = SideFile::flat("founders.json");
 /// What the server knows of its members' passkeys.
 pub const PASSKEYS: SideFile = SideFile::flat("passkeys.json");
-/// Who had the server sign.
+/// The log of who asked the server to sign what.
 pub const SIGNING_LOG: SideFile = SideFile::bare("signing-log.jsonl");
 /// What has been mailed.
 pub const MAIL: SideFile = SideFile::bare("mail.json");
@@ -122,14 +122,14 @@ pub struct SideFile {
     layout: Layout,
 }
 
-/// Where a file states its version.
+/// Where a file records its format version.
 #[derive(Debug, Clone, Copy)]
 enum Layout {
-    /// Nowhere, or in a way that its reader knows.
+    /// The file has no version, or its reader handles the version itself.
     Bare,
     /// In an [`Envelope`].
     Enveloped,
-    /// Beside its other fields.
+    /// In a `version` field next to the content's own fields.
     Flat,
 }
 
@@ -206,6 +206,7 @@ impl SideFile {
         };
         // The parser's message could quote a secret.
         let damaged = |_| invalid("the file is damaged; restore it from a backup or remove it");
+
         // The version comes first, because a later one may have another shape.
         if !matches!(self.layout, Layout::Bare)
             && serde_json::from_str::<Header>(&text)
@@ -215,6 +216,7 @@ impl SideFile {
         {
             return Err(invalid("a newer version wrote this file; upgrade Althing"));
         }
+
         let content = match self.layout {
             Layout::Enveloped => serde_json::from_str(&text).map(|file: Envelope<T>| file.content),
             Layout::Bare | Layout::Flat => serde_json::from_str(&text),

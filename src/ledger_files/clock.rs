@@ -23,12 +23,11 @@ pub fn system_time() -> Timestamp {
         .unwrap_or(Timestamp::MAX)
 }
 
-/// The time that has passed since some moment before this process began, the machine's sleep included.
-/// Nobody can set this clock.
+/// Monotonic time since an arbitrary moment, including time that the machine was suspended. This clock can't be set.
 #[must_use]
 pub fn running_time() -> Duration {
     use rustix::time::{ClockId, clock_gettime};
-    // Elsewhere the monotonic clock goes on while the machine sleeps.
+    // On Linux, `Monotonic` stops during suspend and `Boottime` does not. Elsewhere `Monotonic` keeps running.
     #[cfg(any(target_os = "linux", target_os = "android"))]
     const CLOCK: ClockId = ClockId::Boottime;
     #[cfg(not(any(target_os = "linux", target_os = "android")))]

@@ -1,4 +1,6 @@
-//! The time of the next entries, and which clocks are not trusted.
+//! Chooses the timestamp of new entries, and detects a clock that can't be trusted.
+//!
+//! Timestamps never decrease, so a single entry from a clock that is far ahead would block writes until that time.
 
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -12,7 +14,7 @@ pub const MAX_CLOCK_LEAD: Seconds = Seconds::FIVE_MINUTES;
 /// How far a clock may differ from the time elapsed since it was first trusted.
 pub const MAX_CLOCK_JUMP: Seconds = Seconds::DAY;
 
-/// Greatest age of the last entry before a person has to confirm the time.
+/// How old the last entry may be before a person has to confirm that the clock is right.
 pub const MAX_SILENCE: Seconds = Seconds::days(90);
 
 /// Why the machine's clock is not trusted. Nothing is written then.
@@ -63,7 +65,7 @@ impl ClockError {
         }
     }
 
-    /// Returns what can be done.
+    /// Returns advice on how to fix the problem.
     #[must_use]
     pub fn hint(&self) -> String {
         match self {
@@ -82,8 +84,8 @@ impl ClockError {
     }
 }
 
-/// Returns the time for the entries that follow one dated `head`, by a clock that says `now`. It is never before `head`.
-/// `expected` is what the clock should say, if it was trusted before (WRITE-3).
+/// Returns the timestamp for the entries that follow one dated `head`: the clock's reading `now`, but never before
+/// `head`. `expected` is what the clock should read by the elapsed time, if it was trusted before (WRITE-3).
 ///
 /// # Errors
 /// [`ClockError`] if the clock is not trusted.
@@ -105,24 +107,24 @@ pub fn time_behind(
         }
         _ => {}
     }
+
     if is_after(head, now, MAX_CLOCK_LEAD) {
         return Err(ClockError::HeadInFuture { head, now });
     }
     Ok(now.max(head))
 }
 
-/// When the machine's clock was first trusted, and what the running clock said then.
+/// The first trusted reading of the wall clock, and the monotonic time at that moment. They reveal later clock jumps.
 #[derive(Debug, Default)]
 pub(crate) struct FirstBelieved(OnceLock<(Timestamp, Duration)>);
 
 impl FirstBelieved {
-    /// Holds the machine's clock to `now` and the time that passes from here on, unless it is held to
-    /// something already.
+    /// Records `now` as the trusted reading, unless there already is one.
     pub(crate) fn note(&self, now: Timestamp) {
         self.0.get_or_init(|| (now, running_time()));
     }
 
-    /// Returns what the machine's clock should say.
+    /// Returns what the wall clock should read now: the trusted reading plus the elapsed time.
     pub(crate) fn expected(&self) -> Option<Timestamp> {
         let (then, running) = self.0.get()?;
         let passed = running_time().saturating_sub(*running);
@@ -137,7 +139,7 @@ mod tests {
     const MINUTE: u64 = 60;
     const DAY: u64 = 86_400;
 
-    /// So many seconds after the head.
+    /// Returns the time `seconds` after a fixed start.
     fn at(seconds: u64) -> Timestamp {
         let start: Timestamp = "2026-05-04T09:30:00.000000Z".parse().unwrap();
         start.saturating_add(Seconds::new(seconds).unwrap())
@@ -145,7 +147,7 @@ mod tests {
 
     #[test]
     fn a_clock_is_believed_only_where_the_ledger_or_its_own_course_speaks_for_it() {
-        // The head, the clock, what the clock should say; the next entries' time, or why there is none.
+        // The head's time, the clock's reading, its expected reading, and the resulting timestamp or error.
         let cases = [
             (0, 0, None, Ok(0)),
             (0, 7, None, Ok(7)),
@@ -154,7 +156,7 @@ mod tests {
             (0, 90 * DAY, None, Ok(90 * DAY)),
             (0, 90 * DAY + 1, None, Err("clock.unconfirmed")),
             (0, 3_650 * DAY, None, Err("clock.unconfirmed")),
-            // A process that has run for long needs nobody.
+            // A long-running process needs no confirmation.
             (0, 200 * DAY, Some(200 * DAY), Ok(200 * DAY)),
             (0, 201 * DAY, Some(200 * DAY), Ok(201 * DAY)),
             (0, 201 * DAY + 1, Some(200 * DAY), Err("clock.jumped")),
@@ -163,6 +165,7 @@ mod tests {
             (DAY, 0, Some(0), Err("clock.head-in-future")),
             (DAY, 0, Some(DAY + 1), Err("clock.jumped")),
         ];
+
         for (head, now, expected, outcome) in cases {
             let found = time_behind(at(head), at(now), expected.map(at));
             let found = found.map_err(|error| error.code());

@@ -6,10 +6,10 @@ use crate::replay::ReplayError;
 use crate::rules::Refusal;
 use crate::storage::{AppendError, OpenError, io_code};
 
-/// Why a ledger can't do what it is asked to.
+/// Why an operation on a ledger failed.
 #[derive(Debug, thiserror::Error)]
 pub enum LedgerError {
-    /// The rules refuse it. Nothing was recorded.
+    /// The rules refuse the command. Nothing was recorded.
     #[error(transparent)]
     Refused(#[from] Refusal),
     /// The ledger can't be opened.
@@ -30,7 +30,7 @@ pub enum LedgerError {
     /// The ledger can't be read.
     #[error("the ledger can't be read: {0}")]
     Io(#[from] std::io::Error),
-    /// The ledger holds entries that can't be replayed. Nothing is recorded behind them.
+    /// The ledger has entries that can't be replayed, so nothing can be appended after them.
     #[error("the ledger has entries that can't be replayed, so nothing can be appended")]
     OutOfStep,
     /// The machine's clock is not trusted. Nothing was recorded.
@@ -45,7 +45,7 @@ pub enum LedgerError {
     /// The ledger was closed.
     #[error("the ledger is closed")]
     Closed,
-    /// The writer ended in a panic: what became of the submission is unknown.
+    /// The writer panicked, so it is unknown whether the submission was recorded.
     #[error("the writer panicked; check whether the submission is in the ledger")]
     Abandoned,
     /// An entry that was seen before is not in the ledger.
@@ -75,8 +75,8 @@ impl LedgerError {
         }
     }
 
-    /// Returns whether somebody else appended first. Nothing was recorded then, so that it can be decided again on
-    /// what they left.
+    /// Returns whether another writer appended first. Nothing was recorded, so the command can be decided again on the
+    /// new state.
     #[must_use]
     pub const fn is_overtaken(&self) -> bool {
         matches!(self, Self::Append(AppendError::HeadMoved { .. }))

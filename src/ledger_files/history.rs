@@ -1,9 +1,11 @@
-//! Reading a history with its signatures checked on all cores.
+//! Replays a history while its signatures are verified on all cores.
 //!
-//! Nearly all of the time goes into signatures, and nearly all of them are good. So the history is replayed as if all were,
-//! while other threads check them. Where one is not, or anything else is wrong, the plain replay reads the same bytes
-//! again and says what it is. Signatures up to an entry that this machine has checked before are good for ever: its hash
-//! shows that the bytes are the same.
+//! Signatures take nearly all of the time, and are nearly always valid. So replay optimistically assumes that they are,
+//! while worker threads verify them. If one is invalid, or anything else fails, the sequential replay reads the same
+//! bytes again and reports the exact error.
+//!
+//! Signatures up to an entry that this machine has verified before are skipped, because that entry's hash proves that
+//! the bytes are unchanged.
 
 #![allow(
     clippy::disallowed_methods,
@@ -27,14 +29,16 @@ use crate::chain::verify::DatedHead;
 use crate::replay::{Replay, ReplayResult, replay};
 use crate::values::key::{PublicKey, Signature, SignatureVerifier};
 
-/// Number of signatures that a thread takes at a time, and of such bundles that wait at most.
+/// How many signatures a worker takes at a time, and also how many such bundles may be queued.
 const BUNDLE: usize = 32;
 
-/// Replays what `open` yields from its first byte, which may be twice. Signatures are not checked up to `checked`, an entry
-/// up to which they were checked before, if the history has it.
+/// Replays the history that `open` returns. After a failure, `open` is called a second time to find the exact error.
+///
+/// `checked` is an entry up to which this machine has already verified signatures. If the history contains it, those
+/// signatures are skipped.
 ///
 /// # Errors
-/// [`LedgerError`] with the first line that is not what the rules give, or where the bytes can't be read.
+/// [`LedgerError`] for the first line that breaks the rules, or if the bytes can't be read.
 pub fn replay_on_all_cores<R: Read>(
     open: impl Fn() -> io::Result<R>,
     verifier: &(dyn SignatureVerifier + Sync),
@@ -49,13 +53,15 @@ pub fn replay_on_all_cores<R: Read>(
 /// A signature that is assumed to be valid until a worker thread has verified it.
 type Claim = (PublicKey, Vec<u8>, Signature);
 
+/// A verifier that reports signatures as valid at once, and queues them for the worker threads.
 struct Deferred<'a> {
     verifier: &'a dyn SignatureVerifier,
-    /// Evidence is tried against each key that its member has had, so a failure there is an answer that the rules need.
+    /// True while replaying evidence, whose signatures are verified at once. Evidence is tried against each key that
+    /// its member has had, so the rules need the real result, and a failure is not an error.
     is_evidence: Cell<bool>,
     claims: SyncSender<Vec<Claim>>,
     bundle: RefCell<Vec<Claim>>,
-    /// True up to the entry up to which all were checked before.
+    /// True until the replay has passed the entry up to which signatures were verified before.
     is_checked: Cell<bool>,
 }
 
@@ -85,11 +91,11 @@ impl SignatureVerifier for Deferred<'_> {
 /// Where a replay begins.
 pub(super) enum Start {
     Founding,
-    /// After the entries that gave this result, which have so many bytes.
+    /// After an earlier replay's result, at the byte offset where that replay ended.
     After(ReplayResult, u64),
 }
 
-/// Replays a history once; `None` where anything is wrong with it.
+/// Replays a history optimistically. Returns `None`, without a reason, if anything in it is invalid.
 pub(super) fn replay_if_good(
     start: Start,
     source: impl Read,
@@ -100,6 +106,7 @@ pub(super) fn replay_if_good(
     let (sender, claims) = sync_channel(BUNDLE);
     let claims = Mutex::new(claims);
     let is_good = AtomicBool::new(true);
+
     let replayed = thread::scope(|scope| {
         for _ in 0..threads {
             scope.spawn(|| check_all(&claims, verifier, &is_good));
@@ -115,6 +122,7 @@ pub(super) fn replay_if_good(
         deferred.hand_over();
         replayed
     });
+
     replayed.filter(|_| is_good.load(Relaxed))
 }
 
@@ -135,6 +143,7 @@ fn replay_up_to_bad(
             Replay::behind(deferred, known.state, known.merkle, tip, offset)
         }
     };
+
     decoding::for_each_line(source, threads, |line| {
         replay.trust_records(deferred.is_checked.get());
         deferred.is_evidence.set(line.is_evidence());
@@ -144,6 +153,8 @@ fn replay_up_to_bad(
         }
         Some(())
     })?;
+
+    // If `checked` never appeared, this is another history, and none of its signatures were verified.
     replay.finish().ok().filter(|_| !deferred.is_checked.get())
 }
 
@@ -158,7 +169,8 @@ fn check_all(
         let Ok(bundle) = next else {
             return;
         };
-        // The rest is taken without a look, so that the replay never waits for nobody.
+        // After a failure, bundles are still drained without being verified, so that the replay never blocks on a full
+        // queue.
         if is_good.load(Relaxed) && !bundle.iter().all(holds) {
             is_good.store(false, Relaxed);
         }

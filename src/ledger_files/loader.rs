@@ -1,8 +1,9 @@
 //! Opening a ledger from a snapshot and the entries after it.
 //!
-//! A snapshot is used only if the ledger has the snapshot's last entry in the same place, and each earlier segment is
-//! either untouched or still a hash chain up to that entry. It is then the state that those very bytes gave. If anything
-//! is in doubt, the ledger is replayed in full, and that replay gives the answer or the error.
+//! A snapshot is used only if the ledger has the snapshot's last entry at the same position, and each earlier segment
+//! is either untouched or still a hash chain up to that entry. This ensures that the snapshot is the result of
+//! replaying exactly those bytes. In case of any doubt, the ledger is replayed in full, and that replay gives the
+//! result or the error.
 
 use std::fmt;
 use std::io;
@@ -20,7 +21,7 @@ use crate::storage::{LedgerFiles, LedgerReader, UnreadLedger};
 /// Fewer entries than this are quicker to replay than to save.
 const INTERVAL: u64 = 32;
 
-/// The snapshot of a ledger up to this size is written so quickly that nobody notices the wait.
+/// Up to this ledger size, writing a whole snapshot causes no noticeable delay.
 const SMALL_LEDGER_BYTES: u64 = 4 << 20;
 
 /// Opens one ledger directory, and keeps its snapshot. Not part of the stable API.
@@ -48,33 +49,33 @@ impl ViewLoader {
         }
     }
 
-    /// What verifies the signatures in entries.
+    /// Returns the verifier for the signatures in entries.
     #[must_use]
     pub fn verifier(&self) -> SharedVerifier {
         SharedVerifier::clone(&self.verifier)
     }
 
-    /// Replaces that.
+    /// Replaces the verifier.
     pub fn set_verifier(&mut self, verifier: SharedVerifier) {
         self.verifier = verifier;
     }
 
-    /// Keeps the snapshot in `dir`, which only this user may be able to write to.
+    /// Keeps the snapshot in `dir`. The snapshot is trusted, so no other user may have write access there.
     pub fn set_snapshot_dir(&mut self, dir: Option<PathBuf>) {
         self.snapshot = dir.map(SnapshotDir);
     }
 
-    /// Uses a snapshot, but changes no file.
+    /// With `true`, an existing snapshot is still used, but is never written or removed.
     pub const fn set_read_only(&mut self, is_read_only: bool) {
         self.is_read_only = is_read_only;
     }
 
-    /// Reports how far a replay has got.
+    /// Sets the callback that receives a replay's progress.
     pub fn set_on_progress(&mut self, on_progress: Option<OnProgress>) {
         self.on_progress = on_progress;
     }
 
-    /// Passes progress on.
+    /// Calls the progress callback, if there is one.
     pub fn report(&self, progress: Progress) {
         if let Some(on_progress) = &self.on_progress {
             on_progress(progress);
@@ -145,7 +146,8 @@ impl ViewLoader {
         Some(view)
     }
 
-    /// Brings the snapshot up to date after this process has reached `view`. That never takes long.
+    /// Updates the snapshot after this process has reached `view`. To stay quick, it writes a whole new snapshot only
+    /// for a small ledger.
     pub fn refresh(&self, view: &LedgerView) {
         if view.bookmark().offset() <= SMALL_LEDGER_BYTES {
             self.save(view);
@@ -157,12 +159,14 @@ impl ViewLoader {
     /// As [`refresh`](Self::refresh), but writes a whole snapshot of any size if there is none.
     pub fn save(&self, view: &LedgerView) {
         if view.head.seq >= INTERVAL && !self.is_brought_up_to(view) {
-            // Nobody knows what has happened to the files since they were read, so they get stamps once they are checked.
+            // The files may have changed since `view` was read, so the snapshot starts without stamps. The second call
+            // verifies the files and stamps them.
             self.create(view, Stamps::default());
             self.is_brought_up_to(view);
         }
     }
 
+    /// Tries to advance the existing snapshot to the end of the ledger. Returns whether there is a usable snapshot.
     fn is_brought_up_to(&self, view: &LedgerView) -> bool {
         self.writable().is_some() && self.resume_watched(Some(view.head), &|_| Ok(())).is_some()
     }
@@ -186,12 +190,15 @@ impl ViewLoader {
         if !files.seals_hold() {
             return Err(io::Error::other("a segment does not match its seal").into());
         }
+
         let (hash, bytes) = measure(&replayed.state);
         if hash != measure(&view.state).0 || replayed.merkle != view.merkle {
             let problem =
                 "the snapshot that this process started from is not the state of its entries";
             return Err(io::Error::other(problem).into());
         }
+
+        // The file of pages only grows, so it is rewritten once more than half of it is obsolete.
         let stored = self.snapshot.as_ref().and_then(|it| it.bytes().ok());
         let is_mostly_unused = stored.is_some_and(|stored| stored / 2 > bytes);
         if is_mostly_unused || !self.is_brought_up_to(view) {
@@ -215,7 +222,7 @@ impl ViewLoader {
         }
     }
 
-    /// The way back to a snapshot's state if one of its pages turns out to be damaged.
+    /// Returns a function that recomputes the snapshot's state by replay, for when one of its pages is damaged.
     fn rebuild(&self, manifest: &Manifest) -> Rebuild {
         let loader = self.clone();
         let head = manifest.head;

@@ -1,4 +1,8 @@
-//! The recorded history in files: views of it, its writer, and proofs over it. `ledger` re-exports all of this.
+//! Joins storage to the rules: replays a ledger's files into a [`LedgerView`], and appends to them with a
+//! [`LedgerWriter`].
+//!
+//! [`ViewLoader`] speeds up opening with a snapshot, and [`proofs`] builds Merkle proofs from the files. Everything
+//! here is synchronous. The `ledger` module builds the shared, thread-safe handle on top, and re-exports these items.
 
 pub mod clock;
 pub(crate) mod dating;

@@ -1,31 +1,31 @@
-//! Telling someone who waits how far a long read has got.
+//! Progress reports for long reads of a ledger.
 
 use std::io::{self, Read};
 use std::sync::Arc;
 
-/// A step of something that may take long. Not part of the stable API.
+/// The progress of a long operation. Not part of the stable API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
-    /// So many bytes of the ledger have been replayed.
+    /// Part of the ledger has been replayed.
     Replayed {
         /// The bytes so far.
         bytes: u64,
-        /// All bytes.
+        /// The number of bytes to replay in all.
         total: u64,
     },
     /// A replica has this many entries so far.
     Fetched(u64),
-    /// It has ended, well or not.
+    /// The operation has ended, successfully or not.
     Ended,
 }
 
 /// Receives progress. Not part of the stable API.
 pub type OnProgress = Arc<dyn Fn(Progress) + Send + Sync>;
 
-/// Hears of a replay's progress, and may end it with an error.
+/// Receives a replay's progress, and can cancel the replay by returning an error.
 pub(super) type Watcher<'a> = &'a dyn Fn(Progress) -> io::Result<()>;
 
-/// The first `total` bytes of a source, which tell a watcher as they are read.
+/// Reads the first `total` bytes of a source, and reports the progress to a watcher.
 pub(super) struct Watched<'a, R> {
     source: io::Take<R>,
     total: u64,

@@ -14,7 +14,7 @@ use crate::values::merkle::{
     BLOCK_LEAVES, ConsistencyProof, LeafHash, MerkleAccumulator, TreeRoot, consistency_subtrees,
 };
 
-/// The leaves of the first `size` entries, which the ledger must have.
+/// Returns the Merkle leaves of the first `size` entries, which the ledger must have.
 ///
 /// # Errors
 /// If they can't be read, or one was changed.
@@ -25,7 +25,7 @@ pub fn leaves<S: Storage>(files: &LedgerFiles<S>, size: u64) -> io::Result<Vec<L
 fn leaves_in<S: Storage>(files: &LedgerFiles<S>, range: Range<u64>) -> io::Result<Vec<LeafHash>> {
     let leaves = files.range(range.start + 1, range.end)?.map(|raw| {
         let raw = raw?;
-        // A leaf needs only the hash. That covers the data, which was checked when the entry was replayed.
+        // Parsing the data is unnecessary: the hash covers it, and it was verified when the entry was replayed.
         let line = Line::decode_envelope(&raw).ok().filter(Line::hash_matches);
         let line = line.ok_or_else(|| io::Error::other("a line was changed"))?;
         Ok(LeafHash::of_entry(&line.entry_hash))
@@ -41,7 +41,8 @@ pub fn root_at<S: Storage>(files: &LedgerFiles<S>, size: u64) -> io::Result<Tree
     Tree::new(files, &[], size).tree_root()
 }
 
-/// The proof that the first `to` entries continue the first `from`; `None` where there are fewer, or they can't be read.
+/// Returns the proof that the first `to` entries extend the first `from`; `None` if the ledger has too few entries, or
+/// they can't be read.
 #[must_use]
 pub fn consistency<S: Storage>(
     files: &LedgerFiles<S>,
@@ -70,12 +71,13 @@ impl LedgerView {
     }
 }
 
-/// The tree over a ledger's first entries, of which the roots of some blocks are known.
+/// The Merkle tree over a ledger's first `size` entries. A block of leaves is read from the files only if its root is
+/// not in `known`, or only part of it is needed.
 struct Tree<'a, S: Storage> {
     files: &'a LedgerFiles<S>,
     known: &'a [Digest],
     size: u64,
-    /// The leaves of the blocks that were read, by the first one's index.
+    /// The leaves of the blocks that were read, by the index of each block's first leaf.
     read: BTreeMap<u64, Vec<LeafHash>>,
 }
 
@@ -101,7 +103,8 @@ impl<'a, S: Storage> Tree<'a, S> {
         ConsistencyProof::new(from, self.size, path.ok()?).ok()
     }
 
-    /// A subtree lies within one block or starts with one, so its root is that over its parts in each block.
+    /// Returns a subtree's root. A subtree either lies within one block or starts at a block boundary, so its root can
+    /// be computed from the roots of its parts in each block.
     fn root(&mut self, subtree: Range<u64>) -> io::Result<Digest> {
         let mut parts = MerkleAccumulator::new();
         for start in subtree.clone().step_by(BLOCK_LEAVES as usize) {
@@ -119,6 +122,7 @@ impl<'a, S: Storage> Tree<'a, S> {
         {
             return Ok(*root);
         }
+
         let skipped = part.start % BLOCK_LEAVES;
         let first = part.start - skipped;
         let block = first..self.size.min(first.saturating_add(BLOCK_LEAVES));
@@ -126,6 +130,7 @@ impl<'a, S: Storage> Tree<'a, S> {
             Entry::Occupied(leaves) => leaves.into_mut(),
             Entry::Vacant(place) => place.insert(leaves_in(self.files, block)?),
         };
+
         let mut tree = MerkleAccumulator::new();
         for leaf in leaves.iter().skip(skipped as usize).take(length as usize) {
             tree.push_leaf(*leaf);

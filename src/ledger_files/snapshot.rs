@@ -7,8 +7,8 @@
 //! lock       held while any of them is written
 //! ```
 //!
-//! The manifest is replaced after the pages are written, so a writer that is killed leaves the snapshot before, or none.
-//! Nothing is synced: whatever a power loss damages fails its hash.
+//! The manifest is replaced after the pages are written, so a writer that is killed leaves either the previous snapshot
+//! or none. Nothing is synced, because anything that a power loss damages fails its hash check.
 
 mod lost;
 mod pages;
@@ -52,7 +52,7 @@ const LOCK: &str = "lock";
 /// Snapshots of earlier versions don't name their ledger, so they count as abandoned once they are this old.
 const UNNAMED_LIFETIME: Duration = Duration::from_secs(30 * 24 * 3_600);
 
-/// What a snapshot is of.
+/// Describes a snapshot: the entry at which it was taken, the Merkle tree there, and the root page of the state.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) struct Manifest {
     version: String,
@@ -62,7 +62,7 @@ pub(super) struct Manifest {
     peaks: Vec<(Digest, u64)>,
     blocks: Vec<Digest>,
     state: PageRef,
-    /// The segments when their lines up to `head` were last known to be intact.
+    /// The segments' stamps from when their lines up to `head` were last known to be intact.
     pub(super) stamps: Stamps,
 }
 
@@ -80,7 +80,7 @@ impl Manifest {
         }
     }
 
-    /// The part of the ledger that the snapshot stands for.
+    /// The prefix of the ledger that the snapshot covers.
     pub(super) const fn prefix(&self) -> CheckedPrefix {
         CheckedPrefix {
             tip: DatedHead {
@@ -91,7 +91,7 @@ impl Manifest {
         }
     }
 
-    /// The result of replaying that part. Only its first page is read.
+    /// Returns the result of replaying that prefix. Only the root page is read now, and the others on demand.
     pub(super) fn replayed(&self, pages: &Arc<PageFile>) -> Option<ReplayResult> {
         let source = Arc::clone(pages) as Arc<dyn PageSource>;
         let state: State = read_page(&pages.read(&self.state)?, &source)?;
@@ -104,13 +104,13 @@ impl Manifest {
     }
 }
 
-/// The directory of one ledger directory's snapshot.
+/// The directory that holds the snapshot of one ledger directory.
 #[derive(Debug, Clone)]
 pub(crate) struct SnapshotDir(pub(crate) PathBuf);
 
 impl SnapshotDir {
-    /// Returns `None` unless this version wrote it, it is intact, and it is this user's. The group may have write access,
-    /// because Kubernetes grants that whenever it mounts a volume.
+    /// Reads the manifest. Returns `None` unless it is intact, was written by this version, and belongs to this user.
+    /// The group may have write access, because Kubernetes grants that whenever it mounts a volume.
     pub(super) fn manifest(&self) -> Option<Manifest> {
         let file = files::open(&self.0.join(MANIFEST)).ok()?;
         let found = file.metadata().ok()?;
@@ -180,7 +180,7 @@ impl SnapshotDir {
         self.write_manifest(&Manifest { stamps, ..manifest })
     }
 
-    /// Processes that have it open keep their pages.
+    /// Removes the snapshot. Processes that have it open can still read their pages.
     pub(crate) fn discard(&self) -> io::Result<()> {
         files::remove_if_there(&self.0.join(MANIFEST))?;
         files::remove_if_there(&self.0.join(PAGES))
@@ -206,7 +206,7 @@ impl SnapshotDir {
         Ok(rustix::fs::rmdir(&self.0)?)
     }
 
-    /// Fails at once if another process is writing, since its snapshot is as good.
+    /// Locks the directory for writing. It fails at once if another process is writing, since that snapshot is as good.
     fn lock(&self) -> io::Result<File> {
         files::create_state_dirs(&self.0)?;
         let lock = files::open_lock(&self.0.join(LOCK), 0o600)?;
@@ -221,7 +221,8 @@ impl SnapshotDir {
         Err(io::Error::other("the snapshot was replaced or is damaged"))
     }
 
-    /// A cache must not take the last of the space that the ledger may need.
+    /// Fails unless the free space is at least twice the ledger's size. A cache must not use up space that the ledger
+    /// needs.
     fn check_room(&self, ledger_bytes: u64) -> io::Result<()> {
         let disk = rustix::fs::statvfs(&self.0)?;
         if disk.f_bavail.saturating_mul(disk.f_frsize) / 2 < ledger_bytes {

@@ -1,4 +1,4 @@
-//! A ledger for those who only ask, kept up with what others write.
+//! A read-only view of a ledger, which can be advanced as other processes append.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ use crate::values::key::SignatureVerifier;
 use crate::values::merkle::MerkleAccumulator;
 use crate::values::time::Timestamp;
 
-/// A ledger at one point in time. The state is shared, so that it costs little.
+/// A ledger at one point in time. Clones share the state, so they are cheap.
 #[derive(Debug, Clone)]
 pub struct LedgerView {
     /// The state as of the head.
@@ -37,7 +37,7 @@ impl LedgerView {
     /// Replays the ledger in `dir` without writing to it.
     ///
     /// # Errors
-    /// [`LedgerError`] where it can't be read, is damaged, or its history is refused.
+    /// [`LedgerError`] if the ledger can't be read, is damaged, or its history breaks the rules.
     pub fn open(
         dir: &Path,
         verifier: &(dyn SignatureVerifier + Sync),
@@ -45,8 +45,8 @@ impl LedgerView {
         Self::open_checked(dir, verifier, None)
     }
 
-    /// As [`open`](Self::open), without a second look at signatures up to an entry up to which this machine has checked
-    /// them.
+    /// As [`open`](Self::open), but skips the signatures up to `checked`, an entry up to which this machine has already
+    /// verified them.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -67,6 +67,8 @@ impl LedgerView {
         if let Some(view) = Self::read_once(dir, verifier, checked, watcher) {
             return Ok(view);
         }
+
+        // The fast path gives no reason for a failure, so diagnose the files before replaying them again.
         let reader = LedgerReader::open(dir)?;
         let bookmark = reader.bookmark(dir)?;
         let open = || Ok(Watched::new(reader.reader(), reader.bytes(), watcher));
@@ -74,7 +76,7 @@ impl LedgerView {
         Ok(Self::new(replayed, bookmark))
     }
 
-    /// Reads each byte once, and says nothing where anything is wrong.
+    /// The fast path, which replays the files without diagnosing them first. Returns `None` if anything is wrong.
     fn read_once(
         dir: &Path,
         verifier: &(dyn SignatureVerifier + Sync),
@@ -102,7 +104,7 @@ impl LedgerView {
         }
     }
 
-    /// Returns what a writer has acknowledged.
+    /// Returns a view of everything that `writer` has acknowledged.
     #[must_use]
     pub fn of<S: Storage>(writer: &LedgerWriter<FileStore<S>>) -> Self {
         Self {
@@ -119,7 +121,7 @@ impl LedgerView {
         system_time().max(self.state.now)
     }
 
-    /// The head that checkpoints are made of.
+    /// The ledger's origin and Merkle root, which a checkpoint signs.
     #[must_use]
     pub fn tree_head(&self) -> TreeHead {
         TreeHead {
@@ -131,17 +133,17 @@ impl LedgerView {
         }
     }
 
-    /// Up to where the ledger was read.
+    /// The position in the files up to which this view has read.
     #[must_use]
     pub const fn bookmark(&self) -> &Bookmark {
         &self.bookmark
     }
 
-    /// The ledger with what was appended since; `None` where that is nothing. Nobody has to wait for it, and
-    /// it waits for nobody.
+    /// Returns a new view that includes what was appended since this one, or `None` if nothing was. It takes no lock,
+    /// so it neither blocks a writer nor waits for one.
     ///
     /// # Errors
-    /// As [`open`](Self::open), and where another ledger stands in this one's place.
+    /// As [`open`](Self::open), or if the ledger was replaced with a different one.
     pub fn read_on<S: Storage>(
         &self,
         entries: &LedgerFiles<S>,
@@ -179,6 +181,7 @@ impl<S: Storage + Clone> LedgerWriter<FileStore<S>> {
         let Some(known) = prefix.filter(|known| store.prefix() == Some(known)) else {
             return Self::open(store, verifier);
         };
+
         let offset = known.place.offset();
         let (state, merkle) = (Arc::clone(&view.state), view.merkle.clone());
         let replay = Replay::behind(verifier.as_ref(), state, merkle, known.tip, offset);

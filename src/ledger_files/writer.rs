@@ -1,7 +1,7 @@
-//! The one writer of a ledger: decide → append → apply.
+//! The writer of a ledger: decide → append → apply.
 //!
-//! Nobody ever sees a state that the ledger has not acknowledged: decisions are taken on a copy, which takes the state's
-//! place once they are durable.
+//! Commands are decided on a copy of the state, which replaces the real state only once their entries are durable. So
+//! no reader ever sees a state that the store has not acknowledged.
 
 use std::ops::Range;
 use std::path::Path;
@@ -22,11 +22,11 @@ use crate::values::key::SignatureVerifier;
 use crate::values::merkle::MerkleAccumulator;
 use crate::values::time::Timestamp;
 
-/// Number of bytes of events that one durable write takes before it is closed: 4 MiB. The command that
-/// reaches it is still part of it.
+/// The size of events, 4 MiB, at which a durable write accepts no more commands. The command that reaches the limit is
+/// still included.
 pub const MAX_GROUP_BYTES: usize = 4 << 20;
 
-/// A verifier that any thread can ask.
+/// A signature verifier that can be shared between threads.
 pub type SharedVerifier = Arc<dyn SignatureVerifier + Send + Sync>;
 
 /// A ledger, the state that its history gives, and the rules between them.
@@ -36,11 +36,11 @@ pub struct LedgerWriter<L> {
     merkle: MerkleAccumulator,
     verifier: SharedVerifier,
     clock: FirstBelieved,
-    /// True if the ledger holds entries that could not be replayed.
+    /// True if the store has entries that could not be replayed, so that `state` lags it and nothing may be appended.
     is_behind: bool,
 }
 
-/// Decisions that are not recorded yet: what follows from commands, and from the time that has passed.
+/// Events that have been decided but not recorded yet. They result from commands, and from deadlines that have passed.
 #[derive(Debug, Clone)]
 pub struct Decisions {
     state: Arc<State>,
@@ -52,7 +52,7 @@ pub struct Decisions {
 }
 
 impl Decisions {
-    /// The head once they are recorded; none where nothing follows.
+    /// The head after they are recorded; `None` if there are no events.
     #[must_use]
     pub fn head(&self) -> Option<&Head> {
         self.batch.as_ref().map(EncodedBatch::head)
@@ -65,7 +65,7 @@ impl Decisions {
         &self.state
     }
 
-    /// The number of events that follow from each command, or why there are none.
+    /// For each command, the number of events that it produced, or why it was refused.
     pub fn outcomes(&self) -> impl Iterator<Item = Result<usize, &Refusal>> {
         self.answers.iter().map(|it| it.as_ref().map(Range::len))
     }
@@ -80,7 +80,7 @@ impl Decisions {
         Ok(())
     }
 
-    /// Adds everything that is due by `at`.
+    /// Adds every event that is due by `at`.
     fn settle(&mut self, at: Timestamp) -> Result<(), LedgerError> {
         while let Some(next) = due(&self.state, at) {
             self.add(next.at, next.event)?;
@@ -105,16 +105,17 @@ impl Decisions {
     }
 }
 
-/// The time of new entries.
+/// How to date new entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriteTime {
-    /// Exactly then; the rules refuse what lies before the head.
+    /// Uses exactly this time. A time before the last entry is refused.
     At(Timestamp),
-    /// Then by the machine's clock; never before the head (see [`LedgerWriter::timestamp`]).
+    /// Uses this reading of the machine's clock, but never a time before the last entry. The reading must be plausible
+    /// (see [`LedgerWriter::timestamp`]).
     Clock(Timestamp),
 }
 
-/// The entries that followed from one of several commands.
+/// The entries that one command produced, or why it failed.
 pub type SubmitResult = Result<Vec<Entry>, LedgerError>;
 
 impl<L> std::fmt::Debug for LedgerWriter<L> {
@@ -131,12 +132,12 @@ impl LedgerWriter<FileStore> {
     /// replays it.
     ///
     /// # Errors
-    /// [`LedgerError`] where the ledger can't be opened or its history is refused.
+    /// [`LedgerError`] if the ledger can't be opened, or its history breaks the rules.
     pub fn open_dir(dir: &Path, wait: LockTimeout) -> Result<Self, LedgerError> {
         Self::open(FileStore::open(dir, wait)?, Arc::new(MlDsaVerifier))
     }
 
-    /// Makes the ledger a copy of `upstream` from now on, and takes what is missing.
+    /// Makes the files a cache of `upstream` from now on, and fetches the entries that they lack.
     ///
     /// # Errors
     /// As [`resume`](Self::resume).
@@ -162,7 +163,7 @@ impl<S: Storage> LedgerWriter<FileStore<S>> {
     /// Begins a copy of a ledger that somebody else writes, with its first lines.
     ///
     /// # Errors
-    /// [`LedgerError`] where they are not what the rules give; then the store stays empty.
+    /// [`LedgerError`] if the lines break the rules, in which case the store stays empty, or if they can't be written.
     pub fn begin_copy(
         mut store: FileStore<S>,
         lines: &[u8],
@@ -173,10 +174,10 @@ impl<S: Storage> LedgerWriter<FileStore<S>> {
         Ok(Self::of(store, replayed, verifier))
     }
 
-    /// Takes the next lines of a ledger that somebody else writes, each batch whole.
+    /// Verifies and appends the next lines of a ledger that is written elsewhere. They must be complete batches.
     ///
     /// # Errors
-    /// [`LedgerError`] where they are not what the rules give; then none is taken.
+    /// [`LedgerError`] if the lines break the rules, in which case none is appended, or if they can't be written.
     pub fn copy_on(&mut self, lines: &[u8]) -> Result<(), LedgerError> {
         let (tip, offset) = (*self.store.tip(), self.store.bytes());
         let (state, merkle) = (Arc::clone(&self.state), self.merkle.clone());
@@ -192,8 +193,8 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// Founds a ledger on an empty store.
     ///
     /// # Errors
-    /// [`LedgerError::Refused`] where the founding breaks a rule, [`LedgerError::Append`] where the
-    /// store is not empty or does not acknowledge.
+    /// [`LedgerError::Refused`] if the founding breaks a rule; [`LedgerError::Append`] if the store is not empty or the
+    /// write fails.
     pub fn found(
         mut store: L,
         genesis: &Genesis,
@@ -201,6 +202,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         verifier: SharedVerifier,
     ) -> Result<Self, LedgerError> {
         genesis.validate(verifier.as_ref())?;
+
         let created = DatedEvent {
             at,
             event: Event::LedgerCreated(Box::new(genesis.clone())),
@@ -208,6 +210,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         let entry = created.to_entry().map_err(LedgerError::Event)?;
         let batch = encode_batch(&Head::GENESIS, &[entry])?;
         store.append(&Head::GENESIS, &batch)?;
+
         let mut merkle = MerkleAccumulator::new().with_blocks(Vec::new());
         merkle.push(&batch.head().hash);
         let state = State::founded(&genesis.statement, at, Constitution::default());
@@ -224,7 +227,7 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// Replays a ledger.
     ///
     /// # Errors
-    /// [`LedgerError::Replay`] where its history is refused.
+    /// [`LedgerError::Replay`] if its history breaks the rules.
     pub fn open(store: L, verifier: SharedVerifier) -> Result<Self, LedgerError> {
         Self::open_checked(store, verifier, None)
     }
@@ -272,7 +275,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         &self.merkle
     }
 
-    /// The store of its lines.
+    /// The store that holds the ledger's lines.
     #[must_use]
     pub const fn store(&self) -> &L {
         &self.store
@@ -295,7 +298,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         self.clock.note(now);
     }
 
-    /// As [`confirm_time`](Self::confirm_time), whatever the clock said before.
+    /// As [`confirm_time`](Self::confirm_time), but also replaces a reading that was trusted before.
     pub(crate) fn reset_clock(&mut self, now: Timestamp) {
         self.clock = FirstBelieved::default();
         self.clock.note(now);
@@ -304,11 +307,11 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// Decides commands one after the other, each on the state that those before it lead to, without recording anything.
     /// What is due by then comes first. One that is refused does not affect the others.
     ///
-    /// There are fewer answers than commands where the write is full before the last ([`MAX_GROUP_BYTES`]): the rest was
-    /// not looked at.
+    /// If the events reach [`MAX_GROUP_BYTES`], the remaining commands are not decided, so there can be fewer outcomes
+    /// than commands.
     ///
     /// # Errors
-    /// [`LedgerError`] where an event can't be written.
+    /// [`LedgerError`] if an event can't be encoded.
     pub fn decide(&self, commands: &[Command], at: Timestamp) -> Result<Decisions, LedgerError> {
         let mut decisions = Decisions {
             state: Arc::clone(&self.state),
@@ -318,9 +321,12 @@ impl<L: EntryStore> LedgerWriter<L> {
             answers: Vec::new(),
             batch: None,
         };
+        // A failover skips due events, so that votes stay open if their deadline passed while there was no host
+        // (CON-28).
         if commands.iter().all(Command::follows_time) {
             decisions.settle(at)?;
         }
+
         for command in commands {
             if decisions.bytes >= MAX_GROUP_BYTES {
                 break;
@@ -333,6 +339,7 @@ impl<L: EntryStore> LedgerWriter<L> {
             }
             decisions.decide(command, at, self.verifier.as_ref())?;
         }
+
         if !decisions.entries.is_empty() {
             decisions.batch = Some(encode_batch(self.head(), &decisions.entries)?);
         }
@@ -342,11 +349,12 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// Records decisions in one durable write, and returns what followed from each command.
     ///
     /// # Errors
-    /// [`LedgerError`] where nothing was acknowledged of any of them.
+    /// [`LedgerError`] if the write fails, in which case none of the decisions is acknowledged.
     pub fn record(&mut self, decisions: Decisions) -> Result<Vec<SubmitResult>, LedgerError> {
         if self.is_behind {
             return Err(LedgerError::OutOfStep);
         }
+
         let mut recorded = Vec::new();
         if let Some(batch) = &decisions.batch {
             self.store.append(batch.previous(), batch)?;
@@ -362,6 +370,7 @@ impl<L: EntryStore> LedgerWriter<L> {
             }
             self.state = decisions.state;
         }
+
         let entries = |range: Range<usize>| recorded.get(range).unwrap_or_default().to_vec();
         let answers = decisions.answers.into_iter();
         Ok(answers
@@ -373,8 +382,8 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// records what is due.
     ///
     /// # Errors
-    /// [`LedgerError`] where nothing was acknowledged of any of them, refusals included: they were
-    /// decided on a state that did not come to be.
+    /// [`LedgerError`] if the write fails. No outcome is returned then, not even a refusal, because the commands were
+    /// decided on a state that was never recorded.
     pub fn submit_each(
         &mut self,
         commands: &[Command],
@@ -391,7 +400,7 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// Records what follows from one command. Empty where it asks for what is recorded already.
     ///
     /// # Errors
-    /// [`LedgerError`]; the state is as before, and so is the ledger unless the error says otherwise.
+    /// [`LedgerError`]. The state is unchanged, and so is the ledger unless the error says otherwise.
     pub fn submit(&mut self, command: &Command, at: Timestamp) -> SubmitResult {
         let answers = self.submit_each(std::slice::from_ref(command), WriteTime::At(at))?;
         let answer = answers.into_iter().next();
@@ -403,17 +412,18 @@ impl<L: EntryStore> LedgerWriter<L> {
         self.store.release();
     }
 
-    /// Takes the ledger up again after [`release`](Self::release), and replays what others
-    /// appended meanwhile, and nothing else.
+    /// Reacquires the write lock after [`release`](Self::release), and replays only what other processes appended
+    /// meanwhile.
     ///
     /// # Errors
-    /// [`LedgerError::Open`] where somebody else keeps writing or the ledger is damaged,
-    /// [`LedgerError::Replay`] where what was appended is not what the rules give.
+    /// [`LedgerError::Open`] if another process keeps the lock or the ledger is damaged; [`LedgerError::Replay`] if the
+    /// new entries break the rules.
     pub fn resume(&mut self, wait: LockTimeout) -> Result<(), LedgerError> {
         let was_behind = self.is_behind;
         let Some(AppendedBytes { offset, tip, bytes }) = self.store.resume(wait)? else {
             return self.catch_up();
         };
+        // Set in advance, so that it stays set if the replay fails.
         self.is_behind = true;
         if was_behind {
             drop(bytes);
@@ -432,7 +442,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         self.is_behind = false;
     }
 
-    /// Replays all of the ledger where it holds entries that could not be replayed before.
+    /// Replays the whole ledger if an earlier replay of new entries failed.
     fn catch_up(&mut self) -> Result<(), LedgerError> {
         if self.is_behind {
             let replayed =
@@ -442,11 +452,10 @@ impl<L: EntryStore> LedgerWriter<L> {
         Ok(())
     }
 
-    /// Returns to exactly what is acknowledged after a failed append, if there was one.
+    /// Rolls back to the last acknowledged entry after a failed append. Does nothing if there was none.
     ///
     /// # Errors
-    /// [`LedgerError`] where the ledger can't be made durable or read; nothing is taken then, and
-    /// this can be tried again.
+    /// [`LedgerError`] if the ledger can't be synced or read. Submissions still fail then, and the call can be retried.
     pub fn recover(&mut self) -> Result<(), LedgerError> {
         self.store.recover()?;
         self.catch_up()

@@ -11,7 +11,7 @@ use crate::testing::{SignatureMode, StandInVerifier, TestGroup, actions, stores}
 use crate::values::id::ProposalId;
 use crate::values::time::Seconds;
 
-/// Members of one weight, and a proposal that some of them approve.
+/// A group of members with equal weights, and a proposal that `approving` of them have approved.
 fn group(members: usize, approving: usize) -> (TestGroup, ProposalId) {
     let mut group = TestGroup::of(&vec![1; members]);
     let proposal = group.propose(0, actions::authorize("triage"));
@@ -58,7 +58,8 @@ fn what_is_due_comes_first_and_is_nobodys_answer() {
     ];
     let expected = expected.map(|(operation, at)| (operation.to_owned(), at.to_string()));
     assert_eq!(last_batch(&writer), expected);
-    // What is due is recorded without a command, too, and nothing where nothing is due.
+
+    // Passed deadlines are also recorded without a command, and only once.
     let end = WriteTime::At(later.saturating_add(Seconds::days(7)));
     for recorded in [1, 0] {
         let entries = writer.state().entries;
@@ -84,6 +85,7 @@ fn a_refused_command_does_not_affect_the_others() {
         decisive,
         vote,
     ];
+
     let decisions = writer.decide(&commands, group.now).unwrap();
     let outcomes = decisions.outcomes().map(|it| it.map_err(Refusal::code));
     let expected = [
@@ -95,6 +97,7 @@ fn a_refused_command_does_not_affect_the_others() {
         Ok(0),
     ];
     assert_eq!(outcomes.collect::<Vec<_>>(), expected);
+
     // Until it is recorded, nothing has happened.
     assert_eq!(writer.state(), &group.state);
     let head = *decisions.head().unwrap();
@@ -125,7 +128,7 @@ fn a_write_that_is_full_leaves_the_rest_for_the_next() {
     assert_eq!(writer.state().proposals.iter().count(), commands.len());
 }
 
-/// A writer one vote before a grant, on a disk with these faults, and the vote.
+/// A writer on a disk with these faults, and the one ballot that is still needed for a grant.
 fn on_a_disk(
     faults: Vec<Fault>,
 ) -> (
@@ -168,12 +171,14 @@ fn a_write_that_fails_changes_nothing_and_can_be_done_again() {
                 let (state, head, merkle) = &before;
                 (writer.state(), writer.head(), writer.merkle()) == (state, head, merkle)
             };
+
             let error = writer.submit(&decisive, now).err();
             if !storage.has_failed() {
                 assert!(error.is_none());
                 break;
             }
             assert!(error.is_some() && stands(&writer), "{fault:?}: {error:?}");
+
             writer.recover().unwrap();
             assert!(stands(&writer), "{fault:?}");
             assert_eq!(writer.submit(&decisive, now).unwrap().len(), 3);
@@ -210,13 +215,15 @@ fn nothing_is_recorded_behind_entries_that_can_not_be_replayed() {
     let decisive = Command::Vote(group.ballot(1, proposal, Approve));
     let mut writer = group.writer_in(dir.path());
     writer.release();
-    // Another program knows lines and no rules.
+
+    // Another program appends a well-formed line that breaks the rules.
     let mut store = FileStore::open(dir.path(), LockTimeout::No).unwrap();
     let (head, entry) = (*store.head(), stores::entry(1));
     let timestamp = group.now;
     let batch = encode_batch(&head, &[NewEntry { timestamp, ..entry }]).unwrap();
     store.append(&head, &batch).unwrap();
     drop(store);
+
     for _ in 0..2 {
         assert_eq!(code(writer.resume(LockTimeout::No)), "event.data");
         assert_eq!(

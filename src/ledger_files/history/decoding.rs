@@ -67,7 +67,7 @@ fn read_block(source: &mut impl Read, partial: &mut Vec<u8>, block: &mut Vec<u8>
     None
 }
 
-/// Passes every line to `apply`. Returns `None` at the first that is damaged or refused.
+/// Passes every line to `apply`, in order. Returns `None` at the first line that is damaged or refused.
 pub(super) fn for_each_line(
     mut source: impl Read,
     threads: usize,
@@ -81,6 +81,7 @@ pub(super) fn for_each_line(
             lines?.iter().try_for_each(&mut apply)?;
             Some(buffer)
         };
+
         let (mut pending, mut partial) = (VecDeque::new(), Vec::new());
         for worker in workers.iter().cycle() {
             let mut block = if pending.len() < READ_AHEAD * workers.len() {
@@ -95,6 +96,7 @@ pub(super) fn for_each_line(
             worker.blocks.send(block).ok()?;
             pending.push_back(worker);
         }
+
         pending
             .into_iter()
             .try_for_each(|worker| collect(worker).map(drop))
@@ -121,11 +123,13 @@ mod tests {
                 .submit(&Command::Propose(group.signers[0].sign(proposal)))
                 .unwrap();
         }
+
         let replayed = |bytes: &[u8]| {
             let mut replay = Replay::new(&StandInVerifier);
             for_each_line(bytes, 2, |line| replay.decoded(line))?;
             Some(replay.finish().ok()?.state.hash())
         };
+
         let mut bytes = group.bytes();
         assert_eq!(replayed(&bytes), Some(group.state.hash()));
         assert_eq!(replayed(&bytes[..bytes.len() - 1]), None);

@@ -1,8 +1,8 @@
 //! What happens when a page is damaged and the ledger can't supply it either.
 //!
-//! The state's methods return references and can't fail, and their signatures are released. So the computation unwinds
-//! to the nearest [`reading_pages`], which turns that into an error. Nothing is cached on the way, and the next
-//! computation tries again.
+//! The state's methods return references and can't fail, and their signatures are part of the released API. So the
+//! computation unwinds to the nearest [`reading_pages`], which turns that into an error. Nothing is cached on the way,
+//! and the next computation tries again.
 
 use std::cell::Cell;
 use std::io;

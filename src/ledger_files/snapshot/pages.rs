@@ -1,4 +1,5 @@
-//! The file of pages. Each is its content, the locations of its children, and the length of the content.
+//! A snapshot's file of pages. Each page is stored as its content, then the locations of its children, then the length
+//! of the content.
 
 #![allow(
     clippy::disallowed_types,
@@ -20,7 +21,7 @@ use crate::rules::paging::paged::{Location, Page, PageRef, PageSink, PageSource,
 use crate::storage::hard_links::is_same_file;
 use crate::values::digest::Digest;
 
-/// A damaged length must not allocate the whole file. A real page that is longer comes from the ledger instead.
+/// Limits the allocation that a damaged length can cause. A real page that is longer is rebuilt from the ledger.
 const MAX_PAGE_BYTES: u64 = 256 << 20;
 
 /// Replays the ledger up to the snapshot's entry.
@@ -30,10 +31,10 @@ pub(crate) type Rebuild = Box<dyn Fn() -> Option<Arc<State>> + Send + Sync>;
 pub(crate) struct PageFile {
     file: File,
     length: u64,
-    /// It is only called to fill `rebuilt`, which a panic leaves empty.
+    /// Asserting unwind safety is sound, because this is only called to fill `rebuilt`, which a panic leaves empty.
     rebuild: AssertUnwindSafe<Rebuild>,
     rebuilt: OnceLock<InMemory>,
-    /// When to try again after a failed replay. It is held during a replay.
+    /// When to try again after a failed replay. The lock is held during a replay, so that only one runs at a time.
     retry_at: Mutex<Option<Instant>>,
 }
 
@@ -56,6 +57,7 @@ impl PageFile {
         }
         let mut content = vec![0; usize::try_from(length).ok()?];
         self.file.read_exact_at(&mut content, offset).ok()?;
+
         let (rest, end) = content.split_last_chunk()?;
         let end = usize::try_from(u64::from_le_bytes(*end)).ok()?;
         let (numbers, _) = rest.get(end..)?.as_chunks();
@@ -65,11 +67,13 @@ impl PageFile {
             length: u64::from_le_bytes(*length),
         });
         let children = children.collect();
+
         content.truncate(end);
         (Digest::of(&content) == wanted.hash).then_some(Page { content, children })
     }
 
-    /// The same entries give the same state, and so pages with the same hashes.
+    /// Rebuilds all pages in memory by replay, once. Replay is deterministic, so they have the same hashes as in the
+    /// file.
     fn rebuilt(&self) -> Option<&InMemory> {
         let mut retry_at = self.retry_at.lock().unwrap_or_else(PoisonError::into_inner);
         let started = Instant::now();
@@ -171,18 +175,18 @@ impl<W: Write> PageSink for Appender<W> {
     }
 }
 
-/// Writes all pages of a state to an empty file, and returns the first.
+/// Writes all pages of a state to an empty file, and returns the root page.
 pub(super) fn write_all(file: &mut File, state: &State) -> io::Result<PageRef> {
     Appender::new(BufWriter::with_capacity(1 << 18, file), 0, false).write(state)
 }
 
-/// Appends the pages that have changed to the file that a state was read from, and returns the first.
+/// Appends the changed pages to the file that a state was read from, and returns the root page.
 pub(super) fn write_changed(file: &mut File, state: &State) -> io::Result<PageRef> {
     let end = file.metadata()?.len();
     Appender::new(BufWriter::with_capacity(1 << 18, file), end, true).write(state)
 }
 
-/// The hash of everything in a state, and the size of the pages that are in no snapshot. No page is read for this.
+/// Returns the hash of a whole state, and the size of those pages that are not in a snapshot yet. No page is read.
 pub(crate) fn measure(state: &State) -> (Digest, u64) {
     let mut nowhere = Appender::new(io::sink(), 0, true);
     let first = write_page(state, &mut nowhere);
