@@ -119,7 +119,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.live().freshness().outage()
     }
 
-    /// The time by this ledger's clock.
+    /// Reads [this ledger's clock](super::LedgerOptions::clock).
     #[must_use]
     pub fn now(&self) -> Timestamp {
         (self.options().clock)()

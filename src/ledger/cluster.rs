@@ -1,5 +1,8 @@
 //! What a cluster node decides without its consensus engine: which commands it proposes, and which values it votes for.
 //! `althing-cluster` and the simulator share this. It is not part of the stable API.
+//!
+//! The terms are Tendermint's: the validators decide one *value*, a batch of commands, at each *height*, in one or more
+//! *rounds*.
 
 mod running;
 mod watch;
@@ -20,14 +23,14 @@ pub use watch::{ConsensusMessage, MessageWatch};
 /// The maximum number of commands in a value.
 pub const MAX_COMMANDS: usize = 1000;
 
-/// The timeouts of a height's first round. They are short, because a dead proposer costs the first and the third. Slower
-/// networks need a later round, whose timeouts are longer.
+/// The timeouts of a height's first round. They are short, because a dead proposer makes every node wait for the
+/// proposal and precommit timeouts. Slower networks decide in a later round, whose timeouts are longer.
 pub mod timeouts {
     use std::time::Duration;
 
     /// The wait for a proposal.
     pub const PROPOSE: Duration = Duration::from_millis(400);
-    /// What each further round adds to that.
+    /// How much longer each further round waits for a proposal.
     pub const PROPOSE_DELTA: Duration = Duration::from_millis(750);
     /// The wait for the remaining prevotes.
     pub const PREVOTE: Duration = Duration::from_millis(200);
@@ -35,12 +38,13 @@ pub mod timeouts {
     pub const PRECOMMIT: Duration = Duration::from_millis(100);
 }
 
-/// The most that a value's time may lie ahead of a node's clock, and behind it.
+/// How far a value's time may be ahead of a node's clock.
 const MAX_LEAD: Seconds = Seconds::MINUTE;
+/// How far a value's time may lag a node's clock.
 const MAX_LAG: Seconds = Seconds::FIVE_MINUTES;
 
-/// The first round in which a value's time may lie any time behind a node's clock: a value on which others are locked
-/// since long ago must be acceptable, or nothing is decided any more.
+/// From this round on, a value may be arbitrarily old. Other nodes may have been locked on it for a long time, and
+/// rejecting it would halt the cluster.
 const PATIENT_ROUND: u32 = 2;
 
 /// The content of a proposed value.
@@ -149,8 +153,8 @@ pub fn check_time(found: Timestamp, now: Timestamp, round: u32) -> Result<(), Ob
     Ok(())
 }
 
-/// Decides what follows from a value at `height`. All of its commands must lead to something; it may have none, where
-/// only time calls for something.
+/// Validates a value at `height`, and returns the decisions that it produces. Every command must produce an event. A
+/// value may have no commands, if it only records deadlines that have passed.
 ///
 /// # Errors
 /// The first [`Objection`].
@@ -166,6 +170,7 @@ pub fn judge<L: EntryStore>(
     for command in batch.commands {
         check_newcomer(writer.state(), command)?;
     }
+
     let decisions = writer.decide(batch.commands, batch.time)?;
     for (index, outcome) in decisions.outcomes().enumerate() {
         match outcome {
@@ -174,6 +179,7 @@ pub fn judge<L: EntryStore>(
             Err(refusal) => return Err(Objection::Command(index, refusal.clone())),
         }
     }
+
     let decided = decisions.outcomes().count();
     if decided < batch.commands.len() {
         return Err(Objection::TooMuch(decided));
@@ -181,8 +187,8 @@ pub fn judge<L: EntryStore>(
     Ok(decisions)
 }
 
-/// The time for a value with these commands: `now`, but neither before the last entry nor before a statement that a
-/// clock a little ahead of this one has dated. Half of the bound, so that others find it good as well.
+/// Returns the time for a value with these commands. It is `now`, but not before the last entry, nor before a statement
+/// that was dated by a slightly fast clock. Only half of [`MAX_LEAD`] is used, so that other nodes accept the time too.
 fn time_of(state: &State, commands: &[Command], now: Timestamp) -> Timestamp {
     let soon = now.saturating_add(Seconds::new(MAX_LEAD.get() / 2).unwrap_or(Seconds::ZERO));
     let dated = commands.iter().filter_map(Command::dated);
@@ -209,7 +215,8 @@ pub fn is_new<L: EntryStore>(
     }
 }
 
-/// Those of the offered commands that can be decided one after the other, and the time for their value.
+/// Selects the offered commands that produce an event when they are decided in order, and returns them with the time
+/// for their value.
 ///
 /// # Errors
 /// [`LedgerError`] if an event can't be written.
@@ -234,7 +241,7 @@ mod tests {
     fn a_value_is_late_only_where_lateness_counts() {
         let start = TestGroup::of(&[1]).now;
         let at = |seconds| start.saturating_add(Seconds::new(seconds).unwrap());
-        // The value's time, the node's, the round.
+        // The value's time, the node's clock, the round, and whether the time is accepted.
         for (found, now, round, is_good) in [
             (0, 0, 0, true),
             (60, 0, 0, true),

@@ -59,11 +59,12 @@ struct Shared<S: Storage> {
     database: OnceLock<Arc<dyn Upstream>>,
 }
 
-/// Time that a statement of the future waits at most until it is of the present.
+/// The longest that a submission waits for this machine's clock to reach the date of its statement.
 const MAX_PATIENCE: Seconds = Seconds::MINUTE;
 
+/// The state of the channel to the writer thread.
 enum Queue {
-    /// Nothing was submitted yet.
+    /// No writer thread is running. The next submission starts one.
     Unopened,
     Open(Sender<Job>),
     Closed,
@@ -96,7 +97,7 @@ impl std::fmt::Debug for LedgerOptions {
 }
 
 impl Default for LedgerOptions {
-    /// ML-DSA, the machine's clock, and nobody who is told.
+    /// Uses ML-DSA, the machine's clock, and no observer.
     fn default() -> Self {
         Self {
             wait: LockTimeout::default(),
@@ -173,7 +174,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Makes every read fail with `damage`, and so every answer unavailable, or ends that.
+    /// Makes every read fail with `damage`, so that every answer is unavailable. `None` clears the damage.
     #[doc(hidden)]
     pub fn set_damage(&self, damage: Option<Arc<LedgerError>>) {
         self.0.live.set_damage(damage);
@@ -281,7 +282,8 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         result.unwrap_or_else(|| Err(LedgerError::Abandoned.into()))
     }
 
-    /// Waits until a statement is no longer of the future, if that is soon: clocks are never quite the same.
+    /// Sleeps until the date of the command's statement, if that is slightly in the future. This absorbs clock skew
+    /// between the signer and this machine.
     fn wait_for(&self, command: &Command) {
         let now = (self.0.live.options.clock)();
         let dated = command.dated().filter(|at| *at > now);
@@ -341,6 +343,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         {
             self.0.live.check_writable()?;
         }
+
         let sent = self.sender()?.send(Job {
             commands,
             at,
@@ -393,7 +396,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.0.live.last()
     }
 
-    /// Returns how old [`last_view`](Self::last_view) may be.
+    /// Returns the time since [`last_view`](Self::last_view) was last known to be current.
     #[must_use]
     pub fn age(&self) -> Duration {
         self.0.live.age()
@@ -422,7 +425,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         (self.0.queue.lock()).unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The way to the writer, which is opened for the first submission.
+    /// Returns the channel to the writer thread, and starts that thread if it is not running.
     fn sender(&self) -> Result<Sender<Job>, LedgerError> {
         // One caller opens the writer, the others wait for it.
         let mut queue = self.queue();
@@ -431,6 +434,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
             Queue::Closed => return Err(LedgerError::Closed),
             Queue::Unopened => {}
         }
+
         let live = &self.0.live;
         let view = live.last().ok_or(LedgerError::Starting)?;
         let (wait, verifier) = (live.options.wait, Arc::clone(&live.options.verifier));
@@ -438,13 +442,14 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         if let Some(database) = self.0.database.get() {
             writer.attach(Arc::clone(database), wait)?;
         }
+
         let sender = start_thread(writer, live)?;
         *queue = Queue::Open(sender.clone());
         Ok(sender)
     }
 }
 
-/// Starts the thread of a writer that is open, and returns the way to it.
+/// Starts the writer thread, and returns the channel for its jobs.
 fn start_thread<S: Storage + Send + Sync + 'static>(
     writer: LedgerWriter<FileStore<S>>,
     live: &Arc<LiveView<S>>,

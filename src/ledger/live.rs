@@ -29,15 +29,16 @@ use crate::storage::backend::Storage;
 use crate::storage::{Bookmark, FileStore, LedgerFiles, files};
 use crate::values::time::Timestamp;
 
-/// Greatest age of a copy of a ledger that is kept elsewhere.
+/// How long a database's cache counts as current after the writer last synchronized it.
 const MAX_COPY_AGE: Duration = Duration::from_secs(2);
 
-/// The pause between two refreshes of a cache that is only read.
+/// The interval between refreshes of a database's cache in a process that only reads.
 const REFRESH: Duration = Duration::from_millis(200);
 
-/// An error that several callers are told of.
+/// An error that several waiting callers can receive.
 type SharedError = Arc<LedgerError>;
 
+/// The state that a ledger's handles, subscriptions and writer thread share.
 pub(super) struct LiveView<S: Storage> {
     pub(super) files: LedgerFiles<S>,
     pub(super) options: LedgerOptions,
@@ -48,23 +49,23 @@ pub(super) struct LiveView<S: Storage> {
     pub(super) threads: Arc<Threads>,
     /// Dropping these ends the threads that refresh the files.
     refreshers: Mutex<Vec<Sender<()>>>,
-    /// The inode of the last history that was found to be of no later term.
+    /// The inode of the last segment directory that was replayed in search of a later term, without success.
     examined: Mutex<Option<u64>>,
     view: Mutex<Option<Arc<LedgerView>>>,
-    /// A state beyond the entry that is named, with what was due since.
+    /// The last result of [`settled`](Self::settled), with the head that it was computed from.
     settled: Mutex<Option<(Head, Arc<State>)>>,
     changed: Condvar,
     is_closed: AtomicBool,
-    /// True if the writer has its turn, and has shown what others wrote before it.
+    /// True while this process holds the write lock and has published all earlier writes, so the view must be current.
     is_our_turn: AtomicBool,
-    /// True if the files are a copy. They don't tell what others wrote then; the writer fetches it.
+    /// True if the files are a database's cache. They don't show other writers' entries until the writer fetches them.
     is_copy: AtomicBool,
-    /// When the view was last known to be all there is.
+    /// When the view was last known to be current.
     as_of: Mutex<Instant>,
-    /// Held while somebody reads; the last failure, and when that reading began.
+    /// Held by the thread that is reading new entries. It stores the last failed read's start time and error.
     reading: Mutex<Option<(Instant, SharedError)>>,
     trouble: Mutex<Option<WriteTrouble>>,
-    /// What a full replay has found wrong with entries that were read long ago.
+    /// Damage that a full replay has found in entries that were read earlier. While it is set, every read fails.
     damage: Mutex<Option<SharedError>>,
 }
 
@@ -97,7 +98,7 @@ impl<S: Storage> LiveView<S> {
         }
     }
 
-    /// The state of a view once all that is due by `now` has happened.
+    /// Returns the view's state with the deadlines up to `now` applied, and caches the result.
     pub(super) fn settled(&self, view: &LedgerView, now: Timestamp) -> Arc<State> {
         let mut last = lock(&self.settled);
         let known = last
@@ -119,15 +120,15 @@ impl<S: Storage> LiveView<S> {
         lock(&self.view).clone()
     }
 
-    /// Publishes what the writer found when its turn began. Until [`end_turn`](Self::end_turn) that is all that
-    /// was acknowledged.
+    /// Publishes the writer's view after it has taken the write lock. Until [`end_turn`](Self::end_turn), readers need
+    /// not check the files.
     pub(super) fn begin_turn(&self, writer: &LedgerWriter<FileStore<S>>) {
         self.show(writer);
         self.is_our_turn.store(true, SeqCst);
     }
 
-    /// Ends the turn, before others may write. A ledger in which a write failed is kept, and nobody is to read what
-    /// that left in the files.
+    /// Makes readers check the files again. Call it before releasing the write lock. A poisoned store keeps the lock,
+    /// and readers must not see the remains of its failed write, so they keep the current view.
     pub(super) fn end_turn(&self, writer: &LedgerWriter<FileStore<S>>) {
         let is_kept = writer.store().is_poisoned();
         self.is_our_turn.store(is_kept, SeqCst);
@@ -140,6 +141,7 @@ impl<S: Storage> LiveView<S> {
         self.is_as_of(Instant::now());
     }
 
+    /// Replaces the view and wakes subscribers, unless `is_news` returns false for the new and the current bookmark.
     pub(super) fn publish(
         &self,
         next: LedgerView,
@@ -151,15 +153,15 @@ impl<S: Storage> LiveView<S> {
         }
         let next = Arc::new(next);
         *view = Some(Arc::clone(&next));
-        // Under the lock, so that observers are told in order.
+        // Called under the lock, so that observers see the views in order.
         self.options.observer.view_changed(&next);
         self.changed.notify_all();
     }
 
-    /// Reads and publishes what others wrote.
+    /// Reads and publishes the entries that other processes have appended.
     ///
     /// # Errors
-    /// [`LedgerError`] where it can't be read, or is not what the rules give.
+    /// [`LedgerError`] if they can't be read, or break the rules.
     pub(super) fn read_on(&self) -> Result<(), LedgerError> {
         if self.is_copy.load(SeqCst) {
             return Ok(());
@@ -225,6 +227,7 @@ impl<S: Storage> LiveView<S> {
         let live = Arc::downgrade(self);
         let (stop, stopped) = channel();
         lock(&self.refreshers).push(stop);
+
         let repeat = move || {
             while stopped.recv_timeout(REFRESH) == Err(RecvTimeoutError::Timeout) {
                 let Some(live) = live.upgrade() else { return };
@@ -241,7 +244,7 @@ impl<S: Storage> LiveView<S> {
         lock(&self.refreshers).clear();
     }
 
-    /// Returns whether the view is all that was acknowledged, as far as two looks at the files tell.
+    /// Returns whether the view has every acknowledged entry. This takes at most two metadata lookups.
     pub(super) fn is_current(&self) -> bool {
         if lock(&self.damage).is_some() {
             return false;
@@ -262,7 +265,7 @@ impl<S: Storage> LiveView<S> {
     /// The view with everything that was acknowledged before this call.
     ///
     /// # Errors
-    /// [`LedgerError`] where that can't be had.
+    /// [`LedgerError`] if new entries can't be read, the ledger is damaged, or a database's cache is stale.
     pub(super) fn current(&self) -> Result<Arc<LedgerView>, SharedError> {
         if !self.is_current() {
             if let Some(damage) = &*lock(&self.damage) {
@@ -276,7 +279,8 @@ impl<S: Storage> LiveView<S> {
         self.last().ok_or_else(|| LedgerError::Starting.into())
     }
 
-    /// Reads what others wrote, unless somebody did who began later than this call.
+    /// Reads new entries on behalf of all waiting callers. If another thread's read began after this call, its result
+    /// is used instead.
     fn read_for_all(&self) -> Result<(), SharedError> {
         let asked = Instant::now();
         let mut failure = lock(&self.reading);
@@ -318,14 +322,14 @@ impl<S: Storage> LiveView<S> {
         *as_of = now.max(*as_of);
     }
 
-    /// Returns how old the view may be.
+    /// Returns the time since the view was last known to be current.
     pub(super) fn age(&self) -> Duration {
         lock(&self.as_of).elapsed()
     }
 
     /// Ends the subscriptions.
     pub(super) fn close(&self) {
-        // Under the lock, so that no subscriber goes to sleep in between.
+        // Set under the lock, so that no subscriber can miss the notification between its check and its wait.
         let _view = lock(&self.view);
         self.is_closed.store(true, SeqCst);
         self.changed.notify_all();
@@ -335,7 +339,7 @@ impl<S: Storage> LiveView<S> {
         self.is_closed.load(SeqCst)
     }
 
-    /// Waits until the view goes beyond entry `seq` or is closed, but no longer than `patience`.
+    /// Waits until the view has an entry after `seq`, the ledger is closed, or the timeout expires.
     pub(super) fn wait_beyond(&self, seq: u64, patience: Duration) {
         let view = lock(&self.view);
         let is_there = |view: &mut Option<Arc<LedgerView>>| {

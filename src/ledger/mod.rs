@@ -1,4 +1,9 @@
 //! An open ledger: reads, checks, submissions and subscriptions.
+//!
+//! [`Ledger`] is a thread-safe handle with two halves. Reads use the latest immutable [`LedgerView`], which is advanced
+//! first if the files have grown. Submissions go to a background thread that owns the [`LedgerWriter`], and that
+//! publishes a new view after each write. That thread holds the write lock only while it writes, so several processes
+//! can share a directory.
 
 mod authorize;
 #[doc(hidden)]

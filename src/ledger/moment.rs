@@ -1,4 +1,4 @@
-//! The group as of the time that a question is about.
+//! The group's state at the time that a question is about, whether that is now or in the past.
 
 use std::sync::Arc;
 
@@ -16,9 +16,9 @@ use crate::values::time::Timestamp;
 pub struct Moment {
     /// The state as it is recorded.
     pub state: Arc<State>,
-    /// The same state with the deadlines applied that are known to have passed.
+    /// The same state after applying the deadlines that are known to have passed.
     pub current: Arc<State>,
-    /// The last entry that counts.
+    /// The last entry that the state includes.
     pub head: Head,
     /// The time at which questions are evaluated.
     pub at: Timestamp,
@@ -26,7 +26,7 @@ pub struct Moment {
 }
 
 impl Moment {
-    /// The present that `authorizer` answers for.
+    /// Returns the present moment, as `authorizer` sees it.
     #[must_use]
     pub fn of(authorizer: Authorizer) -> Self {
         let now = authorizer.now();
@@ -68,7 +68,8 @@ impl Moment {
         }
     }
 
-    /// Who answers questions, and for which time; `None` if the recorded history alone does.
+    /// Returns the authorizer that answers questions, and the time for which it answers. Returns `None` for a moment
+    /// that is answered from the recorded history alone.
     #[must_use]
     pub fn authorizer(&self) -> Option<(&Authorizer, Timestamp)> {
         let (authorizer, at) = self.authorizer.as_ref()?;
@@ -86,8 +87,10 @@ impl Ledger {
             Some(HistoryPoint::Seq(seq)) => seq == view.head.seq,
             Some(HistoryPoint::Time(time)) => time >= view.state.now,
         };
+
         match (asked.known, asked.judged) {
-            // What held after the last entry depends on whether entries are missing.
+            // An answer for a time after the last entry depends on whether entries are missing, which the authorizer
+            // knows.
             (_, Some(at)) if is_all && at >= view.state.now => {
                 Ok(Some(Moment::open_ended(self.authorizer_for(at)?, at)))
             }

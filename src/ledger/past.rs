@@ -12,9 +12,9 @@ use crate::values::time::Timestamp;
 /// A point in a ledger's history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum HistoryPoint {
-    /// As of this entry, at its time.
+    /// Just after this entry, at that entry's time.
     Seq(u64),
-    /// As of the last entry at or before this time, at this time.
+    /// At this time, with the entries dated up to and including it.
     Time(Timestamp),
 }
 
@@ -42,7 +42,7 @@ impl HistoryPoint {
     }
 }
 
-/// The entries that count for a question, and the time at which it is evaluated.
+/// Which entries a question takes into account, and the time at which it is evaluated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct AsOf {
     /// The last point of the history to use; `None` for all of it.
@@ -119,7 +119,7 @@ impl<'v> PastReplay<'v> {
     /// # Errors
     /// As [`Replay::entry`].
     pub fn line(&mut self, raw: &[u8]) -> Result<bool, ReplayError> {
-        // A line that can't be read is the replay's to refuse.
+        // A line that can't be decoded is passed on, so that the replay reports the error.
         let line = Line::decode(raw).ok();
         if line.is_some_and(|line| self.at.is_before(line.seq, line.timestamp)) {
             return Ok(false);
@@ -128,7 +128,7 @@ impl<'v> PastReplay<'v> {
         Ok(true)
     }
 
-    /// The state as of the last entry that counts, and that entry.
+    /// Returns the state after the last replayed entry, and that entry's head.
     ///
     /// # Errors
     /// [`NoSuchPoint`] if the lines did not reach the point.

@@ -92,12 +92,13 @@ pub fn repair(
         });
         return Err(RepairError::Nothing(Box::new(nothing)));
     }
+
     make_copy(&Disk, out, reader.reader(), &repair.pieces)?;
     Installation::at(out).inherit(&Installation::at(dir))?;
     Ok(repair)
 }
 
-/// Follows the history as far as it is intact and legal.
+/// Replays the ledger up to its first problem, and works out what a repair would keep and lose.
 fn examine(
     reader: &LedgerReader,
     verifier: &dyn SignatureVerifier,
@@ -111,6 +112,7 @@ fn examine(
         problem: None,
         pieces: Vec::new(),
     };
+
     let mut replay = Replay::new(verifier);
     let mut lines = LineReader::new(reader.reader());
     loop {
@@ -124,6 +126,7 @@ fn examine(
                 break;
             }
         };
+
         let is_first = found.problem.is_none();
         if is_first && line.ending == LineEnding::LineFeed {
             match replay.entry(line.bytes) {
@@ -147,8 +150,10 @@ fn examine(
             found.note("replay.incomplete-batch", seq, line.offset, message);
         }
     }
+
     found.readable = readable(reader.reader_behind(found.kept_bytes))?;
     found.lost_bytes = reader.bytes() - found.kept_bytes;
+
     if let Some(tail) = reader.tail() {
         found.lost_bytes += tail.bytes;
         let message = format!(
@@ -165,7 +170,7 @@ fn examine(
 }
 
 impl RepairPlan {
-    /// The first problem is the one to report.
+    /// Records a problem, unless an earlier one is already recorded.
     fn note(&mut self, code: &'static str, seq: u64, offset: u64, message: String) {
         self.problem.get_or_insert(LedgerFault {
             code,
@@ -175,7 +180,8 @@ impl RepairPlan {
         });
     }
 
-    /// Keeps everything up to a line that ends a batch.
+    /// Extends the kept prefix to this line if it ends a batch. `end` is the offset after the line, and `starts` has
+    /// the offsets of the damaged ledger's segments.
     fn keep(&mut self, raw: &[u8], end: u64, starts: &[u64]) {
         let Ok(line) = Line::decode(raw) else {
             return;
@@ -183,6 +189,7 @@ impl RepairPlan {
         if !line.batch.is_last() {
             return;
         }
+
         // A new segment starts where one starts in the damaged ledger.
         if self.pieces.is_empty() || starts.binary_search(&self.kept_bytes).is_ok() {
             self.pieces.push(SegmentPiece {
@@ -193,6 +200,7 @@ impl RepairPlan {
         if let Some(piece) = self.pieces.last_mut() {
             piece.bytes += end - self.kept_bytes;
         }
+
         self.kept_bytes = end;
         self.head = Head {
             seq: line.seq,
@@ -201,7 +209,7 @@ impl RepairPlan {
     }
 }
 
-/// Returns how many lines behind what is kept carry their own hash.
+/// Counts the lines in the lost part that are well formed and match their own hash.
 fn readable(behind: impl Read) -> io::Result<u64> {
     let mut readable = 0;
     let mut lines = LineReader::new(behind);
@@ -212,7 +220,7 @@ fn readable(behind: impl Read) -> io::Result<u64> {
                 readable += u64::from(is_intact && line.ending == LineEnding::LineFeed);
             }
             Err(ReadLineError::Io(error)) => return Err(error),
-            // Behind a line that is too long nothing can be told apart.
+            // Lines after an oversized one can't be delimited.
             Ok(None) | Err(ReadLineError::TooLong { .. }) => return Ok(readable),
         }
     }

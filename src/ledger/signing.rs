@@ -156,7 +156,7 @@ impl JournaledKey {
         })
     }
 
-    /// The member for whom this key signs heads of ledgers and records (KEY-3).
+    /// Returns the member for whom this key signs checkpoints and anchors (KEY-3).
     ///
     /// # Errors
     /// [`SignError::NoMember`].
@@ -222,6 +222,7 @@ impl JournaledKey {
         let node = self.member(state)?;
         let elector = proposal.electorate.get(&node);
         let elector = elector.ok_or(Refusal::NotInElectorate { node })?;
+
         let recorded = elector
             .last_vote()
             .map(|vote| vote.ballot.content().cast_at);
@@ -362,14 +363,16 @@ mod tests {
             let signed = key.vote(choice, group.proposal(proposal), &group.state, now);
             signed.unwrap().content().cast_at
         };
+
         let now = group.now;
         assert_eq!(dated(&group, now), now);
-        // Whatever time is given, the journal knows the last one.
+        // Whatever time is passed in, the journal knows the last ballot's date.
         assert_eq!(dated(&group, now), now.next());
         assert_eq!(
             dated(&group, Timestamp::from_micros(0).unwrap()),
             now.next().next()
         );
+
         // The ledger knows what was signed on another machine.
         group.wait(60);
         group.vote(0, proposal, Reject).unwrap();

@@ -1,4 +1,4 @@
-//! Entries as they are recorded.
+//! Subscriptions, which stream a ledger's entries as they are recorded.
 
 #![allow(
     clippy::disallowed_methods,
@@ -23,7 +23,7 @@ use crate::values::time::Timestamp;
 /// Number of entries that are read at a time.
 const CHUNK: u64 = 1_000;
 
-/// Interval at which is looked for what other processes wrote.
+/// How often to poll for entries that other processes have written.
 const LOOK: Duration = Duration::from_millis(200);
 
 /// A stream of the entries after a known head: first those already recorded, then new ones.
@@ -38,7 +38,7 @@ const LOOK: Duration = Duration::from_millis(200);
 pub struct Subscription<S: Storage = Disk> {
     live: Arc<LiveView<S>>,
     after: Head,
-    /// When it began, until the ledger has been seen to reach `after`.
+    /// When the subscription began. It becomes `None` once the ledger is known to have reached `after`.
     waiting_since: Option<Timestamp>,
     /// The last term whose failover is known not to have dropped `after`.
     searched_term: u64,
@@ -47,10 +47,11 @@ pub struct Subscription<S: Storage = Disk> {
     deadlines: Option<Deadlines>,
 }
 
-/// How long to leave the writer alone after it could not record a deadline.
+/// How long to wait before asking the writer again, after it failed to record a deadline.
 const RETRY: Duration = Duration::from_secs(30);
 
-/// Tries to record the deadlines that have passed; `None` if there are none, or that is for others to do.
+/// Tries to record the deadlines that have passed. Returns `None` if there are none, or this process must not record
+/// them.
 type RecordDeadlines = Box<dyn Fn() -> Option<()> + Send + Sync>;
 
 struct Deadlines {
@@ -60,7 +61,8 @@ struct Deadlines {
 }
 
 impl Deadlines {
-    /// Returns whether there may be new entries after `head`.
+    /// Tries to record passed deadlines, unless that has just failed at `head`. Returns whether there may be new
+    /// entries.
     fn catch_up(&mut self, head: Head) -> bool {
         let has_just_failed = self
             .attempt
@@ -73,7 +75,7 @@ impl Deadlines {
     }
 }
 
-/// Gives the writer a turn if a deadline has passed on the host. Returns `None` otherwise.
+/// On the host, asks the writer to record any passed deadlines, and waits for it. Returns `None` if it was not asked.
 fn record_deadlines<S: Storage + Clone + Send + Sync + 'static>(ledger: &Ledger<S>) -> Option<()> {
     let authorizer = ledger.authorizer().ok()?;
     if authorizer.state().entries == authorizer.view().head.seq
@@ -123,7 +125,8 @@ impl<S: Storage> Subscription<S> {
         self
     }
 
-    /// Leaves the deadlines to `record`, which returns `None` if it has not tried to record any.
+    /// Records deadlines by calling `record` instead of the ledger's writer. `record` returns `None` if it made no
+    /// attempt.
     #[doc(hidden)]
     #[must_use]
     pub fn recording_with(
@@ -170,7 +173,7 @@ impl<S: Storage> Subscription<S> {
         Ok(self.read.pop_front())
     }
 
-    /// Reads what there is; false where that is nothing.
+    /// Buffers the next chunk of entries. Returns `false` if there are none yet.
     fn read_on(&mut self) -> Result<bool, Arc<LedgerError>> {
         let mut head = self.live.current()?.head;
         if head.seq < self.after.seq {
@@ -180,6 +183,7 @@ impl<S: Storage> Subscription<S> {
                 return Ok(false);
             }
         }
+
         self.waiting_since = None;
         if head.seq <= self.after.seq {
             return if head == self.after {
@@ -188,6 +192,7 @@ impl<S: Storage> Subscription<S> {
                 Err(LedgerError::OtherHistory(self.after).into())
             };
         }
+
         let last = head.seq.min(self.after.seq.saturating_add(CHUNK));
         let lines = self.live.files.range(self.after.seq + 1, last);
         for line in lines.map_err(LedgerError::from)? {
@@ -198,8 +203,8 @@ impl<S: Storage> Subscription<S> {
         Ok(true)
     }
 
-    /// Returns whether a ledger that ends before `after` may merely be behind. It is not if it has had that entry, or
-    /// if the host has confirmed the shorter history since this subscription began.
+    /// Returns whether a ledger that ends before `after` may merely be lagging. That is ruled out if a failover dropped
+    /// that entry, or if the host has confirmed the shorter history since this subscription began.
     fn may_yet_arrive(&mut self, authorizer: &Authorizer) -> bool {
         let term = authorizer.view().state.term;
         if term > self.searched_term && was_dropped(self.after, self.live.files.dir(), term) {
@@ -210,7 +215,7 @@ impl<S: Storage> Subscription<S> {
     }
 }
 
-/// The entry in a line, which has to continue `after`. A replay has judged it before.
+/// Decodes the entry that follows `after`. Only its hash and link are checked, because replay has already verified it.
 fn next_entry(line: &[u8], after: Head) -> Result<Entry, LedgerError> {
     let damaged = |error: &dyn ToString| {
         LedgerError::Io(io::Error::new(

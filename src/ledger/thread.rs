@@ -23,13 +23,13 @@ use crate::storage::backend::Storage;
 use crate::storage::{EntryStore as _, FileStore, LockTimeout};
 use crate::values::time::Timestamp;
 
-/// Interval at which the writer looks whether there is something to do, while nobody asks it for anything.
+/// How often an idle writer polls for new entries, passed deadlines and retries.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// Interval at which it is tried at most whether there is room to write, while nothing fails.
+/// The minimum interval between tests for free disk space while writes succeed.
 const TRIAL: Duration = Duration::from_secs(5);
 
-/// Number of commands that one durable write takes at most; a job is never parted.
+/// The number of commands at which a group accepts no more jobs. A job is never split between groups.
 const GROUP: usize = 4_096;
 
 /// The entries that a command produced, shareable between threads.
@@ -37,14 +37,14 @@ pub type SharedResult = Result<Vec<Entry>, Arc<LedgerError>>;
 
 /// Commands that are answered together.
 pub(super) struct Job {
-    /// Nothing, where somebody only asks whether anything could be written.
+    /// Empty for a job that only records passed deadlines and tests whether the ledger is writable.
     pub(super) commands: Vec<Command>,
     /// The date of the entries, if it is not to come from the clock.
     pub(super) at: Option<Timestamp>,
     pub(super) answer: Box<dyn FnOnce(Vec<SharedResult>) + Send>,
 }
 
-/// Starts the writer. It ends when nobody can send a job any more and all of them are answered.
+/// Starts the writer thread. It exits once every sender is dropped and all jobs are answered.
 pub(super) fn start<S: Storage + Send + Sync + 'static>(
     writer: LedgerWriter<FileStore<S>>,
     live: Arc<LiveView<S>>,
@@ -65,7 +65,7 @@ struct WriterThread<S: Storage> {
     writer: LedgerWriter<FileStore<S>>,
     live: Arc<LiveView<S>>,
     failures: Failures,
-    /// When it was last tried whether there is room to write.
+    /// When free disk space was last tested.
     tried: Option<Instant>,
 }
 
@@ -101,16 +101,16 @@ impl<S: Storage> WriterThread<S> {
         }
     }
 
-    /// Takes up what other processes wrote, if there is something, and nobody is just at it; and a ledger
-    /// that failed, when it is time.
+    /// Does the idle work: catches up with other processes, records passed deadlines, and retries after a failure.
     fn look(&mut self) {
         let is_clock_wrong = self.check_clock().is_err();
         let ledger = self.writer.store();
         let is_due = (self.failures.is_due(Instant::now())).unwrap_or_else(|| {
             ledger.may_have_grown() || self.is_something_due() || is_clock_wrong
         });
+
         if is_due {
-            // Nobody but the writer can fetch what a copy lacks.
+            // Only the writer can refresh a database's cache, so it waits for the lock in that case.
             let wait = if ledger.is_copy() {
                 self.live.options.wait
             } else {
@@ -126,15 +126,16 @@ impl<S: Storage> WriterThread<S> {
                     }
                     return self.end_turn();
                 }
-                // It was noted, and is tried again later.
+                // `reacquire` has recorded the failure, so it is retried later.
                 Err(_) => self.release(),
             }
         }
+
         // Streams report other processes' entries even without the write lock. The next request reports any error.
         let _ = self.live.read_on();
     }
 
-    /// Returns whether a vote has ended that nobody has recorded the end of.
+    /// Returns whether a deadline has passed that this writer may record.
     fn is_something_due(&self) -> bool {
         !self.live.time.is_paused()
             && due(self.writer.state(), (self.live.options.clock)()).is_some()
@@ -150,8 +151,8 @@ impl<S: Storage> WriterThread<S> {
         }
     }
 
-    /// Takes up the ledger, and notes where that can't be done. That it can be does not mean that it can be
-    /// written to.
+    /// Takes the write lock and catches up, or records the failure. Success does not prove that a write would succeed,
+    /// so it does not clear an earlier failure.
     fn reacquire(&mut self, wait: LockTimeout, at: Option<Timestamp>) -> Result<(), LedgerError> {
         let begun = Instant::now();
         let taken = self.resume(wait, at);
@@ -172,14 +173,14 @@ impl<S: Storage> WriterThread<S> {
         }
     }
 
-    /// The ledger was written to, or could be.
+    /// Clears any failure, after a successful write or test for free space.
     fn has_written(&mut self) {
         if self.failures.end() {
             self.live.set_trouble(None);
         }
     }
 
-    /// Tries whether there is room on the disk. Taking the ledger up has asked for the time already.
+    /// Tests for free disk space. The clock needs no test, because `reacquire` has just checked it.
     fn try_out(&mut self) {
         let begun = Instant::now();
         self.tried = Some(begun);
@@ -195,7 +196,7 @@ impl<S: Storage> WriterThread<S> {
         at.map_or_else(|| self.check_clock(), |_| Ok(()))
     }
 
-    /// Returns whether new entries could be dated now.
+    /// Fails if the clock can't be trusted to date new entries.
     fn check_clock(&mut self) -> Result<(), LedgerError> {
         let now = self.now();
         self.writer.timestamp(now)?;
@@ -214,7 +215,7 @@ impl<S: Storage> WriterThread<S> {
         now
     }
 
-    /// Shows what is acknowledged, and lets others write.
+    /// Publishes the acknowledged entries, and releases the write lock.
     fn end_turn(&mut self) {
         self.live.show(&self.writer);
         self.release();
@@ -225,9 +226,11 @@ impl<S: Storage> WriterThread<S> {
         self.writer.release();
     }
 
+    /// Commits a group of jobs under the write lock, and then answers each of them.
     fn record(&mut self, group: Vec<Job>, at: Option<Timestamp>) {
         let begun = Instant::now();
         let commands: Vec<Command> = group.iter().flat_map(|job| job.commands.clone()).collect();
+
         let results = match self.reacquire(self.live.options.wait, at) {
             Ok(()) => {
                 let results = self.submit(&commands, at);
@@ -245,16 +248,18 @@ impl<S: Storage> WriterThread<S> {
                 all_failed(commands.len(), error)
             }
         };
+
         if !commands.is_empty() {
             (self.live.options.observer).wrote(commands.len(), begun.elapsed());
         }
+
         let mut results = results.into_iter();
         for job in group {
             (job.answer)(results.by_ref().take(job.commands.len()).collect());
         }
     }
 
-    /// Decides and writes commands, as many at once as one write takes.
+    /// Decides and writes commands, in as few writes as their size allows.
     fn submit(&mut self, commands: &[Command], at: Option<Timestamp>) -> Vec<SharedResult> {
         let mut results = Vec::with_capacity(commands.len());
         while let Some(rest) = commands.get(results.len()..).filter(|it| !it.is_empty()) {
@@ -264,7 +269,7 @@ impl<S: Storage> WriterThread<S> {
                     self.has_written();
                     results.extend(answers.into_iter().map(share));
                 }
-                // What the others left may answer some of it.
+                // Another writer appended first. Catch up, and decide the remaining commands on the new state.
                 Err(error) if error.is_overtaken() => {
                     self.release();
                     if let Err(error) = self.reacquire(self.live.options.wait, at) {
@@ -289,7 +294,7 @@ fn all_failed(count: usize, error: LedgerError) -> Vec<SharedResult> {
     vec![Err(Arc::new(error)); count]
 }
 
-/// Returns what waits, as far as one write takes it.
+/// Returns `first` and the jobs that are queued after it, until they have [`GROUP`] commands.
 fn gather(first: Job, jobs: &Receiver<Job>) -> Vec<Job> {
     let mut commands = first.commands.len();
     let mut group = vec![first];

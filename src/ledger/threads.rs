@@ -16,7 +16,7 @@ impl Threads {
         Ok(())
     }
 
-    /// Takes out the threads that have been started so far.
+    /// Removes and returns the threads that have been started so far.
     pub(super) fn take(&self) -> Self {
         let mut handles = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         Self(Mutex::new(std::mem::take(&mut *handles)))
@@ -24,9 +24,9 @@ impl Threads {
 
     pub(super) fn join(self) {
         for handle in self.0.into_inner().unwrap_or_else(PoisonError::into_inner) {
-            // A callback on the writer's thread may drop the last owner.
+            // A callback on the writer's thread may drop the last owner, and a thread can't join itself.
             if handle.thread().id() != thread::current().id() {
-                // Its callers have already seen a panic as an abandoned submission.
+                // A panic is ignored here, because callers have already seen it as an abandoned submission.
                 let _ = handle.join();
             }
         }

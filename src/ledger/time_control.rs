@@ -1,4 +1,4 @@
-//! Telling the writer how far to trust its clock.
+//! Lets a ledger's owner tell the writer thread to trust its clock, or to stop recording deadlines.
 
 #![allow(clippy::disallowed_types, reason = "the writer's thread reads this")]
 
@@ -18,8 +18,8 @@ pub(super) struct TimeControl {
 }
 
 impl TimeControl {
-    /// What a clock that reads `now` should say, if it is trusted or was confirmed since the last call. A confirmation
-    /// covers the reading at that time, and no jump after it.
+    /// Returns the reading that the writer should trust from now on: `now` if the clock is always trusted, or else the
+    /// time by a confirmation since the last call. A confirmation does not cover a jump that came after it.
     pub(super) fn take_confirmation(&self, now: Timestamp) -> Option<Timestamp> {
         let confirmed = std::mem::take(&mut *self.confirmed()).expected();
         self.is_trusted.load(SeqCst).then_some(now).or(confirmed)

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use super::LedgerError;
 use crate::storage::{LockTimeout, OpenError};
 
-/// The shortest and the longest pause between two attempts to take up a ledger that failed.
+/// The bounds of the exponential backoff between retries after a failure.
 const SHORTEST: Duration = Duration::from_millis(200);
 const LONGEST: Duration = Duration::from_secs(3);
 
@@ -26,34 +26,34 @@ pub struct WriteTrouble {
     pub hint: String,
 }
 
-/// Memory of the writer's failures.
+/// Tracks the writer's failures, and schedules its retries.
 #[derive(Debug, Default)]
 pub(super) struct Failures {
-    /// Since when somebody else has been writing.
+    /// Since when another process has been holding the write lock.
     busy_since: Option<Instant>,
     /// When to try again, and how long to wait after that.
     next: Option<(Instant, Duration)>,
 }
 
 impl Failures {
-    /// Returns whether the ledger failed, and it is time to try again.
+    /// Returns whether it is time to retry; `None` if there is no failure to retry.
     pub(super) fn is_due(&self, now: Instant) -> Option<bool> {
         self.next.map(|(next, _)| now >= next)
     }
 
-    /// The ledger was taken up: nobody else is writing.
+    /// Records that the write lock was acquired, so no other process is holding it.
     pub(super) fn is_free(&mut self) {
         self.busy_since = None;
     }
 
-    /// The ledger was written to, or could be. Returns whether that ends a trouble.
+    /// Records a success. Returns whether that ends a reported failure.
     pub(super) fn end(&mut self) -> bool {
         self.busy_since = None;
         self.next.take().is_some()
     }
 
-    /// Something failed that was begun at `since`. Others may write for as long as writes are patient with them;
-    /// beyond that it is trouble.
+    /// Records the failure of an operation that began at `since`, and returns the trouble to report, if any. Unless
+    /// writes are already failing, a lock that another process holds is trouble only once `wait` has passed.
     pub(super) fn add(
         &mut self,
         error: &LedgerError,
@@ -73,6 +73,7 @@ impl Failures {
         } else if !is_of_the_ledger(error) {
             return None;
         }
+
         let pause = self.next.map_or(SHORTEST, |(_, pause)| pause);
         self.next = Some((now + pause, (pause * 2).min(LONGEST)));
         let hint = match error {
@@ -91,7 +92,7 @@ const fn is_busy(error: &LedgerError) -> bool {
     matches!(error, LedgerError::Open(OpenError::InUse { .. }))
 }
 
-/// Returns whether it is the ledger that fails, and not what was to be written.
+/// Returns whether the error is a problem with the ledger or the clock, as opposed to the submitted command.
 const fn is_of_the_ledger(error: &LedgerError) -> bool {
     matches!(
         error,
@@ -125,6 +126,7 @@ mod tests {
             let trouble = failures.add(error, wait, after(since), after(now));
             trouble.is_some()
         };
+
         assert!(!is_trouble(&mut failures, &busy, 0, 0));
         assert!(!is_trouble(&mut failures, &busy, 1_999, 1_999));
         assert_eq!(failures.is_due(after(1_999)), None);
@@ -133,6 +135,7 @@ mod tests {
         assert!(was_free_between);
         failures.is_free();
         assert!(is_trouble(&mut failures, &busy, 2_500, 4_500));
+
         let mut last = 4_500;
         for pause in [200, 400, 800, 1_600, 3_000, 3_000] {
             assert_eq!(failures.is_due(after(last + pause - 1)), Some(false));
@@ -145,6 +148,7 @@ mod tests {
                 last
             ));
         }
+
         failures.is_free();
         assert!(
             failures.is_due(after(last)).is_some(),

@@ -23,7 +23,7 @@ use crate::values::time::Timestamp;
 /// The nodes that one node hears from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RunningNodes {
-    /// The fingerprints of the voting keys that they have just signed with.
+    /// The fingerprints of the voting keys that those nodes have recently signed with.
     pub keys: BTreeSet<Digest>,
     /// False while the cluster runs the first protocol, in which every member validates.
     pub uses_role: bool,
@@ -36,12 +36,12 @@ pub struct QuorumCount {
     pub running: u64,
     /// The weight of all validators.
     pub total: u64,
-    /// The names of the others.
+    /// The names of the validators without a running node.
     pub missing: Vec<String>,
 }
 
 impl QuorumCount {
-    /// Returns whether the running nodes can decide.
+    /// Returns whether the running nodes have enough weight to decide a value.
     #[must_use]
     pub fn has_quorum(&self) -> bool {
         is_quorum(self.running, self.total)
@@ -74,7 +74,7 @@ pub enum ClusterRisk {
     RoleNotInUse,
     /// The running nodes would have no quorum.
     Halts(QuorumCount),
-    /// They would have none if the other open votes passed too.
+    /// The running nodes would have no quorum if the other open votes passed too.
     HaltsWithOpenVotes(QuorumCount),
     /// Another validator would have no running node.
     LessTolerance(QuorumCount),
@@ -112,7 +112,8 @@ struct Seat {
     name: String,
     weight: u64,
     has_role: bool,
-    /// A member who rotates a key has the new one, so all since the last replacement count.
+    /// The fingerprints of all voting keys since the last key replacement. A node that signs with any of them counts as
+    /// running, because a member who rotates a key also has the new one.
     keys: Vec<Digest>,
 }
 
@@ -127,6 +128,7 @@ fn seats(state: &State) -> Vec<Seat> {
     seats.collect()
 }
 
+/// Returns the seats as they would be after `action` has passed.
 fn after(mut seats: Vec<Seat>, action: &Action) -> Vec<Seat> {
     match action {
         Action::AddNode(new) if seats.iter().all(|seat| seat.node != new.keys.node) => {
@@ -210,9 +212,11 @@ impl RunningNodes {
         {
             return Ok(());
         }
+
         let known = self.outlook(&before.settled(time));
         for (step, validators) in self.outlook(after).iter().enumerate() {
-            // What was only due later is a change if it happens now.
+            // A set of validators that was already coming is no reason to object, unless these commands make it take
+            // effect now.
             let mut known = known.iter().take(if step == 0 { 1 } else { usize::MAX });
             let count = self.count_among(validators);
             if !count.has_quorum() && !known.any(|known| are_same(known, validators)) {
@@ -244,7 +248,8 @@ impl RunningNodes {
         }
     }
 
-    /// Checks that the second protocol leaves no validator behind, and that its nodes can decide to start it.
+    /// Checks that the cluster can switch to the second protocol: all of its validators must be running, and the
+    /// running nodes must have a quorum of all members to decide the switch.
     ///
     /// # Errors
     /// [`Objection::NotUpgraded`].
@@ -261,13 +266,13 @@ impl RunningNodes {
         }
     }
 
-    /// What those who vote on `action` should know of its effect on the cluster.
+    /// Returns a warning for the voters if `action` would put the cluster at risk.
     #[must_use]
     pub fn warning(&self, state: &State, action: &Action) -> Option<String> {
         self.risk(state, action).map(|risk| risk.to_string())
     }
 
-    /// The data behind [`warning`](Self::warning).
+    /// As [`warning`](Self::warning), but returns the risk as data.
     #[must_use]
     pub fn risk(&self, state: &State, action: &Action) -> Option<ClusterRisk> {
         let (today, then) = (seats(state), after(seats(state), action));
@@ -277,12 +282,14 @@ impl RunningNodes {
         {
             return Some(ClusterRisk::RoleNotInUse);
         }
+
         let open = state.proposals.open().map(|vote| &vote.content.action);
         let with_open = self.validators(open.fold(then.clone(), after));
         let (today, then) = (self.validators(today), self.validators(then));
         if are_same(&today, &then) {
             return None;
         }
+
         let [today, then, with_open] = [today, then, with_open].map(|set| self.count_among(&set));
         if !then.has_quorum() {
             Some(ClusterRisk::Halts(then))
@@ -316,7 +323,8 @@ impl RunningNodes {
         count
     }
 
-    /// The validators now, and after each open vote on the members has ended with the ballots that it has.
+    /// Returns the current validators, and the validators after each deadline of an open vote on members, assuming that
+    /// no more ballots are cast.
     fn outlook(&self, state: &State) -> Vec<Vec<Seat>> {
         let open = state.proposals.open();
         let votes = open.filter(|vote| changes_members(&vote.content.action));
@@ -377,6 +385,7 @@ mod tests {
         let ballots: Vec<_> = ballots
             .map(|(voter, vote)| Command::Vote(group.ballot(voter, vote, Approve)))
             .collect();
+
         let after = group.writer().decide(&ballots, group.now).unwrap();
         running(&group, members)
             .check(&ballots, group.now, &group.state, after.state())
@@ -414,10 +423,11 @@ mod tests {
                 |group| vec![change(group, 3, None, Some("doctor"))],
                 true,
             ),
-            // These pass only when their time is over.
+            // These pass only at their deadline.
             (5, &[0, 1, 2, 3], 3, |group| vec![group.add(1)], false),
             (5, &[0, 1, 2, 3, 4], 3, |group| vec![group.add(1)], true),
         ];
+
         for (number, (size, members, voters, actions, expected)) in cases.into_iter().enumerate() {
             let mut group = TestGroup::of(&vec![1; size]);
             let actions = actions(&mut group);
@@ -464,6 +474,7 @@ mod tests {
             };
             assert_eq!(first.count(&group.state).total, 5);
         }
+
         assert!(
             running(&group, &[0, 1, 2, 3])
                 .check_upgrade(&group.state)
@@ -474,6 +485,7 @@ mod tests {
                 .check_upgrade(&group.state)
                 .is_err()
         );
+
         let newcomers = vec![group.add(1), group.add(1), group.add(1)];
         assert!(accepts(group, &[0, 1, 2], 5, newcomers));
     }

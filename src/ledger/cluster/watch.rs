@@ -11,34 +11,35 @@ use crate::values::digest::Digest;
 use crate::values::id::NodeId;
 use crate::values::key::{PublicKey, SignatureVerifier};
 
-/// The number of decided heights of which messages are kept.
+/// For how many decided heights messages are kept.
 const KEPT_HEIGHTS: u64 = 8;
 
-/// The most messages of one node that are kept, and the most that are passed on of one height.
+/// The maximum number of messages that are kept from one node.
 const MAX_PER_NODE: usize = 256;
+/// The maximum number of messages that are relayed for one height.
 const MAX_PASSED_ON: usize = 64;
 
 /// A signed proposal or vote.
 pub type ConsensusMessage = (ConsensusPlace, SignedChoice);
 
-/// A place in the order in which messages are kept: node, height, round and step.
+/// The key by which messages are sorted: node, height, round and step.
 type PlaceKey = (NodeId, u64, u32, u8);
 
 const fn key_of(place: &ConsensusPlace) -> PlaceKey {
     (place.node, place.height, place.round, place.step as u8)
 }
 
-/// Messages of the last heights, each with a good signature.
+/// The consensus messages of recent heights whose signatures were verified.
 #[derive(Debug, Default)]
 pub struct MessageWatch {
     heard: BTreeMap<PlaceKey, ConsensusMessage>,
-    /// Decisions of the last heights, and their rounds.
+    /// The deciding round and the value of each recent height.
     decided: BTreeMap<u64, (u32, Digest)>,
 }
 
 impl MessageWatch {
-    /// Takes a message, from whomever it came, where `next` is the next height. Returns the evidence, if its node has
-    /// said something else in that place.
+    /// Records a message, whichever peer relayed it. `next` is the next height to be decided. Returns evidence if the
+    /// message's signer has signed something else for the same height, round and step.
     pub fn hear(
         &mut self,
         message: &ConsensusMessage,
@@ -50,6 +51,7 @@ impl MessageWatch {
         let is_recent =
             place.height.saturating_add(KEPT_HEIGHTS) >= next && place.height <= next + 1;
         let member = state.members.get(place.node).filter(|_| is_recent)?;
+
         let key = key_of(place);
         let known = self.heard.get(&key).map(|(_, known)| known);
         if known.is_some_and(|known| known.value == said.value) {
@@ -58,10 +60,12 @@ impl MessageWatch {
         if known.is_none() && self.is_full(place.node) {
             return None;
         }
+
         let keys: Vec<&PublicKey> = member.voting_keys().iter().collect();
         if !place.is_signed_by(said, &keys, verifier) {
             return None;
         }
+
         let Some(known) = known else {
             self.heard.insert(key, message.clone());
             return None;
@@ -75,8 +79,8 @@ impl MessageWatch {
         self.heard.len() >= MAX_PER_NODE && self.heard.range(of_node).count() >= MAX_PER_NODE
     }
 
-    /// The messages that others should hear of a height that decided a value in a round: those that speak against it.
-    /// Forgets what is too old.
+    /// Records that `height` decided `value` in `round`, and forgets old heights. Returns the messages that conflict
+    /// with the decision, for the caller to relay.
     pub fn decide(&mut self, height: u64, round: u32, value: Digest) -> Vec<ConsensusMessage> {
         self.decided.insert(height, (round, value));
         let of_height = self.heard.values().filter(|heard| heard.0.height == height);
@@ -87,7 +91,8 @@ impl MessageWatch {
         passed_on
     }
 
-    /// Returns whether a message is for something else than its height has decided, in that round or before.
+    /// Returns whether a message conflicts with its height's decision: it is from an earlier round, or from the
+    /// deciding round and not for the decided value.
     fn is_against(&self, (place, said): &ConsensusMessage) -> bool {
         self.decided
             .get(&place.height)
@@ -96,8 +101,8 @@ impl MessageWatch {
             })
     }
 
-    /// Returns whether others should hear a message that comes late: it is known to be its node's, and speaks against
-    /// what was decided.
+    /// Returns whether a message that arrived after the decision should be relayed: it was verified by
+    /// [`hear`](Self::hear), and conflicts with the decision.
     #[must_use]
     pub fn is_news(&self, heard: &ConsensusMessage) -> bool {
         self.is_against(heard) && self.heard.get(&key_of(&heard.0)) == Some(heard)
@@ -114,7 +119,7 @@ mod tests {
 
     const VALUE: Digest = Digest::ZERO;
 
-    /// A precommit of a member's in round 0.
+    /// A member's precommit in round 0.
     fn vote(group: &TestGroup, by: usize, height: u64, value: Option<Digest>) -> ConsensusMessage {
         let place = ConsensusPlace {
             height,
@@ -181,14 +186,16 @@ mod tests {
             assert!(!hear(&mut watch, &group, heard));
         }
         assert_eq!(watch.decide(7, 0, VALUE), std::slice::from_ref(&nothing));
-        // In a round that decided nothing everything speaks against it.
+        // Every message from a round before the deciding one is relayed.
         assert_eq!(watch.decide(7, 1, VALUE).len(), 2);
-        // The other half may come late, and so may what others should hear.
+
+        // A late message can still complete the evidence, or need relaying.
         assert!(hear(&mut watch, &group, &vote(&group, 1, 7, Some(VALUE))));
         let late = vote(&group, 0, 7, None);
         assert!(!watch.is_news(&late));
         assert!(!hear(&mut watch, &group, &late));
         assert!(watch.is_news(&late));
+
         assert!(watch.decide(7 + KEPT_HEIGHTS, 0, VALUE).is_empty());
         assert_eq!(watch.heard.len(), 1);
     }
@@ -205,7 +212,7 @@ mod tests {
         }
         assert!(!hear(&mut watch, &group, &vote(&group, 1, 8, None)));
         assert_eq!(watch.heard.len(), MAX_PER_NODE);
-        // What is known of it is evidence still.
+        // A message that was kept before the limit was reached still yields evidence.
         assert!(hear(&mut watch, &group, &vote(&group, 1, 7, Some(VALUE))));
     }
 }
