@@ -18,7 +18,7 @@ pub struct PublicKeyExport {
     pub machine_key: Option<PublicKey>,
     /// The holder's name for it.
     pub name: String,
-    /// The id of the member that has this as its first key.
+    /// The member id that is derived from this key. It is the holder's id only if this is the holder's first key.
     pub node: NodeId,
 }
 
@@ -87,7 +87,7 @@ impl PublicKeyExport {
     /// Returns the file's content, with a final line feed.
     #[must_use]
     pub fn to_line(&self) -> String {
-        // Its parts are texts, which always have a JSON form.
+        // Serialization can't fail, because every field is written as a string.
         serde_json::to_string(self).unwrap_or_default() + "\n"
     }
 }
@@ -106,6 +106,7 @@ mod tests {
             let export = PublicKeyExport::new(key.public_key(), "clinic");
             let line = export.to_line();
             assert_eq!(PublicKeyExport::read(line.as_bytes()).unwrap(), export);
+
             let changed = |from: &str, to: &str| line.replacen(from, to, 1);
             let (node, another) = (key.node_id().to_string(), other.node_id().to_string());
             let longest = line.clone() + &" ".repeat(PublicKeyExport::MAX_BYTES - line.len());

@@ -27,6 +27,7 @@ pub(super) fn public_key(text: &[u8]) -> Option<PublicKeyExport> {
     let claim: Claim = serde_json::from_str(proof.statement.get()).ok()?;
     let key = json!({"algorithm": claim.algorithm, "public_key": claim.public_key});
     let key: PublicKey = serde_json::from_str(&key.to_string()).ok()?;
+
     let message = format!("althing/key/v1\n{}", proof.statement.get());
     let export = PublicKeyExport::new(&key, &claim.name);
     let is_valid = export.node == claim.did

@@ -222,7 +222,7 @@ impl KeyStore {
         algorithm: KeyAlgorithm,
         passphrase: Option<&str>,
     ) -> Result<PublicKeyExport, KeyStoreError> {
-        // Before the work of making a key.
+        // Checked first, to avoid generating keys for an invalid name.
         check_name(name)?;
         let key = SigningKey::generate(algorithm)?;
         let machine_key = SigningKey::generate(KeyAlgorithm::MlDsa44)?;
@@ -388,10 +388,12 @@ impl KeyStore {
                 "a signer program has the key {name}, so there is no file to protect with a passphrase"
             )));
         }
+
         let secret = encode(key, passphrase)?;
         if self.public(name)?.key != *key.public_key() {
             return Err(KeyStoreError::Mismatch(name.to_owned()));
         }
+
         let path = files::resolve(&self.secret_path(name)?);
         let replace = || {
             // Two changes at once would share a temporary file and could destroy the key.
@@ -422,7 +424,7 @@ impl KeyStore {
         })
     }
 
-    /// The names of all public files in order. Files with other names are not ours.
+    /// Returns the sorted names of all keys that have a public key file. Other files are ignored.
     fn names(&self) -> Result<Vec<String>, KeyStoreError> {
         // Resolved on every use: a secret mount is updated by pointing its links at a new directory.
         let dir = files::resolve(&self.dir);
@@ -444,7 +446,7 @@ impl KeyStore {
         self.path(name, SECRET_SUFFIX)
     }
 
-    /// The only way from a name to a path.
+    /// Returns the path of one of a key's files. Every path is built here, so that every name is validated.
     fn path(&self, name: &str, suffix: &str) -> Result<PathBuf, KeyStoreError> {
         check_name(name)?;
         Ok(self.dir.join(format!("{name}{suffix}")))
@@ -487,7 +489,7 @@ fn not_found_error(name: &str, error: PrivateFileError) -> KeyStoreError {
 }
 
 fn read_secret(file: std::fs::File, path: &Path) -> Result<Zeroizing<Vec<u8>>, PrivateFileError> {
-    // Room for everything from the start: growing would leave copies of the secret behind.
+    // Allocated in full, because growing the buffer would leave unwiped copies of the secret in memory.
     let mut text = Zeroizing::new(Vec::with_capacity(MAX_SECRET_BYTES + 1));
     file.take(MAX_SECRET_BYTES as u64)
         .read_to_end(&mut text)
@@ -535,6 +537,7 @@ fn decode(
             problem: error.to_string(),
         },
     };
+
     let secret = pem.map_err(failed)?;
     if !secret.is_encrypted() {
         return secret.into_key().map_err(failed);

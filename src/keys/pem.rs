@@ -68,12 +68,12 @@ pub(super) fn encode(
         .map_err(|_| SigningKeyError::Encode.into())
 }
 
-/// An editor's byte-order mark is not part of the passphrase in a file.
+/// Strips a byte-order mark, which an editor may have added to a passphrase file.
 pub(super) fn without_mark(passphrase: &str) -> &str {
     passphrase.trim_start_matches(BYTE_ORDER_MARK)
 }
 
-/// Returns whether PEM text starts like an encrypted key; `None` if it starts like no key.
+/// Returns whether PEM text starts like an encrypted key; `None` if it does not start like a private key at all.
 pub(super) fn is_encrypted(start: &[u8]) -> Option<bool> {
     [
         (PrivateKeyInfoRef::PEM_LABEL, false),
@@ -88,7 +88,7 @@ pub(super) fn is_encrypted(start: &[u8]) -> Option<bool> {
 pub(super) struct PrivateKeyPem {
     der: SecretDocument,
     encrypted: bool,
-    /// Another program may have written it, in a form that a key store never holds.
+    /// True for an imported file, which may be in a form that the key store itself never writes.
     is_foreign: bool,
 }
 
@@ -128,7 +128,7 @@ impl PrivateKeyPem {
     pub(super) fn decrypt(self, passphrase: &str) -> Result<SigningKey, PemError> {
         let open = |passphrase: &str| decrypt(self.der.as_bytes(), passphrase, self.is_foreign);
         let passphrase = without_mark(passphrase);
-        // Earlier releases and OpenSSL encrypt with the mark.
+        // Earlier releases and OpenSSL keep a byte-order mark as part of the passphrase, so that is tried too.
         let marked = Zeroizing::new([BYTE_ORDER_MARK, passphrase].concat());
         self.key_in(&open(passphrase).or_else(|_| open(&marked))?)
     }

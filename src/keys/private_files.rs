@@ -1,4 +1,4 @@
-//! Files and directories that nobody but their owner may read or change.
+//! Files and directories that only their owner may read or change.
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, Write as _};
@@ -20,12 +20,12 @@ const GROUP_READ_BIT: u32 = 0o040;
 
 /// A private file or directory can't be used.
 ///
-/// Callers turn this into an error of their own, which has the words for it.
+/// It has no message of its own, because each caller converts it into its own error type.
 #[derive(Debug)]
 pub(crate) enum PrivateFileError {
     /// Group or others have access; `mode` is what it should be.
     Permissions { path: PathBuf, mode: u32 },
-    /// The system refused.
+    /// An I/O operation failed.
     Io { path: PathBuf, source: io::Error },
 }
 
@@ -56,7 +56,7 @@ pub(crate) fn check_dir(path: &Path) -> Result<(), PrivateFileError> {
     }
 }
 
-/// Creates a private directory where it is missing, durably.
+/// Durably creates a private directory if it is missing, and checks that it is private.
 pub(crate) fn ensure_dir(path: &Path) -> Result<(), PrivateFileError> {
     if !fs::exists(path).map_err(io_error(path))? {
         files::create_private_dirs(path).map_err(io_error(path))?;
@@ -65,7 +65,7 @@ pub(crate) fn ensure_dir(path: &Path) -> Result<(), PrivateFileError> {
     check_dir(path)
 }
 
-/// Makes the names in the directory that holds `path` durable.
+/// Syncs the directory that holds `path`.
 pub(super) fn sync_parent(path: &Path) -> Result<(), PrivateFileError> {
     let parent = files::parent_of(path);
     files::sync_dir(parent).map_err(io_error(parent))
@@ -86,7 +86,7 @@ pub(super) fn open_append(path: &Path) -> Result<File, PrivateFileError> {
 /// Refuses a file that was just opened unless it is private.
 pub(crate) fn checked(path: &Path, opened: io::Result<File>) -> Result<File, PrivateFileError> {
     let file = opened.map_err(io_error(path))?;
-    // The mode of what was opened, not of what the path names by now.
+    // The mode is read from the open file, because the path may name a different one by now.
     let metadata = shared_volume::reclaim(&file, path).map_err(io_error(path))?;
     check_mode(path, &metadata, FILE_MODE)?;
     Ok(file)
@@ -134,7 +134,7 @@ impl NewFiles {
             .map_err(io_error(path))
     }
 
-    /// Makes the names durable and the files stay.
+    /// Syncs the files' directories, and keeps the files from being removed on drop.
     pub(super) fn keep(mut self) -> Result<(), PrivateFileError> {
         for path in &self.created {
             sync_parent(path)?;
@@ -147,7 +147,7 @@ impl NewFiles {
 impl Drop for NewFiles {
     fn drop(&mut self) {
         for path in &self.created {
-            // The error that led here is the one to report.
+            // A failure to clean up is ignored, so that it does not hide the original error.
             let _ = files::remove(path);
         }
     }

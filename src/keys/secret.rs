@@ -23,7 +23,7 @@ pub enum SecretError {
         /// The mode that it should have.
         mode: u32,
     },
-    /// The file holds something else.
+    /// The file is not exactly 32 bytes long.
     #[error("{}: expected 32 bytes", path.display())]
     Malformed {
         /// The file.
@@ -98,7 +98,7 @@ fn read(path: &Path) -> Result<Option<SecretBytes>, SecretError> {
     }
 }
 
-/// Draws a secret from the system.
+/// Generates a secret with the system's random number generator.
 pub(crate) fn random() -> Result<SecretBytes, SecretError> {
     let mut secret = Zeroizing::new([0; 32]);
     SystemRandom::new()
@@ -107,7 +107,7 @@ pub(crate) fn random() -> Result<SecretBytes, SecretError> {
     Ok(secret)
 }
 
-/// Makes a secret. Where another process was faster, its secret is the one.
+/// Creates a secret's file. If another process created it first, returns that process's secret.
 fn create(path: &Path) -> Result<SecretBytes, SecretError> {
     let secret = random()?;
     let mut files = NewFiles::default();

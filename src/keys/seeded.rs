@@ -82,7 +82,7 @@ pub(super) fn stands_in_everywhere() -> bool {
     STANDS_IN_EVERYWHERE.get().is_some()
 }
 
-/// Signs with the key of a seed, without chance.
+/// Returns a function that signs deterministically with the key of `seed`.
 fn deterministically<P: MlDsaParams + 'static>(seed: &[u8; SEED_BYTES]) -> Arc<SignBytes> {
     let key = ml_dsa::SigningKey::<P>::from_seed(&(*seed).into());
     Arc::new(move |message| key.sign(message).encode().to_vec())
@@ -129,7 +129,7 @@ enum Secret {
 
 type SignBytes = dyn Fn(&[u8]) -> Vec<u8> + Send + Sync;
 
-/// Making a real key takes a while, and every test asks for the same few.
+/// A cache of keys, because deriving a real key is slow and every test uses the same few.
 static SIGNERS: Mutex<BTreeMap<(SignatureMode, usize), SeededKey>> = Mutex::new(BTreeMap::new());
 
 impl SeededKey {
@@ -162,7 +162,7 @@ impl SeededKey {
         }
     }
 
-    /// The same key as a later one of a node that is registered already.
+    /// Assigns this key to an existing member, as after a key rotation.
     #[must_use]
     pub const fn of(mut self, node: NodeId) -> Self {
         self.node = node;
@@ -223,7 +223,7 @@ impl SeededKey {
         &self.key
     }
 
-    /// The id of the node whose key this is: the one that has it as its first, unless said otherwise.
+    /// The id of this key's member. It is derived from the key, unless [`of`](Self::of) has set it.
     #[must_use]
     pub const fn node(&self) -> NodeId {
         self.node

@@ -1,7 +1,7 @@
 //! Keys whose signatures come from a program that the operator names (KEY-6).
 //!
-//! One program reaches every HSM and key service, so Althing needs a client for none of them. The program is trusted
-//! with the key, but not with being right: its answer is verified before the journal or anyone else sees it.
+//! One such program can reach any HSM or key service, so Althing needs a client for none of them. The program is
+//! trusted with the key, but its output is not: each signature is verified before it is journaled or returned.
 
 mod process;
 

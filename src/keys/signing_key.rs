@@ -163,7 +163,7 @@ impl SigningKey {
         })
     }
 
-    /// As [`sign_message`](Self::sign_message), with an error that has room for a signer program's failure.
+    /// As [`sign_message`](Self::sign_message), but the error says why a signer program failed.
     pub(crate) fn try_sign_message(&self, message: &[u8]) -> Result<Signature, JournalError> {
         match &self.source {
             SignatureSource::Secret(pair) => Ok(self.sign_with_secret(pair, message)?),
@@ -193,6 +193,7 @@ impl SigningKey {
             let bytes = super::seeded::sign_deterministically(seed, message);
             return Ok(Signature::new(&bytes)?);
         }
+
         let mut bytes = vec![0; self.public_key.algorithm().signature_bytes()];
         let written = pair
             .sign(message, &mut bytes)
@@ -216,7 +217,7 @@ impl SigningKey {
         Ok(statement.with_signature(signature))
     }
 
-    /// As [`sign`](Self::sign), with an error that has room for a signer program's failure.
+    /// As [`sign`](Self::sign), but the error says why a signer program failed.
     pub(crate) fn try_sign<T: StatementContent>(
         &self,
         statement: Statement<T>,
@@ -313,7 +314,7 @@ mod tests {
         }
     }
 
-    /// PKCS#8 around the private key of another form than ours.
+    /// Wraps `private_key`, which may be in any of the standard's forms, in PKCS#8.
     fn pkcs8(key: &SigningKey, private_key: &[u8]) -> Vec<u8> {
         let der = key.to_pkcs8_der().unwrap();
         let info = PrivateKeyInfoRef::try_from(der.as_slice()).unwrap();
@@ -338,6 +339,7 @@ mod tests {
             &expanded,
         ]
         .concat();
+
         for (private_key, accepted) in [(seed, true), (expanded, false), (both, false)] {
             let der = pkcs8(&key, &private_key);
             assert!(PqdsaKeyPair::from_pkcs8(&ML_DSA_44_SIGNING, &der).is_ok());

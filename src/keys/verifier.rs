@@ -45,16 +45,16 @@ const fn verification(algorithm: KeyAlgorithm) -> &'static PqdsaVerificationAlgo
     }
 }
 
-/// The key as DER (RFC 9881, section 4), the only form that AWS-LC reads in one way.
+/// Encodes the key as DER (RFC 9881, section 4), the only form that AWS-LC parses unambiguously.
 ///
-/// Given raw bytes it first tries them as DER and overlooks what follows. The first 32 bytes of a
-/// raw key are its owner's choice, so they can be made to look like DER of a smaller key; such a
-/// key would be good for every other implementation and bad for this one.
+/// AWS-LC first tries raw bytes as DER, and ignores trailing data. The owner chooses the first 32 bytes of a raw key,
+/// and can make them look like the DER header of a smaller key. Every other implementation would accept that key's
+/// signatures, and this one would reject them.
 pub(super) fn subject_public_key_info(key: &PublicKey) -> Vec<u8> {
     [spki_prefix(key.algorithm()).as_slice(), key.as_bytes()].concat()
 }
 
-/// The key whose DER form this is.
+/// Decodes a DER SubjectPublicKeyInfo; `None` unless it holds an ML-DSA key.
 pub(super) fn key_of_subject_public_key_info(der: &[u8]) -> Option<PublicKey> {
     KeyAlgorithm::ALL.into_iter().find_map(|algorithm| {
         let raw = der.strip_prefix(&spki_prefix(algorithm))?;

@@ -30,7 +30,7 @@ pub struct ConsensusSlot {
     pub step: ConsensusStep,
 }
 
-/// A signature that was made.
+/// A signature in the consensus journal, with what it was for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ConsensusRecord {
@@ -55,7 +55,7 @@ pub struct ConsensusJournal {
     path: PathBuf,
     file: File,
     records: Vec<ConsensusRecord>,
-    /// Held as long as the journal is.
+    /// The exclusive lock, which is held until the journal is dropped.
     _lock: File,
 }
 
@@ -94,7 +94,7 @@ impl ConsensusJournal {
         self.records.iter().find(|record| record.is_in(slot))
     }
 
-    /// Returns what was signed at that height, and in which steps.
+    /// Returns the step and intent of each signature at the last signed height.
     pub fn records(&self) -> impl Iterator<Item = (ConsensusStep, &str)> {
         (self.records.iter()).map(|record| (record.step, record.intent.as_str()))
     }
@@ -124,6 +124,7 @@ impl ConsensusJournal {
         if let Some(height) = self.height().filter(|height| *height > slot.height) {
             return Err(already_signed(&slot, intent, format!("height {height}")));
         }
+
         let record = ConsensusRecord {
             height: slot.height,
             intent: intent.to_owned(),
@@ -153,7 +154,7 @@ impl ConsensusJournal {
         Ok(())
     }
 
-    /// Starts a new height: the old one's signatures are replaced in one step.
+    /// Starts a new height by atomically replacing the file with one that contains only `line`.
     fn replace(&mut self, line: &str) -> io::Result<()> {
         let other = |error| io::Error::other(format!("{error:?}"));
         let temporary = self.path.with_extension("tmp");
@@ -168,13 +169,14 @@ impl ConsensusJournal {
     }
 }
 
-/// Reads the journal, and drops the line that a process, or the machine, died over.
+/// Reads the journal, and truncates an incomplete last line that a crash left.
 fn read(path: &Path, file: &File) -> Result<Vec<ConsensusRecord>, JournalError> {
     let mut reader = BufReader::new(file);
     reader.seek(SeekFrom::Start(0)).map_err(io_error(path))?;
     let mut records: Vec<ConsensusRecord> = Vec::new();
     let mut line = Vec::new();
     let mut end = 0;
+
     loop {
         if !next_line(&mut reader, &mut line).map_err(io_error(path))? {
             break;
@@ -197,6 +199,7 @@ fn read(path: &Path, file: &File) -> Result<Vec<ConsensusRecord>, JournalError> 
         records.push(record);
         end += line.len() as u64;
     }
+
     file.set_len(end)
         .and_then(|()| file.sync_data())
         .map_err(io_error(path))?;

@@ -21,7 +21,7 @@ pub enum JournalError {
         scope: String,
         /// The domain tag of the recorded statement.
         kind: String,
-        /// The recorded intent, the first of several.
+        /// The intent that was signed earlier.
         recorded: String,
         /// The conflicting intent.
         requested: String,
@@ -47,7 +47,7 @@ pub enum JournalError {
         /// The tree that it was asked to sign.
         requested: TreeRoot,
     },
-    /// The key has signed for a host of this term.
+    /// The key has already endorsed a host of this term.
     #[error(
         "this key has endorsed the host of term {term}, so it cannot sign for another host in that term or an \
          earlier one; a candidate reaches a later term by running `althing host stand` again"

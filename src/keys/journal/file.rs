@@ -16,7 +16,7 @@ use crate::values::key::Signature;
 use super::JournalError;
 use super::index::JournalIndex;
 
-/// A journal on disk and what of it was read.
+/// A journal's open file, with an index of the lines that have been read.
 #[derive(Debug)]
 pub(super) struct JournalFile {
     path: PathBuf,
@@ -44,7 +44,7 @@ impl JournalFile {
         Ok(Self { path, file, index })
     }
 
-    /// Waits for its other users, and takes in what they wrote.
+    /// Waits for the exclusive lock, and reads what other processes have appended.
     pub(super) fn lock(&mut self) -> Result<(), JournalError> {
         loop {
             self.file.lock().map_err(|error| self.io_error(error))?;
@@ -80,8 +80,8 @@ impl JournalFile {
         self.file.unlock().map_err(|error| self.io_error(error))
     }
 
-    /// Reads what other processes have appended, and drops the line that one of them, or the
-    /// machine, died over: its signature never left (KEY-5).
+    /// Reads what other processes have appended, and truncates an incomplete last line that a crash left. That is safe,
+    /// because its signature was never released (KEY-5).
     fn catch_up(&mut self) -> Result<(), JournalError> {
         let metadata = self.file.metadata();
         let length = metadata.map_err(|error| self.io_error(error))?.len();
@@ -151,7 +151,7 @@ impl JournalFile {
         Ok(Some((place.line, entry)))
     }
 
-    /// The scopes that begin with some text.
+    /// Returns the scopes that begin with `start`.
     pub(super) fn scopes<'a>(&'a self, start: &'a str) -> impl Iterator<Item = &'a str> {
         let scopes = self
             .index
@@ -187,7 +187,7 @@ impl JournalFile {
         replace().map_err(|error| self.io_error(error))
     }
 
-    /// Writes down what was signed.
+    /// Durably records a signature.
     pub(super) fn append(
         &mut self,
         scope: &str,
@@ -203,6 +203,7 @@ impl JournalFile {
         };
         let line = serde_json::to_string(&entry).map_err(|error| self.io_error(error.into()))?;
         let line = line + "\n";
+
         append_or_leave(&self.file, self.index.end, &line).map_err(|error| self.io_error(error))?;
         self.index.note(scope.to_owned(), line.len());
         self.index.save_if_due(&self.path, &self.file);
@@ -240,7 +241,7 @@ fn have_same_start(one: &File, other: &File, length: u64) -> bool {
 /// Longer than any line of a journal.
 const MAX_LINE_BYTES: u64 = 4 << 20;
 
-/// Reads the next line, its line feed included; false if none is whole.
+/// Reads the next line, including its line feed. Returns `false` if no complete line is left.
 pub(super) fn next_line(reader: &mut impl BufRead, line: &mut Vec<u8>) -> io::Result<bool> {
     line.clear();
     let read = reader.take(MAX_LINE_BYTES).read_until(b'\n', line)?;
@@ -253,8 +254,8 @@ pub(super) fn next_line(reader: &mut impl BufRead, line: &mut Vec<u8>) -> io::Re
     Ok(is_whole)
 }
 
-/// Appends a line, durably, to a journal that ends at `end`. Where that fails, what of it was written goes:
-/// nobody may be handed a signature that a crash could make the journal forget.
+/// Durably appends a line to a journal that ends at `end`. On failure, the journal is truncated to `end` again, and the
+/// caller must not release the signature, because a crash could make the journal forget it.
 pub(super) fn append_or_leave(mut file: &File, end: u64, line: &str) -> io::Result<()> {
     let written = file
         .write_all(line.as_bytes())

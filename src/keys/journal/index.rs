@@ -1,5 +1,5 @@
-//! Where the last line of each scope is. A copy is saved beside the journal, so that opening it reads only what was
-//! appended since. The journal alone counts: a copy that is damaged or does not match it is ignored.
+//! An index of the last line of each scope. It is saved beside the journal, so that opening reads only what was
+//! appended since. The index is only a cache, and is ignored if it is damaged or does not match the journal.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -20,7 +20,8 @@ const MAX_BYTES: u64 = 1 << 30;
 /// The index is saved after this many new bytes, which take a few milliseconds to read.
 const SAVE_AFTER: u64 = 1 << 20;
 
-/// More than one signature, so the last bytes identify the journal up to there.
+/// How many of the journal's last bytes the checksum covers. They include a whole signature, so they identify the
+/// journal.
 const TAIL_BYTES: u64 = 8 << 10;
 
 /// The place of a line in a journal.
@@ -31,7 +32,7 @@ pub(super) struct JournalPosition {
     pub(super) length: usize,
 }
 
-/// What has been read of a journal.
+/// An index of the part of a journal that has been read.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct JournalIndex {
     pub(super) last: BTreeMap<String, JournalPosition>,
@@ -45,7 +46,8 @@ pub(super) struct JournalIndex {
 #[derive(Serialize, Deserialize)]
 struct Saved {
     version: u32,
-    /// Covers the index too, because a scope that it lacks could be signed twice.
+    /// Covers the journal's last bytes and the index itself, because a scope that is missing from the index could be
+    /// signed twice.
     checksum: Digest,
     index: Box<RawValue>,
 }

@@ -32,7 +32,7 @@ use file::JournalFile;
 pub use consensus::{ConsensusJournal, ConsensusRecord, ConsensusSlot};
 pub use error::JournalError;
 
-/// The directory of the journals in the directory of the keys.
+/// The subdirectory of the key directory that holds the journals.
 const JOURNAL_DIR: &str = "journal";
 
 /// The journal of one key, shared with every other process that signs with it.
@@ -105,6 +105,7 @@ impl SigningJournal {
                 statement.map_err(|error| journal.file.malformed(line, error))
             });
             let last = last.transpose()?;
+
             let signed =
                 key.try_sign(Statement::new(next(last.as_ref().map(Statement::content)))?)?;
             journal
@@ -121,7 +122,7 @@ impl SigningJournal {
         Err(JournalError::WrongKey)
     }
 
-    /// Runs `action` with everything up to date and all other users of this journal waiting.
+    /// Runs `action` under the journal's exclusive lock, after reading what other processes have appended.
     fn exclusively<R>(
         &mut self,
         action: impl FnOnce(&mut Self) -> Result<R, JournalError>,
@@ -139,7 +140,7 @@ fn file_name(public_key: &PublicKey) -> String {
     format!("{}.jsonl", public_key.fingerprint())
 }
 
-/// The directory of the journals, which is made where it is missing.
+/// Returns the directory of the journals, and creates it if it is missing.
 fn dir_of(key_dir: &Path) -> Result<PathBuf, JournalError> {
     let key_dir = files::resolve(key_dir);
     if !key_dir.exists() {

@@ -19,7 +19,7 @@ use super::{JournalError, NOT_THE_KEYS, SigningJournal};
 /// The kind of the journal's entries for checkpoints.
 const TREE_HEAD: &str = "subtree/v1";
 
-/// The purpose of a checkpoint's signature, as the journal keeps it.
+/// The content of a signed checkpoint, as the journal stores it.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct SignedTree {
@@ -55,6 +55,7 @@ impl SigningJournal {
             if let Some((chosen, _)) = chosen.filter(|(it, _)| it.term > head.origin.term) {
                 return Err(JournalError::Promised { term: chosen.term });
             }
+
             let scope = format!("checkpoint/{}/{signer}", head.origin);
             let last = journal.last_tree_head(&scope, signer, head)?;
             if let Some((signed, cosignature)) = &last {
@@ -64,15 +65,17 @@ impl SigningJournal {
                     return Ok(cosignature.clone());
                 }
             }
+
             let signature = key.try_sign_message(&head.message(signer, posix_seconds))?;
             if last.is_some_and(|(signed, _)| signed == head.tree) {
-                // Nothing new is said of the ledger.
+                // A renewed signature of the same tree can't equivocate, so it is not journaled.
                 return Ok(Cosignature {
                     signer,
                     posix_seconds,
                     signature,
                 });
             }
+
             let statement = SignedTree {
                 posix_seconds,
                 root: head.tree.root,
@@ -125,6 +128,7 @@ impl SigningJournal {
                     return Err(JournalError::Promised { term: last.term });
                 }
             }
+
             let requested = TreeRoot {
                 root: change.root,
                 size: change.size,
@@ -138,6 +142,7 @@ impl SigningJournal {
                     check_continues(required, requested, consistency)?;
                 }
             }
+
             let signed = key.try_sign(Statement::new(change.clone())?)?;
             let scope = host_scope(change.ledger);
             let (kind, statement) = (HostChange::DOMAIN, &signed.statement);
@@ -172,7 +177,7 @@ impl SigningJournal {
         self.exclusively(|journal| journal.file.replace_without(&start, aside))
     }
 
-    /// The last host that the key has signed for.
+    /// Returns the last failover that the key has signed for this ledger, with its signature.
     fn last_host_change(
         &self,
         ledger: LedgerId,
@@ -185,7 +190,7 @@ impl SigningJournal {
         Ok(Some((statement.content().clone(), entry.signature)))
     }
 
-    /// The last tree that the key has signed of the latest host, with its term.
+    /// Returns the latest term in which the key has signed a checkpoint, and the last tree that it signed in that term.
     fn newest_tree(&self, ledger: LedgerId) -> Result<Option<(u64, TreeRoot)>, JournalError> {
         let start = &checkpoint_scopes(ledger);
         let scopes = self.file.scopes(start).filter_map(|scope| {
@@ -195,6 +200,7 @@ impl SigningJournal {
         let Some((term, scope)) = scopes.max() else {
             return Ok(None);
         };
+
         let Some((line, entry)) = self.file.last(scope)? else {
             return Ok(None);
         };
@@ -203,7 +209,7 @@ impl SigningJournal {
         Ok(Some((term, TreeRoot { size, root })))
     }
 
-    /// Reads the last tree head of a scope back, and checks its signature: a damaged one is worth nothing to anyone.
+    /// Returns the last tree head that was signed in a scope. Its signature is verified, to detect a damaged line.
     fn last_tree_head(
         &self,
         scope: &str,
@@ -215,6 +221,7 @@ impl SigningJournal {
         };
         let signed: SignedTree = serde_json::from_str(entry.statement.get())
             .map_err(|error| self.file.malformed(line, error))?;
+
         let tree = TreeRoot {
             size: signed.size,
             root: signed.root,
@@ -224,6 +231,7 @@ impl SigningJournal {
             posix_seconds: signed.posix_seconds,
             signature: entry.signature,
         };
+
         let recorded = TreeHead { tree, ..*head };
         if !recorded.is_signed_by(&cosignature, &self.public_key, &MlDsaVerifier) {
             return Err(self.file.malformed(line, NOT_THE_KEYS));
@@ -235,7 +243,7 @@ impl SigningJournal {
 /// Seconds after which the same tree is signed again.
 const FRESH: u64 = 60;
 
-/// What the scopes of a ledger's checkpoints begin with. The term follows.
+/// Returns the common prefix of the scopes of a ledger's checkpoints. In a scope, the term comes next.
 fn checkpoint_scopes(ledger: LedgerId) -> String {
     let first = format!("checkpoint/{}", LedgerOrigin { ledger, term: 0 });
     first.trim_end_matches('0').to_owned()
@@ -245,7 +253,7 @@ fn host_scope(ledger: LedgerId) -> String {
     format!("host/{ledger}")
 }
 
-/// A larger tree must be shown to continue the last one; everything else contradicts it.
+/// Checks that `requested` is larger than `signed` and provably extends it. Signing any other tree could equivocate.
 fn check_continues(
     signed: TreeRoot,
     requested: TreeRoot,

@@ -123,7 +123,7 @@ impl KeyStore {
 
 fn read_public_key(path: &Path) -> Result<PublicKey, KeyStoreError> {
     let file = files::open(&files::resolve(path)).map_err(private_files::io_error(path))?;
-    // It may be the private key, given by mistake.
+    // Read as a secret, because the user may have named the private key by mistake.
     let content = read_secret(file, path)?;
 
     key_of_subject_public_key_info(&content)

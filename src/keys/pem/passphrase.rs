@@ -7,7 +7,7 @@ use pkcs8::{EncryptedPrivateKeyInfoRef, PrivateKeyInfoRef, SecretDocument};
 
 use super::PemError;
 
-/// scrypt's cost N: with blocks of 8 the most memory (16 MiB) that OpenSSL spends unasked.
+/// scrypt's cost N. With a block size of 8 it needs 16 MiB, and a larger N would exceed OpenSSL's default memory limit.
 const SCRYPT_COST: u64 = 1 << 14;
 /// scrypt's block size r.
 const SCRYPT_BLOCK_SIZE: u16 = 8;
@@ -45,7 +45,7 @@ const fn scrypt_parameters(salt: Salt) -> ScryptParams {
     }
 }
 
-/// The private key in an encrypted one.
+/// Decrypts an encrypted PKCS#8 private key.
 pub(super) fn decrypt(
     der: &[u8],
     passphrase: &str,
@@ -56,7 +56,7 @@ pub(super) fn decrypt(
     info.decrypt(passphrase).map_err(|_| PemError::Passphrase)
 }
 
-/// A file must not choose how much memory and time it costs.
+/// Accepts only known parameters, so that a crafted file can't make decryption use unbounded memory or time.
 fn check_scheme(scheme: &EncryptionScheme, is_foreign: bool) -> Result<(), PemError> {
     match scheme {
         EncryptionScheme::Pbes2(pbes2::Parameters {
@@ -143,6 +143,7 @@ mod tests {
         let aes_256 = pbes2::EncryptionScheme::Aes256Cbc { iv: [2; 16] };
         let aes_128 = pbes2::EncryptionScheme::Aes128Cbc { iv: [2; 16] };
         let ours = scrypt_parameters(salt);
+
         for (kdf, encryption, result) in [
             (ours, aes_256, Ok(())),
             (ours, aes_128, Err(PemError::Scheme)),
@@ -174,6 +175,7 @@ mod tests {
             };
             assert_eq!(pem.decrypt("p").map(drop), result);
         }
+
         // The library computes the logarithm of N: zero must not reach it.
         let zero = ScryptParams {
             cost_parameter: 0,

@@ -16,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::storage::files;
 
-/// How much of each output is kept, and how much is read between two looks at the clock. A pipe holds no more.
+/// How much of each output is kept, and the most that is read between two checks of the deadline. A pipe holds no more.
 const MAX_OUTPUT_BYTES: usize = 64 * 1024;
 const PAUSE: Duration = Duration::from_millis(2);
 /// How long a program has between SIGTERM and SIGKILL.
@@ -41,7 +41,7 @@ pub(super) fn run(
     output
 }
 
-/// Ends the program and what it has started. A prompt that stayed behind would take the user's next command for a PIN.
+/// Terminates the program and its descendants. A surviving PIN prompt would read the user's next command as the PIN.
 fn end(child: &mut Child) -> io::Result<()> {
     // SIGTERM lets a prompt switch the terminal's echo back on.
     let family = with_descendants(Pid::from_child(child));
@@ -103,7 +103,7 @@ fn converse(child: &mut Child, mut input: &[u8], timeout: Duration) -> io::Resul
             stdin = None;
         }
 
-        // In this order, everything that a finished program has printed is read.
+        // The status is checked before reading, so that no output of a finished program is missed.
         let status = child.try_wait()?;
         read_available(&mut stdout_pipe, &mut stdout)?;
         read_available(&mut stderr_pipe, &mut stderr)?;

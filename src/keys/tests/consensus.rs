@@ -62,9 +62,10 @@ fn each_step_of_a_round_is_signed_once() {
     let mut journal = open(&dir).unwrap();
     assert_eq!(journal.height(), None);
     let first = sign(&mut journal, slot(5, 1, Prevote), "a").unwrap();
-    // The very signature again, also where another key is used by now.
+    // The recorded signature is returned, even if the key has changed since.
     let again = journal.sign_once(&key(2), slot(5, 1, Prevote), "a", b"a");
     assert_eq!(again.unwrap(), first);
+
     // Another slot of the height is free, whichever part of it differs.
     for (at, outcome) in [
         (slot(5, 1, Prevote), "already-signed"),
@@ -77,6 +78,7 @@ fn each_step_of_a_round_is_signed_once() {
         let intent = format!("b{outcome}");
         assert_eq!(code(sign(&mut journal, at, &intent)), outcome, "{at:?}");
     }
+
     assert_eq!(journal.height(), Some(5));
     let expected = [
         (Prevote, "a"),
@@ -90,7 +92,8 @@ fn each_step_of_a_round_is_signed_once() {
     );
     assert_eq!(journal.recorded(&slot(5, 1, Prevote)).unwrap().intent, "a");
     assert!(journal.recorded(&slot(5, 3, Prevote)).is_none());
-    // What the next process finds is what this one had.
+
+    // The next process finds the same records.
     let before = signed(&journal);
     drop(journal);
     let mut journal = open(&dir).unwrap();
@@ -107,17 +110,19 @@ fn each_step_of_a_round_is_signed_once() {
 fn a_height_is_forgotten_only_for_a_later_one() {
     let dir = tempfile::tempdir().unwrap();
     let mut journal = open(&dir).unwrap();
-    // Whatever a process left of a file that it died over is no obstacle.
+    // A temporary file that a crash left does not get in the way.
     fs::write(path(&dir).with_extension("tmp"), "left over").unwrap();
     for (height, outcome) in [(3, "ok"), (4, "ok"), (3, "already-signed"), (6, "ok")] {
         let result = sign(&mut journal, slot(height, 0, Prevote), "a");
         assert_eq!(code(result), outcome, "{height}");
     }
-    // The file that took the place of the old one is the one that is written to from then on.
+
+    // Later signatures are appended to the file that replaced the old one.
     sign(&mut journal, slot(6, 0, Precommit), "a").unwrap();
     assert!(!path(&dir).with_extension("tmp").exists());
     let expected = [(Prevote, "a".to_owned()), (Precommit, "a".to_owned())];
     assert_eq!(signed(&journal), expected);
+
     drop(journal);
     let mut journal = open(&dir).unwrap();
     assert_eq!(journal.height(), Some(6));
@@ -143,9 +148,10 @@ fn a_torn_last_line_is_dropped_and_a_damaged_one_stops_all_signing() {
         fs::write(path(&dir), &whole[..cut]).unwrap();
         let mut journal = open(&dir).unwrap();
         assert_eq!(fs::read_to_string(path(&dir)).unwrap(), two);
-        // That signature never left, so another value is free.
+        // That signature was never released, so another value may be signed.
         assert_eq!(code(sign(&mut journal, slot(7, 2, Prevote), "b")), "ok");
     }
+
     for bad in [
         "\n".to_owned(),
         "garbage\n".to_owned(),

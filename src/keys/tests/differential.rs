@@ -148,7 +148,7 @@ fn a_raw_key_is_never_taken_for_der() {
     ));
     assert!(MlDsaVerifier.verify(&key, b"yes", &signature));
     assert!(!MlDsaVerifier.verify(&key, b"no", &signature));
-    // The trap itself: once this holds no more, the wrapping can go.
+    // AWS-LC still mistakes the raw key for DER. Once this assertion fails, the verifier can stop wrapping keys.
     assert!(
         UnparsedPublicKey::new(&ML_DSA_65, key.as_bytes())
             .verify(b"yes", signature.as_bytes())

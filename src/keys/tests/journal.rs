@@ -17,7 +17,7 @@ use crate::values::id::LedgerId;
 use crate::values::key::KeyAlgorithm;
 use crate::values::merkle::{ConsistencyProof, ConsistencyProver, LeafHash, MerkleAccumulator};
 
-/// Stands for a ballot: each has to come after the last one.
+/// A stand-in for a ballot: each statement must follow the last one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Numbered {
@@ -127,11 +127,12 @@ fn a_torn_last_line_is_dropped() {
         fs::write(journal_path(&dir), &whole[..cut]).unwrap();
         let mut journal = open(&dir).unwrap();
         assert_eq!(fs::read(journal_path(&dir)).unwrap(), whole[..first]);
-        // That signature never left.
+        // That signature was never released, so its number is used again.
         assert_eq!(number(&mut journal, "p"), Ok(2));
         assert_eq!(lines(&dir), 2);
     }
-    // Another process dies over a line while this one has the journal open.
+
+    // Another process dies while writing a line, and this one has the journal open.
     let mut journal = open(&dir).unwrap();
     append(&dir, b"{\"kind\":\"alth");
     assert_eq!(number(&mut journal, "p"), Ok(3));
@@ -162,13 +163,15 @@ fn a_damaged_line_stops_all_signing() {
         };
         assert_eq!(line, 2, "{bad}");
     }
-    // A statement of another form says nothing of what was signed last.
+
+    // If a scope's last statement can't be parsed, nothing more is signed in that scope.
     let other = second.replace("{\"number\":1}", "{\"number\":\"1\"}");
     fs::write(journal_path(&dir), good.replace(second, &other)).unwrap();
     let mut journal = open(&dir).unwrap();
     assert_eq!(number(&mut journal, "q"), Err("journal.malformed"));
     assert_eq!(number(&mut journal, "p"), Ok(2));
-    // A line that another process appends is no better, and stays bad.
+
+    // A malformed line that another process appends blocks every later attempt.
     append(&dir, b"{}\n");
     for _ in 0..2 {
         assert_eq!(number(&mut journal, "s"), Err("journal.malformed"));
@@ -239,6 +242,7 @@ fn a_journal_that_is_swapped_under_us_is_refused() {
             fs::rename(&copy, path).unwrap();
         }),
     ];
+
     for (how, tamper) in tampered {
         let dir = tempfile::tempdir().unwrap();
         let mut journal = open(&dir).unwrap();
@@ -284,7 +288,7 @@ fn whatever_is_open_to_others_is_refused() {
     }
 }
 
-/// Each thread has its own instance, as another process would: the lock is the open file's.
+/// Each thread opens the journal itself, as another process would, because the lock belongs to the open file.
 #[test]
 fn signers_at_one_time_never_sign_for_one_instant() {
     const THREADS: u64 = 8;
@@ -302,7 +306,7 @@ fn signers_at_one_time_never_sign_for_one_instant() {
     assert_eq!(signed, Vec::from_iter(1..=THREADS * EACH));
 }
 
-/// Heads of one growing tree, and of another one that parts from it behind the third leaf.
+/// Heads of a growing tree, and of a fork that diverges after the third leaf.
 struct Trees;
 
 impl Trees {
@@ -355,9 +359,10 @@ fn a_key_signs_one_history_of_a_tree() {
     let code = |result: Result<Cosignature, JournalError>| result.unwrap_err().code();
     let first = sign_head(&mut journal, 3, false, 10).unwrap();
     assert_eq!(first.posix_seconds, 10);
-    // Both histories are one up to here.
+    // The two histories are identical up to here.
     assert_eq!(sign_head(&mut journal, 3, true, 20).unwrap(), first);
     let second = sign_head(&mut journal, 7, false, 30).unwrap();
+
     let mut journal = open(&dir).unwrap();
     for (size, forked, expected) in [
         (3, false, "already-signed"),
@@ -373,6 +378,7 @@ fn a_key_signs_one_history_of_a_tree() {
         );
     }
     assert_eq!(sign_head(&mut journal, 7, false, 40).unwrap(), second);
+
     // Without a proof, with one from another size, for another key.
     let (key, head) = (key(), Trees::head(9, false));
     let node = key.node_id();
@@ -384,7 +390,8 @@ fn a_key_signs_one_history_of_a_tree() {
     assert_eq!(code(refused), "journal.wrong-key");
     assert_eq!(lines(&dir), 2);
     sign_head(&mut journal, 9, false, 50).unwrap();
-    // Another host writes a history of its own, and ballots are no business of checkpoints.
+
+    // A later term has a scope of its own, and ballots are independent of checkpoints.
     let mut elsewhere = Trees::head(1, false);
     elsewhere.origin.term = 1;
     journal

@@ -67,6 +67,7 @@ fn created_keys_are_private_and_load_again() {
         files(store.dir()),
         ["alice.pem", "alice.pub.json", "machines"]
     );
+
     let machines = store.machine_keys();
     assert_eq!(mode(machines.dir()), 0o700);
     for store in [&store, &machines] {
@@ -78,6 +79,7 @@ fn created_keys_are_private_and_load_again() {
         export.machine_key,
         Some(machines.public("alice").unwrap().key)
     );
+
     let unasked = || unreachable!("a plain key needs no passphrase");
     let loaded = store.load("alice", unasked).unwrap();
     assert_eq!(*loaded.public_key(), export.key);
@@ -151,6 +153,7 @@ fn names_are_plain_file_names() {
             known != "ok"
         );
     }
+
     assert_eq!(files(parent.path()), ["keys"]);
 }
 
@@ -178,7 +181,7 @@ fn a_failed_creation_leaves_nothing() {
     assert_eq!(code(empty), "key.passphrase");
     assert!(!store.dir().exists());
 
-    // A dangling link in the place of the second file: the first is taken back.
+    // A dangling link is in the place of the second file, so the first file is removed again.
     fs::create_dir(store.dir()).unwrap();
     set_mode(store.dir(), 0o700);
     let target = store.dir().join("elsewhere");
@@ -214,6 +217,7 @@ fn whatever_is_open_to_others_is_refused() {
             expected,
             "{dir_mode:o} {file_mode:o}"
         );
+
         if dir_mode != 0o700 {
             let created = store.import("bob", &key(2), None);
             assert!(
@@ -257,6 +261,7 @@ fn files_that_do_not_belong_together_are_refused() {
     let path = |file: &str| store.dir().join(file);
     let original = path("original.pem");
     fs::copy(path("alice.pem"), &original).unwrap();
+
     for (secret, public, expected) in [
         ("original.pem", "bob.pub.json", "key.mismatch"),
         ("original.pem", "carol.pub.json", "key.mismatch"),
@@ -271,6 +276,7 @@ fn files_that_do_not_belong_together_are_refused() {
         let result = code(load(&store, None));
         assert_eq!(result, expected, "{secret} with {public}");
     }
+
     fs::remove_file(store.dir().join("alice.pem")).unwrap();
     assert_eq!(code(load(&store, None)), "key.not-found");
     fs::remove_file(store.dir().join("alice.pub.json")).unwrap();

@@ -16,7 +16,8 @@ use crate::values::key::{KeyAlgorithm, SignatureVerifier as _};
 
 const TEST_MESSAGE: &[u8] = b"althing/signer-test/v1\n";
 
-/// A key elsewhere, and a program whose behaviour each test writes. The program runs in `dir`.
+/// A simulated hardware token: a key outside the store, and a signer program that each test scripts. The program runs
+/// in `dir`.
 struct Token {
     dir: TempDir,
     key: SigningKey,
@@ -61,7 +62,7 @@ impl Token {
             .load("ada", || panic!("there is no passphrase to ask for"))
     }
 
-    /// A shell would not find this name.
+    /// The name has shell metacharacters, so the program would not be found if it were run through a shell.
     fn program(&self) -> PathBuf {
         self.path("sign; $it")
     }

@@ -35,6 +35,7 @@ fn run(algorithm: KeyAlgorithm, name: TestName) -> Count {
                 count.unrepresentable += 1;
                 continue;
             };
+
             let empty_context = test.ctx.is_none_or(|context| context.is_empty());
             let expected = empty_context && test.result == TestResult::Valid;
             let verified = MlDsaVerifier.verify(key, &test.msg, signature);
