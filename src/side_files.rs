@@ -119,12 +119,12 @@ const MODE: u32 = 0o600;
 #[derive(Debug, Clone, Copy)]
 pub struct SideFile {
     name: &'static str,
-    layout: Layout,
+    versioning: Versioning,
 }
 
 /// Where a file records its format version.
 #[derive(Debug, Clone, Copy)]
-enum Layout {
+enum Versioning {
     /// The file has no version, or its reader handles the version itself.
     Bare,
     /// In an [`Envelope`].
@@ -147,24 +147,24 @@ struct Flat<T> {
 }
 
 #[derive(Deserialize)]
-struct Header {
+struct VersionField {
     version: u32,
 }
 
 impl SideFile {
     const fn bare(name: &'static str) -> Self {
-        let layout = Layout::Bare;
-        Self { name, layout }
+        let versioning = Versioning::Bare;
+        Self { name, versioning }
     }
 
     const fn versioned(name: &'static str) -> Self {
-        let layout = Layout::Enveloped;
-        Self { name, layout }
+        let versioning = Versioning::Enveloped;
+        Self { name, versioning }
     }
 
     const fn flat(name: &'static str) -> Self {
-        let layout = Layout::Flat;
-        Self { name, layout }
+        let versioning = Versioning::Flat;
+        Self { name, versioning }
     }
 
     /// Its name.
@@ -208,8 +208,8 @@ impl SideFile {
         let damaged = |_| invalid("the file is damaged; restore it from a backup or remove it");
 
         // The version comes first, because a later one may have another shape.
-        if !matches!(self.layout, Layout::Bare)
-            && serde_json::from_str::<Header>(&text)
+        if !matches!(self.versioning, Versioning::Bare)
+            && serde_json::from_str::<VersionField>(&text)
                 .map_err(damaged)?
                 .version
                 != VERSION
@@ -217,9 +217,11 @@ impl SideFile {
             return Err(invalid("a newer version wrote this file; upgrade Althing"));
         }
 
-        let content = match self.layout {
-            Layout::Enveloped => serde_json::from_str(&text).map(|file: Envelope<T>| file.content),
-            Layout::Bare | Layout::Flat => serde_json::from_str(&text),
+        let content = match self.versioning {
+            Versioning::Enveloped => {
+                serde_json::from_str(&text).map(|file: Envelope<T>| file.content)
+            }
+            Versioning::Bare | Versioning::Flat => serde_json::from_str(&text),
         };
         content.map(Some).map_err(damaged)
     }
@@ -227,10 +229,10 @@ impl SideFile {
     /// Replaces it atomically with the JSON of `content`.
     pub fn store(self, dir: &Path, content: &(impl Serialize + ?Sized)) -> io::Result<()> {
         let version = VERSION;
-        let text = match self.layout {
-            Layout::Bare => serde_json::to_string(content)?,
-            Layout::Enveloped => serde_json::to_string(&Envelope { version, content })?,
-            Layout::Flat => serde_json::to_string(&Flat { version, content })?,
+        let text = match self.versioning {
+            Versioning::Bare => serde_json::to_string(content)?,
+            Versioning::Enveloped => serde_json::to_string(&Envelope { version, content })?,
+            Versioning::Flat => serde_json::to_string(&Flat { version, content })?,
         };
         self.write(dir, &Zeroizing::new(text))
     }

@@ -38,11 +38,11 @@ pub(super) fn public_key(text: &[u8]) -> Option<PublicKeyExport> {
 /// The scope of an intact journal line. It is never looked up, because nothing is signed for those ledgers any more.
 pub(super) fn journal_scope(line: &[u8]) -> Option<String> {
     #[derive(Deserialize)]
-    struct Line {
+    struct JournalLine {
         statement: Box<RawValue>,
         statement_sha256: Digest,
     }
-    let line: Line = serde_json::from_slice(line).ok()?;
+    let line: JournalLine = serde_json::from_slice(line).ok()?;
     let is_intact = Digest::of(line.statement.get().as_bytes()) == line.statement_sha256;
     is_intact.then(|| "first-release".to_owned())
 }

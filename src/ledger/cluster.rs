@@ -45,7 +45,7 @@ const MAX_LAG: Seconds = Seconds::FIVE_MINUTES;
 
 /// From this round on, a value may be arbitrarily old. Other nodes may have been locked on it for a long time, and
 /// rejecting it would halt the cluster.
-const PATIENT_ROUND: u32 = 2;
+const ANY_AGE_ROUND: u32 = 2;
 
 /// The content of a proposed value.
 #[derive(Debug, Clone, Copy)]
@@ -146,7 +146,7 @@ fn check_newcomer(state: &State, command: &Command) -> Result<(), Objection> {
 /// # Errors
 /// [`Objection::Clock`] if it is too far from `now`.
 pub fn check_time(found: Timestamp, now: Timestamp, round: u32) -> Result<(), Objection> {
-    let is_late = round < PATIENT_ROUND && found.saturating_add(MAX_LAG) < now;
+    let is_late = round < ANY_AGE_ROUND && found.saturating_add(MAX_LAG) < now;
     if is_late || found > now.saturating_add(MAX_LEAD) {
         return Err(Objection::Clock { found, now });
     }
@@ -246,10 +246,10 @@ mod tests {
             (0, 0, 0, true),
             (60, 0, 0, true),
             (61, 0, 0, false),
-            (61, 0, PATIENT_ROUND, false),
+            (61, 0, ANY_AGE_ROUND, false),
             (0, 300, 0, true),
             (0, 301, 1, false),
-            (0, 301, PATIENT_ROUND, true),
+            (0, 301, ANY_AGE_ROUND, true),
         ] {
             let checked = check_time(at(found), at(now), round);
             assert_eq!(checked.is_ok(), is_good, "{found} {now} {round}");

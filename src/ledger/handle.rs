@@ -60,7 +60,7 @@ struct Shared<S: Storage> {
 }
 
 /// The longest that a submission waits for this machine's clock to reach the date of its statement.
-const MAX_PATIENCE: Seconds = Seconds::MINUTE;
+const MAX_SKEW_WAIT: Seconds = Seconds::MINUTE;
 
 /// The state of the channel to the writer thread.
 enum Queue {
@@ -222,7 +222,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         options: LedgerOptions,
     ) -> Result<Self, LedgerError> {
         let ledger = Self::new(writer.store().files(), options);
-        ledger.0.live.show(&writer);
+        ledger.0.live.publish_writer(&writer);
         writer.release();
         let sender = start_thread(writer, &ledger.0.live)?;
         *ledger.queue() = Queue::Open(sender);
@@ -287,7 +287,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     fn wait_for(&self, command: &Command) {
         let now = (self.0.live.options.clock)();
         let dated = command.dated().filter(|at| *at > now);
-        let is_soon = |at: &Timestamp| *at <= now.saturating_add(MAX_PATIENCE);
+        let is_soon = |at: &Timestamp| *at <= now.saturating_add(MAX_SKEW_WAIT);
         if let Some(at) = dated.filter(is_soon) {
             std::thread::sleep(Duration::from_micros(at.as_micros() - now.as_micros()));
         }

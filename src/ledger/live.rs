@@ -30,7 +30,7 @@ use crate::storage::{Bookmark, FileStore, LedgerFiles, files};
 use crate::values::time::Timestamp;
 
 /// How long a database's cache counts as current after the writer last synchronized it.
-const MAX_COPY_AGE: Duration = Duration::from_secs(2);
+const MAX_CACHE_AGE: Duration = Duration::from_secs(2);
 
 /// The interval between refreshes of a database's cache in a process that only reads.
 const REFRESH: Duration = Duration::from_millis(200);
@@ -57,9 +57,9 @@ pub(super) struct LiveView<S: Storage> {
     changed: Condvar,
     is_closed: AtomicBool,
     /// True while this process holds the write lock and has published all earlier writes, so the view must be current.
-    is_our_turn: AtomicBool,
+    holds_write_lock: AtomicBool,
     /// True if the files are a database's cache. They don't show other writers' entries until the writer fetches them.
-    is_copy: AtomicBool,
+    is_cache: AtomicBool,
     /// When the view was last known to be current.
     as_of: Mutex<Instant>,
     /// Held by the thread that is reading new entries. It stores the last failed read's start time and error.
@@ -89,8 +89,8 @@ impl<S: Storage> LiveView<S> {
             settled: Mutex::default(),
             changed: Condvar::new(),
             is_closed: AtomicBool::new(false),
-            is_our_turn: AtomicBool::new(false),
-            is_copy: AtomicBool::new(false),
+            holds_write_lock: AtomicBool::new(false),
+            is_cache: AtomicBool::new(false),
             as_of: Mutex::new(Instant::now()),
             reading: Mutex::default(),
             trouble: Mutex::default(),
@@ -120,25 +120,25 @@ impl<S: Storage> LiveView<S> {
         lock(&self.view).clone()
     }
 
-    /// Publishes the writer's view after it has taken the write lock. Until [`end_turn`](Self::end_turn), readers need
-    /// not check the files.
-    pub(super) fn begin_turn(&self, writer: &LedgerWriter<FileStore<S>>) {
-        self.show(writer);
-        self.is_our_turn.store(true, SeqCst);
+    /// Publishes the writer's view after it has taken the write lock. Until
+    /// [`releasing_lock`](Self::releasing_lock), readers need not check the files.
+    pub(super) fn lock_acquired(&self, writer: &LedgerWriter<FileStore<S>>) {
+        self.publish_writer(writer);
+        self.holds_write_lock.store(true, SeqCst);
     }
 
     /// Makes readers check the files again. Call it before releasing the write lock. A poisoned store keeps the lock,
     /// and readers must not see the remains of its failed write, so they keep the current view.
-    pub(super) fn end_turn(&self, writer: &LedgerWriter<FileStore<S>>) {
+    pub(super) fn releasing_lock(&self, writer: &LedgerWriter<FileStore<S>>) {
         let is_kept = writer.store().is_poisoned();
-        self.is_our_turn.store(is_kept, SeqCst);
+        self.holds_write_lock.store(is_kept, SeqCst);
     }
 
     /// Publishes what the writer has acknowledged.
-    pub(super) fn show(&self, writer: &LedgerWriter<FileStore<S>>) {
-        self.is_copy.store(writer.store().is_copy(), SeqCst);
+    pub(super) fn publish_writer(&self, writer: &LedgerWriter<FileStore<S>>) {
+        self.is_cache.store(writer.store().is_copy(), SeqCst);
         self.publish(LedgerView::of(writer), |next, last| next != last);
-        self.is_as_of(Instant::now());
+        self.mark_current_at(Instant::now());
     }
 
     /// Replaces the view and wakes subscribers, unless `is_news` returns false for the new and the current bookmark.
@@ -163,11 +163,11 @@ impl<S: Storage> LiveView<S> {
     /// # Errors
     /// [`LedgerError`] if they can't be read, or break the rules.
     pub(super) fn read_on(&self) -> Result<(), LedgerError> {
-        if self.is_copy.load(SeqCst) {
+        if self.is_cache.load(SeqCst) {
             return Ok(());
         }
         let now = Instant::now();
-        if let Some(last) = self.last().filter(|_| !self.is_our_turn.load(SeqCst)) {
+        if let Some(last) = self.last().filter(|_| !self.holds_write_lock.load(SeqCst)) {
             match reading_pages(|| last.read_on(&self.files, self.options.verifier.as_ref()))
                 .flatten()
             {
@@ -177,7 +177,7 @@ impl<S: Storage> LiveView<S> {
                 Err(error) => self.adopt_later_term(&last).ok_or(error)?,
             }
         }
-        self.is_as_of(now);
+        self.mark_current_at(now);
         Ok(())
     }
 
@@ -202,7 +202,7 @@ impl<S: Storage> LiveView<S> {
 
     /// When the database was last read, if the files are a cache of one.
     pub(super) fn cached_at(&self, now: Timestamp) -> Option<Timestamp> {
-        if !self.is_copy.load(SeqCst) {
+        if !self.is_cache.load(SeqCst) {
             return self.freshness().complete_at;
         }
         let age = u64::try_from(self.age().as_micros()).unwrap_or(u64::MAX);
@@ -249,15 +249,15 @@ impl<S: Storage> LiveView<S> {
         if lock(&self.damage).is_some() {
             return false;
         }
-        if self.is_copy.load(SeqCst) {
-            return self.age() < MAX_COPY_AGE;
+        if self.is_cache.load(SeqCst) {
+            return self.age() < MAX_CACHE_AGE;
         }
         let now = Instant::now();
         let is_all = |view: &LedgerView| self.files.end_at(view.bookmark()).unwrap_or(false);
         let is_current =
-            self.is_our_turn.load(SeqCst) || self.last().is_none_or(|view| is_all(&view));
+            self.holds_write_lock.load(SeqCst) || self.last().is_none_or(|view| is_all(&view));
         if is_current {
-            self.is_as_of(now);
+            self.mark_current_at(now);
         }
         is_current
     }
@@ -271,7 +271,7 @@ impl<S: Storage> LiveView<S> {
             if let Some(damage) = &*lock(&self.damage) {
                 return Err(Arc::clone(damage));
             }
-            if self.is_copy.load(SeqCst) {
+            if self.is_cache.load(SeqCst) {
                 return Err(LedgerError::Behind.into());
             }
             self.read_for_all()?;
@@ -317,7 +317,7 @@ impl<S: Storage> LiveView<S> {
         *known = trouble;
     }
 
-    fn is_as_of(&self, now: Instant) {
+    fn mark_current_at(&self, now: Instant) {
         let mut as_of = lock(&self.as_of);
         *as_of = now.max(*as_of);
     }
@@ -340,11 +340,11 @@ impl<S: Storage> LiveView<S> {
     }
 
     /// Waits until the view has an entry after `seq`, the ledger is closed, or the timeout expires.
-    pub(super) fn wait_beyond(&self, seq: u64, patience: Duration) {
+    pub(super) fn wait_beyond(&self, seq: u64, timeout: Duration) {
         let view = lock(&self.view);
-        let is_there = |view: &mut Option<Arc<LedgerView>>| {
+        let must_wait = |view: &mut Option<Arc<LedgerView>>| {
             !self.is_closed() && view.as_ref().is_none_or(|view| view.head.seq <= seq)
         };
-        drop(self.changed.wait_timeout_while(view, patience, is_there));
+        drop(self.changed.wait_timeout_while(view, timeout, must_wait));
     }
 }

@@ -210,9 +210,9 @@ impl RepairPlan {
 }
 
 /// Counts the lines in the lost part that are well formed and match their own hash.
-fn readable(behind: impl Read) -> io::Result<u64> {
+fn readable(lost: impl Read) -> io::Result<u64> {
     let mut readable = 0;
-    let mut lines = LineReader::new(behind);
+    let mut lines = LineReader::new(lost);
     loop {
         match lines.next_line() {
             Ok(Some(line)) => {

@@ -24,7 +24,7 @@ use crate::values::time::Timestamp;
 const CHUNK: u64 = 1_000;
 
 /// How often to poll for entries that other processes have written.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// A stream of the entries after a known head: first those already recorded, then new ones.
 ///
@@ -168,7 +168,8 @@ impl<S: Storage> Subscription<S> {
             if left.is_zero() {
                 return Ok(None);
             }
-            self.live.wait_beyond(self.after.seq, left.min(LOOK));
+            self.live
+                .wait_beyond(self.after.seq, left.min(POLL_INTERVAL));
         }
         Ok(self.read.pop_front())
     }

@@ -24,13 +24,13 @@ use crate::storage::{EntryStore as _, FileStore, LockTimeout};
 use crate::values::time::Timestamp;
 
 /// How often an idle writer polls for new entries, passed deadlines and retries.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The minimum interval between tests for free disk space while writes succeed.
-const TRIAL: Duration = Duration::from_secs(5);
+const FREE_SPACE_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The number of commands at which a group accepts no more jobs. A job is never split between groups.
-const GROUP: usize = 4_096;
+const MAX_GROUP_COMMANDS: usize = 4_096;
 
 /// The entries that a command produced, shareable between threads.
 pub type SharedResult = Result<Vec<Entry>, Arc<LedgerError>>;
@@ -80,13 +80,13 @@ impl<S: Storage> WriterThread<S> {
         if let Err(error) = thread.check_clock() {
             thread.note(&error, Instant::now());
         }
-        thread.end_turn();
+        thread.publish_and_release();
         thread
     }
 
     fn run(&mut self, jobs: &Receiver<Job>) {
         loop {
-            match jobs.recv_timeout(LOOK) {
+            match jobs.recv_timeout(POLL_INTERVAL) {
                 Ok(first) => {
                     let mut group = gather(first, jobs).into_iter().peekable();
                     while let Some(job) = group.next() {
@@ -95,14 +95,14 @@ impl<S: Storage> WriterThread<S> {
                         self.record(std::iter::once(job).chain(same).collect(), at);
                     }
                 }
-                Err(RecvTimeoutError::Timeout) => self.look(),
+                Err(RecvTimeoutError::Timeout) => self.poll(),
                 Err(RecvTimeoutError::Disconnected) => return,
             }
         }
     }
 
     /// Does the idle work: catches up with other processes, records passed deadlines, and retries after a failure.
-    fn look(&mut self) {
+    fn poll(&mut self) {
         let is_clock_wrong = self.check_clock().is_err();
         let ledger = self.writer.store();
         let is_due = (self.failures.is_due(Instant::now())).unwrap_or_else(|| {
@@ -119,12 +119,12 @@ impl<S: Storage> WriterThread<S> {
             match self.reacquire(wait, None) {
                 Ok(()) => {
                     if self.failures.is_due(Instant::now()).is_some() {
-                        self.try_out();
+                        self.test_free_space();
                     }
                     if self.is_something_due() {
                         self.settle(None);
                     }
-                    return self.end_turn();
+                    return self.publish_and_release();
                 }
                 // `reacquire` has recorded the failure, so it is retried later.
                 Err(_) => self.release(),
@@ -146,7 +146,7 @@ impl<S: Storage> WriterThread<S> {
     fn settle(&mut self, at: Option<Timestamp>) {
         let now = self.write_time(at);
         match self.writer.submit_each(&[], now) {
-            Ok(_) => self.has_written(),
+            Ok(_) => self.clear_failures(),
             Err(error) => self.note(&error, Instant::now()),
         }
     }
@@ -158,8 +158,8 @@ impl<S: Storage> WriterThread<S> {
         let taken = self.resume(wait, at);
         match &taken {
             Ok(()) => {
-                self.live.begin_turn(&self.writer);
-                self.failures.is_free();
+                self.live.lock_acquired(&self.writer);
+                self.failures.lock_acquired();
             }
             Err(error) => self.note(error, begun),
         }
@@ -174,18 +174,18 @@ impl<S: Storage> WriterThread<S> {
     }
 
     /// Clears any failure, after a successful write or test for free space.
-    fn has_written(&mut self) {
+    fn clear_failures(&mut self) {
         if self.failures.end() {
             self.live.set_trouble(None);
         }
     }
 
     /// Tests for free disk space. The clock needs no test, because `reacquire` has just checked it.
-    fn try_out(&mut self) {
+    fn test_free_space(&mut self) {
         let begun = Instant::now();
         self.tried = Some(begun);
         match self.writer.store().try_to_write() {
-            Ok(()) => self.has_written(),
+            Ok(()) => self.clear_failures(),
             Err(error) => self.note(&error.into(), begun),
         }
     }
@@ -216,13 +216,13 @@ impl<S: Storage> WriterThread<S> {
     }
 
     /// Publishes the acknowledged entries, and releases the write lock.
-    fn end_turn(&mut self) {
-        self.live.show(&self.writer);
+    fn publish_and_release(&mut self) {
+        self.live.publish_writer(&self.writer);
         self.release();
     }
 
     fn release(&mut self) {
-        self.live.end_turn(&self.writer);
+        self.live.releasing_lock(&self.writer);
         self.writer.release();
     }
 
@@ -237,10 +237,14 @@ impl<S: Storage> WriterThread<S> {
                 if commands.is_empty() && (at.is_some() || self.is_something_due()) {
                     self.settle(at);
                 }
-                if commands.is_empty() && self.tried.is_none_or(|tried| tried.elapsed() > TRIAL) {
-                    self.try_out();
+                if commands.is_empty()
+                    && self
+                        .tried
+                        .is_none_or(|tried| tried.elapsed() > FREE_SPACE_INTERVAL)
+                {
+                    self.test_free_space();
                 }
-                self.end_turn();
+                self.publish_and_release();
                 results
             }
             Err(error) => {
@@ -266,7 +270,7 @@ impl<S: Storage> WriterThread<S> {
             let now = self.write_time(at);
             match self.writer.submit_each(rest, now) {
                 Ok(answers) => {
-                    self.has_written();
+                    self.clear_failures();
                     results.extend(answers.into_iter().map(share));
                 }
                 // Another writer appended first. Catch up, and decide the remaining commands on the new state.
@@ -294,11 +298,11 @@ fn all_failed(count: usize, error: LedgerError) -> Vec<SharedResult> {
     vec![Err(Arc::new(error)); count]
 }
 
-/// Returns `first` and the jobs that are queued after it, until they have [`GROUP`] commands.
+/// Returns `first` and the jobs that are queued after it, until they have [`MAX_GROUP_COMMANDS`] commands.
 fn gather(first: Job, jobs: &Receiver<Job>) -> Vec<Job> {
     let mut commands = first.commands.len();
     let mut group = vec![first];
-    while commands < GROUP
+    while commands < MAX_GROUP_COMMANDS
         && let Ok(job) = jobs.try_recv()
     {
         commands += job.commands.len();

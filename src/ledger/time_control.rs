@@ -6,14 +6,14 @@ use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::Ledger;
-use crate::ledger_files::dating::FirstBelieved;
+use crate::ledger_files::dating::ClockBaseline;
 use crate::storage::backend::Storage;
 use crate::values::time::Timestamp;
 
 #[derive(Debug, Default)]
 pub(super) struct TimeControl {
     is_trusted: AtomicBool,
-    confirmed: Mutex<FirstBelieved>,
+    confirmed: Mutex<ClockBaseline>,
     is_paused: AtomicBool,
 }
 
@@ -25,7 +25,7 @@ impl TimeControl {
         self.is_trusted.load(SeqCst).then_some(now).or(confirmed)
     }
 
-    fn confirmed(&self) -> MutexGuard<'_, FirstBelieved> {
+    fn confirmed(&self) -> MutexGuard<'_, ClockBaseline> {
         self.confirmed
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -45,7 +45,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
 
     /// Confirms that the clock is right, after a jump or a long silence. Later jumps are detected again.
     pub fn confirm_time(&self) {
-        let confirmed = FirstBelieved::default();
+        let confirmed = ClockBaseline::default();
         confirmed.note(self.now());
         *self.live().time.confirmed() = confirmed;
     }

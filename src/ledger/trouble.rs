@@ -42,7 +42,7 @@ impl Failures {
     }
 
     /// Records that the write lock was acquired, so no other process is holding it.
-    pub(super) fn is_free(&mut self) {
+    pub(super) fn lock_acquired(&mut self) {
         self.busy_since = None;
     }
 
@@ -63,14 +63,14 @@ impl Failures {
     ) -> Option<WriteTrouble> {
         if is_busy(error) {
             let since = *self.busy_since.get_or_insert(since);
-            let patience = match wait {
+            let timeout = match wait {
                 LockTimeout::No => Duration::ZERO,
-                LockTimeout::For(patience) => patience,
+                LockTimeout::For(timeout) => timeout,
             };
-            if self.next.is_none() && now.saturating_duration_since(since) < patience {
+            if self.next.is_none() && now.saturating_duration_since(since) < timeout {
                 return None;
             }
-        } else if !is_of_the_ledger(error) {
+        } else if !is_ledger_failure(error) {
             return None;
         }
 
@@ -93,7 +93,7 @@ const fn is_busy(error: &LedgerError) -> bool {
 }
 
 /// Returns whether the error is a problem with the ledger or the clock, as opposed to the submitted command.
-const fn is_of_the_ledger(error: &LedgerError) -> bool {
+const fn is_ledger_failure(error: &LedgerError) -> bool {
     matches!(
         error,
         LedgerError::Open(_)
@@ -130,10 +130,10 @@ mod tests {
         assert!(!is_trouble(&mut failures, &busy, 0, 0));
         assert!(!is_trouble(&mut failures, &busy, 1_999, 1_999));
         assert_eq!(failures.is_due(after(1_999)), None);
-        failures.is_free();
+        failures.lock_acquired();
         let was_free_between = !is_trouble(&mut failures, &busy, 2_500, 2_500);
         assert!(was_free_between);
-        failures.is_free();
+        failures.lock_acquired();
         assert!(is_trouble(&mut failures, &busy, 2_500, 4_500));
 
         let mut last = 4_500;
@@ -149,7 +149,7 @@ mod tests {
             ));
         }
 
-        failures.is_free();
+        failures.lock_acquired();
         assert!(
             failures.is_due(after(last)).is_some(),
             "it can be read, not written"

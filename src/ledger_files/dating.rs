@@ -116,9 +116,9 @@ pub fn time_behind(
 
 /// The first trusted reading of the wall clock, and the monotonic time at that moment. They reveal later clock jumps.
 #[derive(Debug, Default)]
-pub(crate) struct FirstBelieved(OnceLock<(Timestamp, Duration)>);
+pub(crate) struct ClockBaseline(OnceLock<(Timestamp, Duration)>);
 
-impl FirstBelieved {
+impl ClockBaseline {
     /// Records `now` as the trusted reading, unless there already is one.
     pub(crate) fn note(&self, now: Timestamp) {
         self.0.get_or_init(|| (now, running_time()));
@@ -175,7 +175,7 @@ mod tests {
 
     #[test]
     fn a_clock_is_held_to_the_first_time_that_was_believed() {
-        let first = FirstBelieved::default();
+        let first = ClockBaseline::default();
         assert_eq!(first.expected(), None);
         first.note(at(0));
         first.note(at(DAY));

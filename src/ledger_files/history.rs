@@ -118,7 +118,7 @@ pub(super) fn replay_if_good(
             bundle: RefCell::default(),
             is_checked: Cell::new(checked.is_some()),
         };
-        let replayed = replay_up_to_bad(start, source, &deferred, checked, threads);
+        let replayed = replay_deferred(start, source, &deferred, checked, threads);
         deferred.hand_over();
         replayed
     });
@@ -126,7 +126,7 @@ pub(super) fn replay_if_good(
     replayed.filter(|_| is_good.load(Relaxed))
 }
 
-fn replay_up_to_bad(
+fn replay_deferred(
     start: Start,
     source: impl Read,
     deferred: &Deferred<'_>,

@@ -152,22 +152,22 @@ impl ViewLoader {
         if view.bookmark().offset() <= SMALL_LEDGER_BYTES {
             self.save(view);
         } else {
-            self.is_brought_up_to(view);
+            self.try_advance_to(view);
         }
     }
 
     /// As [`refresh`](Self::refresh), but writes a whole snapshot of any size if there is none.
     pub fn save(&self, view: &LedgerView) {
-        if view.head.seq >= INTERVAL && !self.is_brought_up_to(view) {
+        if view.head.seq >= INTERVAL && !self.try_advance_to(view) {
             // The files may have changed since `view` was read, so the snapshot starts without stamps. The second call
             // verifies the files and stamps them.
             self.create(view, Stamps::default());
-            self.is_brought_up_to(view);
+            self.try_advance_to(view);
         }
     }
 
     /// Tries to advance the existing snapshot to the end of the ledger. Returns whether there is a usable snapshot.
-    fn is_brought_up_to(&self, view: &LedgerView) -> bool {
+    fn try_advance_to(&self, view: &LedgerView) -> bool {
         self.writable().is_some() && self.resume_watched(Some(view.head), &|_| Ok(())).is_some()
     }
 
@@ -201,7 +201,7 @@ impl ViewLoader {
         // The file of pages only grows, so it is rewritten once more than half of it is obsolete.
         let stored = self.snapshot.as_ref().and_then(|it| it.bytes().ok());
         let is_mostly_unused = stored.is_some_and(|stored| stored / 2 > bytes);
-        if is_mostly_unused || !self.is_brought_up_to(view) {
+        if is_mostly_unused || !self.try_advance_to(view) {
             self.create(&LedgerView::new(replayed, view.bookmark().clone()), stamps);
         }
         Ok(())

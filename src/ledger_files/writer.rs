@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::LedgerError;
-use super::dating::{ClockError, FirstBelieved, time_behind};
+use super::dating::{ClockBaseline, ClockError, time_behind};
 use super::history::replay_on_all_cores;
 use crate::chain::entry::Entry;
 use crate::chain::line::{EncodedBatch, Head, NewEntry, encode_batch};
@@ -35,9 +35,9 @@ pub struct LedgerWriter<L> {
     state: Arc<State>,
     merkle: MerkleAccumulator,
     verifier: SharedVerifier,
-    clock: FirstBelieved,
+    clock: ClockBaseline,
     /// True if the store has entries that could not be replayed, so that `state` lags it and nothing may be appended.
-    is_behind: bool,
+    is_out_of_step: bool,
 }
 
 /// Events that have been decided but not recorded yet. They result from commands, and from deadlines that have passed.
@@ -219,8 +219,8 @@ impl<L: EntryStore> LedgerWriter<L> {
             state: Arc::new(state),
             merkle,
             verifier,
-            clock: FirstBelieved::default(),
-            is_behind: false,
+            clock: ClockBaseline::default(),
+            is_out_of_step: false,
         })
     }
 
@@ -252,8 +252,8 @@ impl<L: EntryStore> LedgerWriter<L> {
             state: replayed.state,
             merkle: replayed.merkle,
             verifier,
-            clock: FirstBelieved::default(),
-            is_behind: false,
+            clock: ClockBaseline::default(),
+            is_out_of_step: false,
         }
     }
 
@@ -300,7 +300,7 @@ impl<L: EntryStore> LedgerWriter<L> {
 
     /// As [`confirm_time`](Self::confirm_time), but also replaces a reading that was trusted before.
     pub(crate) fn reset_clock(&mut self, now: Timestamp) {
-        self.clock = FirstBelieved::default();
+        self.clock = ClockBaseline::default();
         self.clock.note(now);
     }
 
@@ -351,7 +351,7 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// # Errors
     /// [`LedgerError`] if the write fails, in which case none of the decisions is acknowledged.
     pub fn record(&mut self, decisions: Decisions) -> Result<Vec<SubmitResult>, LedgerError> {
-        if self.is_behind {
+        if self.is_out_of_step {
             return Err(LedgerError::OutOfStep);
         }
 
@@ -419,13 +419,13 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// [`LedgerError::Open`] if another process keeps the lock or the ledger is damaged; [`LedgerError::Replay`] if the
     /// new entries break the rules.
     pub fn resume(&mut self, wait: LockTimeout) -> Result<(), LedgerError> {
-        let was_behind = self.is_behind;
+        let was_out_of_step = self.is_out_of_step;
         let Some(AppendedBytes { offset, tip, bytes }) = self.store.resume(wait)? else {
             return self.catch_up();
         };
         // Set in advance, so that it stays set if the replay fails.
-        self.is_behind = true;
-        if was_behind {
+        self.is_out_of_step = true;
+        if was_out_of_step {
             drop(bytes);
             return self.catch_up();
         }
@@ -439,12 +439,12 @@ impl<L: EntryStore> LedgerWriter<L> {
     fn take(&mut self, replayed: ReplayResult) {
         self.state = replayed.state;
         self.merkle = replayed.merkle;
-        self.is_behind = false;
+        self.is_out_of_step = false;
     }
 
     /// Replays the whole ledger if an earlier replay of new entries failed.
     fn catch_up(&mut self) -> Result<(), LedgerError> {
-        if self.is_behind {
+        if self.is_out_of_step {
             let replayed =
                 replay_on_all_cores(|| self.store.reader(), self.verifier.as_ref(), None)?;
             self.take(replayed);

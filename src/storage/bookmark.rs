@@ -11,7 +11,7 @@ use super::diagnosis::{KnownBytes, LedgerDamage, SegmentDiagnosis, SegmentStart}
 use super::file::{FileStore, OpenOptions};
 use super::layout::Layout;
 use super::open::{AcknowledgedLines, OpenError, ScanPosition, SegmentFile, examine};
-use super::prefix::{is_another, place_of_last_line};
+use super::prefix::{last_line_differs, place_of_last_line};
 use super::reader::SegmentReader;
 use super::{AppendedBytes, LedgerFiles};
 use crate::chain::line::Head;
@@ -105,7 +105,7 @@ impl<S: Storage> AppendedBatches<'_, S> {
         AppendedBytes {
             offset: self.from.offset(),
             tip: self.from.tip,
-            bytes: Box::new(SegmentReader::behind(
+            bytes: Box::new(SegmentReader::skipping(
                 self.storage,
                 segments,
                 self.from.segment.bytes,
@@ -166,9 +166,9 @@ impl<S: Storage> LedgerFiles<S> {
         };
 
         let Bookmark { segment, tip, .. } = from;
-        let is_another = is_another(storage, &segment.path, segment.bytes, &tip.head);
-        if is_another.map_err(OpenError::io(dir))? {
-            return Err(refused(LedgerDamage::other(tip, from.offset())));
+        let is_replaced = last_line_differs(storage, &segment.path, segment.bytes, &tip.head);
+        if is_replaced.map_err(OpenError::io(dir))? {
+            return Err(refused(LedgerDamage::replaced(tip, from.offset())));
         }
 
         let found = examine(

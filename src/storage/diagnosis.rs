@@ -93,7 +93,7 @@ impl LedgerDamage {
     }
 
     /// The last line that was read earlier has since been replaced by a different one.
-    pub(super) fn other(tip: &DatedHead, offset: u64) -> Self {
+    pub(super) fn replaced(tip: &DatedHead, offset: u64) -> Self {
         Self {
             code: "segment.other",
             seq: tip.head.seq,
@@ -106,7 +106,7 @@ impl LedgerDamage {
     }
 
     /// The ledger ends before line `checkpoint`, which is known to have been acknowledged.
-    pub(super) fn below(checkpoint: Option<u64>, tip: &DatedHead, tail: &TornTail) -> Self {
+    pub(super) fn truncated(checkpoint: Option<u64>, tip: &DatedHead, tail: &TornTail) -> Self {
         Self {
             code: "tail.checkpoint",
             message: format!(
@@ -139,7 +139,7 @@ pub fn diagnose<R: Read + Seek>(
     start: &SegmentStart,
     checkpoint: Option<u64>,
 ) -> io::Result<SegmentDiagnosis> {
-    diagnose_behind(segment, &mut KnownBytes::nothing(), start, checkpoint)
+    diagnose_after(segment, &mut KnownBytes::nothing(), start, checkpoint)
 }
 
 /// The start of a segment that was already verified. It ends with a complete batch.
@@ -163,7 +163,7 @@ impl KnownBytes {
 
 /// As [`diagnose`], but reads only the bytes after `known`, and extends `known` by the complete batches that it finds.
 /// `start.tip` must be the last line of the known part.
-pub(super) fn diagnose_behind<R: Read + Seek>(
+pub(super) fn diagnose_after<R: Read + Seek>(
     segment: &mut R,
     known: &mut KnownBytes,
     start: &SegmentStart,
@@ -195,7 +195,7 @@ pub(super) fn diagnose_behind<R: Read + Seek>(
         )));
     }
     if checkpoint.is_some_and(|checkpoint| tip.head.seq < checkpoint) {
-        return Ok(SegmentDiagnosis::Refused(LedgerDamage::below(
+        return Ok(SegmentDiagnosis::Refused(LedgerDamage::truncated(
             checkpoint, &tip, &tail,
         )));
     }
@@ -227,8 +227,8 @@ fn scan<R: Read + Seek>(
     let Some(unknown) = length.checked_sub(known.bytes) else {
         return Err(io::ErrorKind::UnexpectedEof.into());
     };
-    let behind = segment.take(unknown);
-    let mut lines = LineReader::new(behind).starting_at(known.bytes);
+    let rest = segment.take(unknown);
+    let mut lines = LineReader::new(rest).starting_at(known.bytes);
     let mut verifier = ChainVerifier::resume(start.tip);
 
     let mut keep_bytes = known.bytes;

@@ -203,7 +203,7 @@ impl<S: Storage> Iterator for LineRange<'_, S> {
 const LONGEST: u64 = MAX_LINE_BYTES as u64 + 1;
 
 /// The binary search switches to a linear scan once the range is this short. Most lines are far shorter.
-const NEAR: u64 = 64 << 10;
+const LINEAR_SEARCH_BYTES: u64 = 64 << 10;
 
 fn not_there(seq: u64) -> io::Error {
     let message = format!("the ledger does not hold line {seq} where it should");
@@ -216,9 +216,9 @@ fn place_of<S: Storage>(file: &mut S::File, seq: u64) -> io::Result<u64> {
     let mut high = file.file_len()?;
     // Invariant: every line that starts before `low` has a smaller number, and no line that starts at or after `high`
     // does.
-    while high - low > NEAR {
+    while high - low > LINEAR_SEARCH_BYTES {
         let middle = low + (high - low) / 2;
-        match line_behind::<S>(file, middle, high)? {
+        match line_after::<S>(file, middle, high)? {
             Some((start, number)) if number < seq => low = start + 1,
             Some((start, _)) => high = start.min(high),
             // No line starts between `middle` and `high`.
@@ -229,7 +229,7 @@ fn place_of<S: Storage>(file: &mut S::File, seq: u64) -> io::Result<u64> {
 }
 
 /// Returns the offset and number of the first line that starts after `offset` and before `end`.
-fn line_behind<S: Storage>(
+fn line_after<S: Storage>(
     file: &mut S::File,
     offset: u64,
     end: u64,
@@ -243,7 +243,7 @@ fn line_behind<S: Storage>(
     }
 
     let mut head = Vec::new();
-    reader.set_limit(HEAD);
+    reader.set_limit(POSITION_BYTES);
     reader.read_to_end(&mut head)?;
     // A line that is still being written may not parse yet. It sorts after all others.
     let number = LinePosition::parse(&head).map_or(u64::MAX, |found| found.seq);
@@ -251,7 +251,7 @@ fn line_behind<S: Storage>(
 }
 
 /// This many bytes at the start of a line always include its number and its position in its batch.
-const HEAD: u64 = 128;
+const POSITION_BYTES: u64 = 128;
 
 /// Searches line by line for the first number that is at least `seq`, starting at or after offset `low`. Unparsable
 /// lines are skipped, so that a damaged line does not hide the later ones. Trailing ones don't count towards the end.

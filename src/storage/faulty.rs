@@ -43,7 +43,7 @@ pub(crate) enum PowerLoss {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct FaultState {
     done: usize,
     faults: Vec<Fault>,
     dead: bool,
@@ -72,7 +72,7 @@ enum Undo {
 
 /// A storage on the real disk that injects faults. Syncs are only recorded, never performed, which keeps tests fast.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Faulty(Arc<Mutex<State>>);
+pub(crate) struct Faulty(Arc<Mutex<FaultState>>);
 
 #[derive(Debug)]
 pub(crate) struct FaultyFile {

@@ -14,7 +14,7 @@ use super::lock::{HeldLock, LockTimeout};
 use super::open::{
     AcknowledgedLines, ExaminedSegments, OpenError, ScanPosition, check_found, examine,
 };
-use super::prefix::{is_another, place_of_last_line};
+use super::prefix::{last_line_differs, place_of_last_line};
 use super::reader::SegmentReader;
 use super::settling::{replace_by_copy, settle_and_examine, settle_between};
 use super::upstream::{Upstream, UpstreamError};
@@ -237,7 +237,7 @@ impl<S: Storage> FileStore<S> {
     /// Reads the raw bytes of the acknowledged batches, skipping the first `bytes` bytes.
     #[must_use]
     pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
-        SegmentReader::behind(&self.storage, self.contents.segments(), bytes)
+        SegmentReader::skipping(&self.storage, self.contents.segments(), bytes)
     }
 
     /// Its files, for reading lines by number.
@@ -284,12 +284,12 @@ impl<S: Storage> FileStore<S> {
     fn check_last_line(&self) -> Result<(), OpenError> {
         let OpenSegments { active, tip, .. } = &self.contents;
         let dir = &self.layout.dir;
-        let is_another = is_another(&self.storage, &active.path, active.bytes, &tip.head);
-        if is_another.map_err(OpenError::io(dir))? {
+        let is_replaced = last_line_differs(&self.storage, &active.path, active.bytes, &tip.head);
+        if is_replaced.map_err(OpenError::io(dir))? {
             let offset = self.contents.offset_of_active() + active.bytes;
             return Err(OpenError::Refused {
                 path: dir.clone(),
-                refusal: LedgerDamage::other(tip, offset),
+                refusal: LedgerDamage::replaced(tip, offset),
             });
         }
         Ok(())
@@ -475,7 +475,8 @@ impl<S: Storage> EntryStore for FileStore<S> {
         };
         if self.upstream.is_some() && outcome.is_ok() {
             // The batch is durable in the upstream, even if writing it to the cache fails.
-            self.keep(batch).map_err(AppendError::DurabilityUnknown)?;
+            self.append_unsynced(batch)
+                .map_err(AppendError::DurabilityUnknown)?;
         }
 
         self.poisoned = false;
@@ -524,7 +525,7 @@ impl<S: Storage> EntryStore for FileStore<S> {
         self.contents = OpenSegments::adopt(&self.storage, &self.layout, sealed, found)?;
 
         if let Some(upstream) = self.upstream.clone()
-            && let Err(error) = self.take_turn(upstream.as_ref(), wait)
+            && let Err(error) = self.lock_upstream(upstream.as_ref(), wait)
         {
             if !matches!(error, UpstreamError::Copy { .. }) {
                 lock.leave_in_order();

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use super::files;
 use super::layout::temporary;
-use super::lock::take;
+use super::lock::try_lock_until;
 
 /// How long to wait for a process that is writing or copying the same file.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,7 +37,7 @@ pub(super) fn open_unshared(path: &Path, open: impl Fn() -> io::Result<File>) ->
         let file = open()?;
         if is_shared(&file)? {
             // Without the lock, a second process's copy could replace what the first has written since.
-            if !take(&file, Instant::now().checked_add(LOCK_TIMEOUT))? {
+            if !try_lock_until(&file, Instant::now().checked_add(LOCK_TIMEOUT))? {
                 let message = "the file has a hard link and can't be copied while another process has it locked";
                 return Err(io::Error::new(io::ErrorKind::TimedOut, message));
             }

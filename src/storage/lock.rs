@@ -98,12 +98,12 @@ impl WriterLock {
         };
 
         let queue = files::open_lock(&queue_path(path), FILE_MODE).map_err(LockError::Io)?;
-        let is_first = take(&queue, deadline).map_err(LockError::Io)?;
+        let is_first = try_lock_until(&queue, deadline).map_err(LockError::Io)?;
 
         // Only the process at the front of the queue opens the file to lock it, so that one may safely replace it.
         let mut file = loop {
             let mut file = files::open_lock(path, FILE_MODE).map_err(LockError::Io)?;
-            if !is_first || !take(&file, deadline).map_err(LockError::Io)? {
+            if !is_first || !try_lock_until(&file, deadline).map_err(LockError::Io)? {
                 let pid = holder(&mut file);
                 return Err(LockError::InUse { pid });
             }
@@ -124,7 +124,7 @@ impl WriterLock {
 }
 
 /// Tries to lock `file` until the deadline, or once if there is none. Returns whether it got the lock.
-pub(super) fn take(file: &File, deadline: Option<Instant>) -> io::Result<bool> {
+pub(super) fn try_lock_until(file: &File, deadline: Option<Instant>) -> io::Result<bool> {
     let mut pause = SHORTEST_PAUSE;
     loop {
         match file.try_lock() {

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use super::backend::Storage;
 use super::diagnosis::{
-    KnownBytes, LedgerDamage, SegmentDiagnosis, SegmentStart, TornTail, diagnose_behind,
+    KnownBytes, LedgerDamage, SegmentDiagnosis, SegmentStart, TornTail, diagnose_after,
 };
 use super::file::KnownPart;
 use super::io_code;
@@ -142,7 +142,7 @@ impl ScanPosition {
     }
 
     /// Starts after a prefix that was verified before, without reading it again.
-    const fn behind(prefix: &CheckedPrefix) -> Self {
+    const fn after(prefix: &CheckedPrefix) -> Self {
         Self {
             first_seq: prefix.place.segment,
             known: KnownBytes {
@@ -210,7 +210,7 @@ pub(super) fn check_found<S: Storage>(storage: &S, layout: &Layout) -> Result<()
 
 /// Examines the segments, skipping the part that is `known`. Damage in that part goes unnoticed until a full
 /// verification. A known prefix that the ledger does not contain is ignored, and everything is read.
-pub(super) fn examine_behind<S: Storage>(
+pub(super) fn examine_skipping<S: Storage>(
     storage: &S,
     layout: &Layout,
     covered: AcknowledgedLines,
@@ -220,7 +220,7 @@ pub(super) fn examine_behind<S: Storage>(
     let from = match known {
         KnownPart::Prefix(known) if compare(storage, layout, &known)?.is_none() => {
             prefix = Some(known);
-            ScanPosition::behind(&known)
+            ScanPosition::after(&known)
         }
         KnownPart::OlderFiles => last_file(storage, layout)?,
         _ => ScanPosition::beginning(),
@@ -245,7 +245,7 @@ pub(super) fn examine_after<S: Storage>(
         Some(first_seq) if first_seq <= prefix.place.segment => {
             start_of(storage, layout, first_seq)?
         }
-        _ => Some(ScanPosition::behind(prefix)),
+        _ => Some(ScanPosition::after(prefix)),
     };
     from.map(|from| examine_from(storage, layout, AcknowledgedLines::default(), from))
         .transpose()
@@ -424,7 +424,7 @@ impl<S: Storage> Walk<'_, S> {
         let path = self.layout.segment(first_seq);
         let mut file = self.storage.open(&path)?;
         let ScanPosition { known, start, .. } = &mut self.position;
-        let mut diagnosis = diagnose_behind(&mut file, known, start, self.covered.acknowledged())?;
+        let mut diagnosis = diagnose_after(&mut file, known, start, self.covered.acknowledged())?;
         let seal = self.seals.of(first_seq);
         if seal.is_some() || !is_last {
             diagnosis = sealed(diagnosis);
@@ -506,7 +506,11 @@ impl<S: Storage> Walk<'_, S> {
                     offset: end,
                     bytes: 0,
                 };
-                SegmentDiagnosis::Refused(LedgerDamage::below(self.covered.checkpoint, tip, &tail))
+                SegmentDiagnosis::Refused(LedgerDamage::truncated(
+                    self.covered.checkpoint,
+                    tip,
+                    &tail,
+                ))
             }
             _ => diagnosis,
         }

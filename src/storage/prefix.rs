@@ -86,7 +86,7 @@ fn is_last_line(bytes: &[u8], prefix: &CheckedPrefix) -> bool {
 
 /// Returns whether the line that ends at offset `bytes` of a segment has a hash other than that of `head`. A missing or
 /// shorter segment gives `false`, and is left to other checks.
-pub(super) fn is_another<S: Storage>(
+pub(super) fn last_line_differs<S: Storage>(
     storage: &S,
     path: &Path,
     bytes: u64,

@@ -12,7 +12,7 @@ use super::diagnosis::{LedgerDamage, SegmentDiagnosis, TornTail};
 use super::file::KnownPart;
 use super::layout::Layout;
 use super::open::{
-    AcknowledgedLines, OpenError, SegmentFile, check_found, examine_after, examine_behind,
+    AcknowledgedLines, OpenError, SegmentFile, check_found, examine_after, examine_skipping,
 };
 use super::seals::{SegmentHashes, digest, hash_of};
 use crate::chain::line::LinePosition;
@@ -44,7 +44,7 @@ impl LedgerReader {
     /// # Errors
     /// As [`open`](Self::open).
     pub fn open_last_file(dir: &Path) -> Result<Self, OpenError> {
-        Self::open_but_for(Disk, dir, KnownPart::OlderFiles)
+        Self::open_skipping(Disk, dir, KnownPart::OlderFiles)
     }
 
     /// Reads only what follows `prefix`, and the segments from the one that starts with line `changed` on. Returns
@@ -70,13 +70,13 @@ impl<S: Storage> LedgerReader<S> {
     /// # Errors
     /// As [`open`](LedgerReader::open).
     pub fn open_on(storage: S, dir: &Path) -> Result<Self, OpenError> {
-        Self::open_but_for(storage, dir, KnownPart::Nothing)
+        Self::open_skipping(storage, dir, KnownPart::Nothing)
     }
 
-    fn open_but_for(storage: S, dir: &Path, known: KnownPart) -> Result<Self, OpenError> {
+    fn open_skipping(storage: S, dir: &Path, known: KnownPart) -> Result<Self, OpenError> {
         let layout = Layout::new(dir);
         check_found(&storage, &layout)?;
-        let examined = examine_behind(&storage, &layout, AcknowledgedLines::default(), known)
+        let examined = examine_skipping(&storage, &layout, AcknowledgedLines::default(), known)
             .map_err(OpenError::io(dir))?;
         match &examined.diagnosis {
             SegmentDiagnosis::Clean { tip, .. } | SegmentDiagnosis::Torn { tip, .. }
@@ -158,7 +158,7 @@ impl<S: Storage> LedgerReader<S> {
     /// As [`reader`](Self::reader), without the first `bytes` bytes.
     #[must_use]
     pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
-        SegmentReader::behind(&self.storage, self.segments.iter().collect(), bytes)
+        SegmentReader::skipping(&self.storage, self.segments.iter().collect(), bytes)
     }
 
     /// Returns how many bytes [`reader`](Self::reader) yields.
@@ -238,7 +238,7 @@ impl<S: Storage> UnreadLedger<S> {
     /// The raw bytes from the first line to the last byte.
     #[must_use]
     pub fn reader(&self) -> SegmentReader<'_, S> {
-        SegmentReader::behind(&self.storage, self.segments.iter().collect(), 0)
+        SegmentReader::skipping(&self.storage, self.segments.iter().collect(), 0)
     }
 
     /// Returns how many bytes [`reader`](Self::reader) yields.
@@ -333,7 +333,7 @@ pub struct SegmentReader<'a, S: Storage> {
 
 impl<'a, S: Storage> SegmentReader<'a, S> {
     /// Creates a reader that skips the first `bytes` bytes.
-    pub(super) fn behind(storage: &'a S, segments: Vec<&'a SegmentFile>, bytes: u64) -> Self {
+    pub(super) fn skipping(storage: &'a S, segments: Vec<&'a SegmentFile>, bytes: u64) -> Self {
         Self {
             storage,
             segments: segments.into_iter(),

@@ -8,7 +8,7 @@ use super::diagnosis::SegmentDiagnosis;
 use super::file::OpenOptions;
 use super::layout::{Layout, temporary};
 use super::lock::HeldLock as _;
-use super::open::{AcknowledgedLines, ExaminedSegments, examine_behind};
+use super::open::{AcknowledgedLines, ExaminedSegments, examine_skipping};
 
 /// Makes a ledger durable and examines it, for a new writer. The previous writer may have died before its last sync,
 /// and nothing may be built on bytes that are only in the page cache.
@@ -23,7 +23,7 @@ pub(super) fn settle_and_examine<S: Storage>(
         seen: options.acknowledged,
     };
     settle_between(storage, layout, lock, || {
-        examine_behind(storage, layout, covered, options.known)
+        examine_skipping(storage, layout, covered, options.known)
     })
 }
 

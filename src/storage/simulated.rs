@@ -46,7 +46,7 @@ pub(super) struct SimulatedFailure {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct DiskState {
     entries: BTreeMap<PathBuf, Option<Inode>>,
     files: Vec<Vec<u8>>,
     log: Vec<Operation>,
@@ -57,7 +57,7 @@ struct State {
 }
 
 #[derive(Debug, Clone, Default)]
-pub(super) struct Simulated(Arc<Mutex<State>>);
+pub(super) struct Simulated(Arc<Mutex<DiskState>>);
 
 /// A lock that excludes nothing, because these tests have only one writer at a time.
 #[derive(Debug)]
@@ -140,7 +140,7 @@ impl Simulated {
     }
 
     /// Runs a directory operation. One that fails takes effect completely or not at all.
-    fn entry<T>(&self, all: impl FnOnce(&mut State) -> io::Result<T>) -> io::Result<T> {
+    fn entry<T>(&self, all: impl FnOnce(&mut DiskState) -> io::Result<T>) -> io::Result<T> {
         match self.operation() {
             Ok(()) => all(&mut self.0.lock().unwrap()),
             Err((error, halves)) => {
@@ -166,7 +166,7 @@ impl Simulated {
     }
 }
 
-impl State {
+impl DiskState {
     fn inode(&self, path: &Path) -> io::Result<Inode> {
         match self.entries.get(path) {
             Some(Some(inode)) => Ok(*inode),

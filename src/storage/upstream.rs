@@ -101,8 +101,8 @@ impl<'a> UpstreamBatch<'a> {
         std::iter::from_fn(move || {
             let lines = rest?;
             let end = memchr(b'\n', lines).unwrap_or(lines.len());
-            let (bytes, behind) = lines.split_at(end);
-            rest = behind.get(1..).filter(|behind| !behind.is_empty());
+            let (bytes, after) = lines.split_at(end);
+            rest = after.get(1..).filter(|after| !after.is_empty());
             Some(Piece {
                 bytes,
                 is_first: std::mem::take(&mut is_first),
@@ -256,7 +256,7 @@ impl<S: Storage> FileStore<S> {
     }
 
     /// Acquires the upstream's write lock, and fetches what other writers have appended.
-    pub(super) fn take_turn(
+    pub(super) fn lock_upstream(
         &mut self,
         upstream: &dyn Upstream,
         wait: LockTimeout,
@@ -283,10 +283,11 @@ impl<S: Storage> FileStore<S> {
             }
             for piece in row.pieces() {
                 if let Some(batch) = incoming.take(row, &piece)? {
-                    self.keep(&batch).map_err(|source| UpstreamError::Copy {
-                        name: incoming.name.clone(),
-                        source,
-                    })?;
+                    self.append_unsynced(&batch)
+                        .map_err(|source| UpstreamError::Copy {
+                            name: incoming.name.clone(),
+                            source,
+                        })?;
                 }
             }
             Ok(())
@@ -304,14 +305,14 @@ impl<S: Storage> FileStore<S> {
             let line = line.strip_suffix(b"\n").unwrap_or(line);
             let batch = batches.push(line, |_| Ok::<_, VerifyError>(()));
             if let Some(batch) = batch.map_err(io::Error::other)? {
-                self.keep(&batch)?;
+                self.append_unsynced(&batch)?;
             }
         }
         self.contents.file.sync()
     }
 
     /// Appends a batch to the files without syncing it. The caller has verified that it continues the tip.
-    pub(super) fn keep(&mut self, batch: &EncodedBatch) -> io::Result<()> {
+    pub(super) fn append_unsynced(&mut self, batch: &EncodedBatch) -> io::Result<()> {
         let bytes = batch.bytes();
         self.make_room(bytes.len() as u64)?;
         self.contents.file.append(bytes)?;

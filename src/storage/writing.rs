@@ -8,7 +8,7 @@ use super::{AppendError, full_or};
 
 /// A batch of at least this size is hashed on another thread during the sync. A smaller one is quicker to hash than a
 /// thread is to start.
-const BYTES_OF_THEIR_OWN_THREAD: usize = 256 << 10;
+const PARALLEL_HASH_BYTES: usize = 256 << 10;
 
 /// Writes and syncs a batch (WRITE-1). `hash` is the segment's running hash. Returns it with the batch added, or `None`
 /// if it is unknown.
@@ -26,7 +26,7 @@ pub(super) fn write(
     file.append(bytes)
         .map_err(|error| full_or(error, AppendError::DurabilityUnknown))?;
     let mut sync = || file.sync().map_err(AppendError::DurabilityUnknown);
-    if bytes.len() < BYTES_OF_THEIR_OWN_THREAD {
+    if bytes.len() < PARALLEL_HASH_BYTES {
         sync()?;
         return Ok(hashed());
     }

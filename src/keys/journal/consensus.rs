@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use super::file::{append_or_leave, next_line};
+use super::file::{append_or_roll_back, next_line};
 use super::{JournalError, dir_of};
 use crate::keys::SigningKey;
 use crate::keys::private_files;
@@ -145,7 +145,7 @@ impl ConsensusJournal {
                 self.file = files::open_append(&self.path)?;
             }
             let end = self.file.metadata()?.len();
-            append_or_leave(&self.file, end, &line)?;
+            append_or_roll_back(&self.file, end, &line)?;
         } else {
             self.replace(&line)?;
             self.records.clear();

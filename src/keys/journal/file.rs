@@ -204,7 +204,8 @@ impl JournalFile {
         let line = serde_json::to_string(&entry).map_err(|error| self.io_error(error.into()))?;
         let line = line + "\n";
 
-        append_or_leave(&self.file, self.index.end, &line).map_err(|error| self.io_error(error))?;
+        append_or_roll_back(&self.file, self.index.end, &line)
+            .map_err(|error| self.io_error(error))?;
         self.index.note(scope.to_owned(), line.len());
         self.index.save_if_due(&self.path, &self.file);
         Ok(())
@@ -256,7 +257,7 @@ pub(super) fn next_line(reader: &mut impl BufRead, line: &mut Vec<u8>) -> io::Re
 
 /// Durably appends a line to a journal that ends at `end`. On failure, the journal is truncated to `end` again, and the
 /// caller must not release the signature, because a crash could make the journal forget it.
-pub(super) fn append_or_leave(mut file: &File, end: u64, line: &str) -> io::Result<()> {
+pub(super) fn append_or_roll_back(mut file: &File, end: u64, line: &str) -> io::Result<()> {
     let written = file
         .write_all(line.as_bytes())
         .and_then(|()| file.sync_data());

@@ -134,7 +134,7 @@ impl SigningJournal {
     }
 }
 
-const NOT_THE_KEYS: &str = "the signature is not the key's";
+const WRONG_SIGNATURE: &str = "the signature is not the key's";
 
 fn file_name(public_key: &PublicKey) -> String {
     format!("{}.jsonl", public_key.fingerprint())

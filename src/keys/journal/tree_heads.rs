@@ -14,7 +14,7 @@ use crate::values::id::{LedgerId, NodeId};
 use crate::values::key::Signature;
 use crate::values::merkle::{ConsistencyProof, TreeRoot};
 
-use super::{JournalError, NOT_THE_KEYS, SigningJournal};
+use super::{JournalError, SigningJournal, WRONG_SIGNATURE};
 
 /// The kind of the journal's entries for checkpoints.
 const TREE_HEAD: &str = "subtree/v1";
@@ -59,9 +59,12 @@ impl SigningJournal {
             let scope = format!("checkpoint/{}/{signer}", head.origin);
             let last = journal.last_tree_head(&scope, signer, head)?;
             if let Some((signed, cosignature)) = &last {
+                let renew_at = cosignature
+                    .posix_seconds
+                    .saturating_add(RENEW_AFTER_SECONDS);
                 if *signed != head.tree {
                     check_continues(*signed, head.tree, consistency)?;
-                } else if posix_seconds < cosignature.posix_seconds.saturating_add(FRESH) {
+                } else if posix_seconds < renew_at {
                     return Ok(cosignature.clone());
                 }
             }
@@ -234,14 +237,14 @@ impl SigningJournal {
 
         let recorded = TreeHead { tree, ..*head };
         if !recorded.is_signed_by(&cosignature, &self.public_key, &MlDsaVerifier) {
-            return Err(self.file.malformed(line, NOT_THE_KEYS));
+            return Err(self.file.malformed(line, WRONG_SIGNATURE));
         }
         Ok(Some((tree, cosignature)))
     }
 }
 
 /// Seconds after which the same tree is signed again.
-const FRESH: u64 = 60;
+const RENEW_AFTER_SECONDS: u64 = 60;
 
 /// Returns the common prefix of the scopes of a ledger's checkpoints. In a scope, the term comes next.
 fn checkpoint_scopes(ledger: LedgerId) -> String {

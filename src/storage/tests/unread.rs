@@ -14,7 +14,7 @@ fn name(first_seq: u64) -> String {
 }
 
 /// Moves everything after a segment's first line to the start of the segment that begins with line `next`.
-fn cut_behind_a_line(dir: &Path, segment: usize, next: u64) {
+fn split_after_first_line(dir: &Path, segment: usize, next: u64) {
     let path = &segments(dir)[segment];
     let bytes = fs::read(path).unwrap();
     let end = bytes.iter().position(|byte| *byte == b'\n').unwrap() + 1;
@@ -47,7 +47,7 @@ fn a_whole_ledger_fits_and_its_seals_hold() {
     assert!(list(dir.path()).fits(5));
     // The first segment may be split between its two batches, once its seal is removed.
     unseal(dir.path());
-    cut_behind_a_line(dir.path(), 0, 2);
+    split_after_first_line(dir.path(), 0, 2);
     assert!(list(dir.path()).fits(5));
 }
 
@@ -82,7 +82,7 @@ fn segments_that_are_not_those_of_the_history_do_not_fit() {
         }),
         ("one starts within a batch", |dir| {
             unseal(dir);
-            cut_behind_a_line(dir, 1, 4);
+            split_after_first_line(dir, 1, 4);
         }),
     ];
 
