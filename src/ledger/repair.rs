@@ -151,25 +151,32 @@ fn examine(
         }
     }
 
-    found.readable = readable(reader.reader_behind(found.kept_bytes))?;
-    found.lost_bytes = reader.bytes() - found.kept_bytes;
-
-    if let Some(tail) = reader.tail() {
-        found.lost_bytes += tail.bytes;
-        let message = format!(
-            "{} bytes of a write that was never acknowledged",
-            tail.bytes
-        );
-        found.note("tail.torn", found.head.seq + 1, tail.offset, message);
-    }
-    if let Some(refusal) = reader.refusal() {
-        let message = refusal.message.clone();
-        found.note(refusal.code, refusal.seq, refusal.offset, message);
-    }
+    found.count_losses(reader)?;
     Ok(found)
 }
 
 impl RepairPlan {
+    /// Counts the bytes and lines after the kept prefix. If the replay found no problem, it records the torn tail or
+    /// the damage that `reader` found.
+    fn count_losses(&mut self, reader: &LedgerReader) -> io::Result<()> {
+        self.readable = readable(reader.reader_behind(self.kept_bytes))?;
+        self.lost_bytes = reader.bytes() - self.kept_bytes;
+
+        if let Some(tail) = reader.tail() {
+            self.lost_bytes += tail.bytes;
+            let message = format!(
+                "{} bytes of a write that was never acknowledged",
+                tail.bytes
+            );
+            self.note("tail.torn", self.head.seq + 1, tail.offset, message);
+        }
+        if let Some(refusal) = reader.refusal() {
+            let message = refusal.message.clone();
+            self.note(refusal.code, refusal.seq, refusal.offset, message);
+        }
+        Ok(())
+    }
+
     /// Records a problem, unless an earlier one is already recorded.
     fn note(&mut self, code: &'static str, seq: u64, offset: u64, message: String) {
         self.problem.get_or_insert(LedgerFault {

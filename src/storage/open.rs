@@ -425,8 +425,7 @@ impl<S: Storage> Walk<'_, S> {
         let mut file = self.storage.open(&path)?;
         let ScanPosition { known, start, .. } = &mut self.position;
         let mut diagnosis = diagnose_after(&mut file, known, start, self.covered.acknowledged())?;
-        let seal = self.seals.of(first_seq);
-        if seal.is_some() || !is_last {
+        if self.seals.of(first_seq).is_some() || !is_last {
             diagnosis = sealed(diagnosis);
         }
 
@@ -438,15 +437,31 @@ impl<S: Storage> Walk<'_, S> {
         };
         self.position.start.tip = *tip;
 
+        Ok(match self.check_seal(first_seq, &path, is_last)? {
+            Some(damage) => SegmentDiagnosis::Refused(damage),
+            None => diagnosis,
+        })
+    }
+
+    /// Compares the clean segment that was just read with its seal, and returns the damage if they differ. It also
+    /// keeps the hash of a segment that is not the last, in case its seal has to be restored.
+    fn check_seal(
+        &mut self,
+        first_seq: u64,
+        path: &Path,
+        is_last: bool,
+    ) -> io::Result<Option<LedgerDamage>> {
+        let seal = self.seals.of(first_seq);
         if is_last && seal.is_none() {
-            return Ok(diagnosis);
+            return Ok(None);
         }
+
         let hash = match &self.position.known.hash {
             Some(hash) => digest(hash),
             // The chain already covers the bytes that were read, so the trusted prefix is not read
             // just to check the seal. A missing batch would break the link to the next segment.
-            None if !is_last => return Ok(diagnosis),
-            None => digest(&hash_of(self.storage, &path, self.position.known.bytes)?),
+            None if !is_last => return Ok(None),
+            None => digest(&hash_of(self.storage, path, self.position.known.bytes)?),
         };
         if !is_last {
             self.hashes.push((first_seq, hash));
@@ -458,13 +473,10 @@ impl<S: Storage> Walk<'_, S> {
                 SegmentHashes::NAME,
                 seal.map(ToString::to_string).unwrap_or_default()
             );
-            return Ok(SegmentDiagnosis::Refused(seal_refusal(
-                first_seq,
-                self.position.start.offset,
-                message,
-            )));
+            let offset = self.position.start.offset;
+            return Ok(Some(seal_refusal(first_seq, offset, message)));
         }
-        Ok(diagnosis)
+        Ok(None)
     }
 
     /// Adds the checks that need the whole ledger: an unreadable file of seals, a missing segment, and an end before
