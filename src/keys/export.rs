@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn no_more_is_read_than_it_takes() {
+    fn endless_input_is_refused_as_too_long() {
         let refused = PublicKeyExport::read(io::repeat(b' '));
         assert_eq!(refused.unwrap_err().code(), "export.too-long");
     }

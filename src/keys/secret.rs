@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_that_others_can_read_or_that_is_none_is_refused() {
+    fn a_secret_that_others_can_read_or_of_the_wrong_length_is_refused() {
         let parent = tempfile::tempdir().unwrap();
         let dir = parent.path().join("althing");
         existing_or_new(&dir, "x").unwrap();

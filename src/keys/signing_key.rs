@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn one_key_has_one_file() {
+    fn only_the_seed_form_is_loaded_and_an_import_needs_the_seed() {
         let seed = [1; SEED_BYTES];
         let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, &seed).unwrap();
         let pair = PqdsaKeyPair::from_seed(&ML_DSA_44_SIGNING, &seed).unwrap();

@@ -238,7 +238,7 @@ mod tests {
     use crate::testing::TestGroup;
 
     #[test]
-    fn a_value_is_late_only_where_lateness_counts() {
+    fn an_old_value_is_refused_only_in_early_rounds_and_a_future_one_always() {
         let start = TestGroup::of(&[1]).now;
         let at = |seconds| start.saturating_add(Seconds::new(seconds).unwrap());
         // The value's time, the node's clock, the round, and whether the time is accepted.

@@ -147,7 +147,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_question_names_what_is_known_and_when_it_is_judged() {
+    fn as_of_separates_the_last_known_entry_from_the_time_of_evaluation() {
         let time: Timestamp = "2026-05-04T09:30:00.000000Z".parse().unwrap();
         for (as_known_at, at, expected) in [
             (None, None, Ok((None, None))),

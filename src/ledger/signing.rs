@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_ballot_is_dated_after_each_that_is_known() {
+    fn a_ballot_is_dated_after_those_in_the_journal_and_the_ledger() {
         let dir = tempfile::tempdir().unwrap();
         let mut group = TestGroup::default();
         let proposal = group.propose(1, actions::authorize("triage"));

@@ -113,7 +113,7 @@ mod tests {
     use crate::rules::Refusal;
 
     #[test]
-    fn others_may_write_for_a_while_and_failures_are_tried_ever_more_seldom() {
+    fn a_busy_lock_is_tolerated_until_the_timeout_and_retries_back_off() {
         let mut failures = Failures::default();
         let busy = LedgerError::Open(OpenError::InUse {
             path: PathBuf::new(),

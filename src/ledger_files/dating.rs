@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_is_believed_only_where_the_ledger_or_its_own_course_speaks_for_it() {
+    fn a_clock_is_trusted_only_if_it_agrees_with_the_ledger_and_the_elapsed_time() {
         // The head's time, the clock's reading, its expected reading, and the resulting timestamp or error.
         let cases = [
             (0, 0, None, Ok(0)),
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_clock_is_held_to_the_first_time_that_was_believed() {
+    fn only_the_first_trusted_reading_becomes_the_baseline() {
         let first = ClockBaseline::default();
         assert_eq!(first.expected(), None);
         first.note(at(0));

@@ -42,7 +42,7 @@ fn last_batch(writer: &LedgerWriter<MemoryStore>) -> Vec<(String, String)> {
 }
 
 #[test]
-fn what_is_due_comes_first_and_is_nobodys_answer() {
+fn due_events_are_recorded_first_and_are_in_no_commands_result() {
     let (mut group, proposal) = group(5, 3);
     let mut writer = group.writer();
     let deadline = group.proposal(proposal).deadline;
@@ -191,7 +191,7 @@ fn a_write_that_fails_changes_nothing_and_can_be_done_again() {
 }
 
 #[test]
-fn entries_of_another_process_are_taken_up() {
+fn resume_replays_the_entries_of_another_process() {
     let dir = tempfile::tempdir().unwrap();
     let (mut group, proposal) = group(3, 1);
     let decisive = Command::Vote(group.ballot(1, proposal, Approve));
@@ -209,7 +209,7 @@ fn entries_of_another_process_are_taken_up() {
 }
 
 #[test]
-fn nothing_is_recorded_behind_entries_that_can_not_be_replayed() {
+fn nothing_is_recorded_after_entries_that_cannot_be_replayed() {
     let dir = tempfile::tempdir().unwrap();
     let (mut group, proposal) = group(3, 1);
     let decisive = Command::Vote(group.ballot(1, proposal, Approve));

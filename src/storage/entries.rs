@@ -355,7 +355,7 @@ mod tests {
     }
 
     #[test]
-    fn a_segment_is_given_up_to_a_line_and_nothing_behind_it() {
+    fn a_segment_is_read_up_to_the_requested_line_and_no_further() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("ledger");
         let entries = ledger(&path, 40);

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn other_files_are_no_keys() {
+    fn pem_that_is_malformed_or_has_another_label_is_refused() {
         let pem = encode(&key(), None).unwrap();
         for text in [
             String::new(),
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_does_not_choose_its_cost() {
+    fn unexpected_encryption_parameters_are_refused() {
         let der = key().to_pkcs8_der().unwrap();
         let info = PrivateKeyInfoRef::try_from(der.as_slice()).unwrap();
         let salt = Salt::new([1; SALT_BYTES]).unwrap();

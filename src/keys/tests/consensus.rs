@@ -168,7 +168,7 @@ fn a_torn_last_line_is_dropped_and_a_damaged_one_stops_all_signing() {
 }
 
 #[test]
-fn one_process_at_a_time_has_it() {
+fn only_one_process_at_a_time_can_open_the_journal() {
     let dir = tempfile::tempdir().unwrap();
     let journal = open(&dir).unwrap();
     assert_eq!(code(open(&dir)), "journal.io");

@@ -290,7 +290,7 @@ fn whatever_is_open_to_others_is_refused() {
 
 /// Each thread opens the journal itself, as another process would, because the lock belongs to the open file.
 #[test]
-fn signers_at_one_time_never_sign_for_one_instant() {
+fn concurrent_signers_never_sign_the_same_number() {
     const THREADS: u64 = 8;
     const EACH: u64 = 5;
     let dir = tempfile::tempdir().unwrap();

@@ -235,7 +235,7 @@ fn whatever_is_open_to_others_is_refused() {
 }
 
 #[test]
-fn passphrases() {
+fn an_encrypted_key_loads_only_with_its_passphrase() {
     let (_parent, store) = store_with_alice(Some("open sesame"));
     for (passphrase, expected) in [
         (Some("open sesame"), "ok"),

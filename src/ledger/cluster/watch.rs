@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn both_halves_of_a_lie_are_evidence_that_the_rules_take() {
+    fn two_conflicting_votes_are_evidence_that_the_rules_accept() {
         let group = TestGroup::of(&[1, 1, 1, 1]);
         let halves = [None, Some(VALUE)].map(|value| vote(&group, 2, 7, value));
         for order in [[0, 1], [1, 0]] {
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_signed_or_is_long_ago_is_not_heard() {
+    fn messages_that_are_forged_or_from_strangers_or_too_far_ahead_are_not_kept() {
         let group = TestGroup::of(&[1, 1, 1, 1]);
         let mut watch = MessageWatch::default();
         let [one, other] = [None, Some(VALUE)].map(|value| vote(&group, 2, 7, value));
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn what_speaks_against_a_decision_is_passed_on_and_the_rest_is_not() {
+    fn only_messages_that_conflict_with_a_decision_are_relayed() {
         let group = TestGroup::of(&[1, 1, 1, 1]);
         let nothing = vote(&group, 1, 7, None);
         let mut watch = MessageWatch::default();
@@ -201,7 +201,7 @@ mod tests {
     }
 
     #[test]
-    fn no_node_takes_all_the_room() {
+    fn the_messages_kept_from_one_node_are_limited() {
         let group = TestGroup::of(&[1, 1, 1, 1]);
         let mut watch = MessageWatch::default();
         assert!(!hear(&mut watch, &group, &vote(&group, 1, 7, None)));

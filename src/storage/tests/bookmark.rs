@@ -24,7 +24,7 @@ fn read_on(entries: &LedgerFiles<Faulty>, bookmark: &mut Bookmark) -> Result<Vec
 }
 
 #[test]
-fn whoever_reads_on_meets_every_batch_once() {
+fn an_incremental_reader_sees_every_batch_once() {
     let dir = tempfile::tempdir().unwrap();
     let storage = Faulty::default();
     let mut ledger = FileStore::create_on(storage.clone(), dir.path(), SMALL).unwrap();
@@ -81,7 +81,7 @@ fn what_was_read_survives_a_loss_of_power_before_its_writer_has_synced_it() {
 }
 
 #[test]
-fn whoever_reads_on_refuses_another_ledger_and_damage() {
+fn an_incremental_reader_refuses_a_replaced_or_damaged_ledger() {
     let whole = batches(&[1, 1, 1]);
     let start = whole[..2].concat();
     // The last line states another hash.

@@ -393,7 +393,7 @@ fn deaths(trial: &mut Trial, options: OpenOptions, stride: usize) {
 /// A repair that is interrupted leaves the damaged ledger as it was, and nothing or all of the new
 /// one.
 #[test]
-fn a_repair_is_there_as_a_whole_or_not_at_all() {
+fn a_repaired_copy_appears_atomically() {
     let out = Path::new("/repaired");
     let writer = work(Simulated::default(), small(700), false);
     let damaged = LedgerReader::open_on(writer.disk.clone(), Path::new(DIR)).unwrap();

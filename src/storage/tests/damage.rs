@@ -48,7 +48,7 @@ fn every_flipped_bit_is_refused_at_its_line() {
 }
 
 #[test]
-fn batches_with_a_later_one_behind_them_can_be_neither_cut_nor_zeroed() {
+fn cutting_or_zeroing_a_batch_before_the_last_is_refused() {
     let parts = batches(&[1, 3, 2, 1]);
     let bytes = parts.concat();
     let acknowledged = parts[..3].concat().len();

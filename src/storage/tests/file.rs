@@ -29,7 +29,7 @@ fn append_to_file(dir: &Path, bytes: &[u8]) {
 }
 
 #[test]
-fn a_ledger_goes_on_where_it_was_left() {
+fn a_reopened_ledger_continues_from_its_head() {
     let dir = tempfile::tempdir().unwrap();
     fill(&mut FileStore::create(dir.path()).unwrap(), &[1, 2]);
     let mut ledger = FileStore::open(dir.path(), LockTimeout::No).unwrap();
@@ -48,7 +48,7 @@ fn a_ledger_goes_on_where_it_was_left() {
 }
 
 #[test]
-fn what_is_no_ledger_is_not_opened() {
+fn opening_a_missing_ledger_fails_and_creates_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let missing = dir.path().join("missing");
     for error in [open(&missing).unwrap_err(), read(&missing).unwrap_err()] {
@@ -76,7 +76,7 @@ fn a_ledger_without_a_whole_batch_is_not_initialized() {
 }
 
 #[test]
-fn a_damaged_ledger_is_not_made_anew() {
+fn create_does_not_overwrite_a_damaged_ledger() {
     let dir = dir_with(b"{}\n");
     assert_eq!(
         FileStore::create(dir.path()).unwrap_err().code(),
@@ -144,7 +144,7 @@ fn writers_in_turn_never_fork_the_chain() {
 }
 
 #[test]
-fn what_others_write_is_noticed() {
+fn an_append_is_refused_after_a_write_without_the_lock() {
     let dir = tempfile::tempdir().unwrap();
     let mut ledger = FileStore::create(dir.path()).unwrap();
     fill(&mut ledger, &[1]);
@@ -268,7 +268,7 @@ fn nobody_else_may_write_to_the_files() {
 
 #[cfg(unix)]
 #[test]
-fn a_segment_is_replaced_unless_its_writer_left_in_order() {
+fn a_segment_is_replaced_unless_its_writer_finished_cleanly() {
     use std::os::unix::fs::MetadataExt as _;
 
     let dir = tempfile::tempdir().unwrap();

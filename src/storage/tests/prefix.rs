@@ -21,7 +21,7 @@ fn told(dir: &Path, prefix: &CheckedPrefix) -> Option<PrefixMismatch> {
 }
 
 #[test]
-fn whatever_is_known_of_a_line_has_to_be_so() {
+fn a_prefix_is_refused_if_any_of_its_fields_differs() {
     let dir = dir_with(&batches(&[2, 3, 1]).concat());
     let prefix = known(dir.path());
     assert_eq!(told(dir.path(), &prefix), None);
@@ -81,7 +81,7 @@ fn whatever_is_known_of_a_line_has_to_be_so() {
 }
 
 #[test]
-fn a_line_that_was_changed_and_keeps_its_hash_is_another() {
+fn a_changed_last_line_is_a_mismatch_even_with_its_old_hash() {
     let dir = dir_with(&batches(&[2, 1]).concat());
     let prefix = known(dir.path());
     let text = fs::read_to_string(segment(dir.path())).unwrap();
@@ -90,7 +90,7 @@ fn a_line_that_was_changed_and_keeps_its_hash_is_another() {
 }
 
 #[test]
-fn nothing_is_known_up_to_the_middle_of_a_batch() {
+fn a_prefix_cannot_end_inside_a_batch() {
     let whole = batches(&[2, 3]).concat();
     let dir = dir_with(&whole);
     let mut prefix = known(dir.path());
@@ -108,7 +108,7 @@ fn nothing_is_known_up_to_the_middle_of_a_batch() {
 }
 
 #[test]
-fn the_longest_line_has_a_place() {
+fn a_prefix_can_end_with_a_line_of_the_maximum_length() {
     let parts = batches(&[2]).concat();
     let head = *open(dir_with(&parts).path()).unwrap().head();
     let with = |padding: usize| {
@@ -128,7 +128,7 @@ fn the_longest_line_has_a_place() {
 }
 
 #[test]
-fn a_segment_without_a_line_is_no_place() {
+fn an_empty_segment_does_not_move_the_position_of_the_last_line() {
     let dir = dir_with(&batches(&[2, 3]).concat());
     let prefix = known(dir.path());
     fs::write(dir.path().join("ledger/00000000000000000006.jsonl"), "").unwrap();

@@ -94,7 +94,7 @@ fn seals_are_what_sha256sum_checks() {
 }
 
 #[test]
-fn a_batch_that_is_hashed_beside_its_write_is_sealed_alike() {
+fn a_batch_that_is_hashed_on_another_thread_gets_the_right_seal() {
     let dir = tempfile::tempdir().unwrap();
     let mut ledger = FileStore::create_on(Faulty::default(), dir.path(), SMALL).unwrap();
     // The middle batch is long enough to be hashed on a separate thread.
@@ -219,7 +219,7 @@ fn every_cut_of_every_segment_is_found() {
 
 /// An attacker who truncates a ledger also removes the later segments, and may fix the seals.
 #[test]
-fn every_truncation_is_refused_for_a_checkpoints_sake() {
+fn every_truncation_before_a_checkpoint_is_refused() {
     let (image, paths) = image();
     let dir = Path::new("/ledger");
     let is_segment = |path: &&PathBuf| path.extension().is_some();
@@ -358,7 +358,7 @@ fn writers_take_turns_without_reading_everything_again() {
 }
 
 #[test]
-fn a_ledger_that_is_taken_up_again_must_hold_what_it_held() {
+fn resume_refuses_a_ledger_that_was_damaged_while_released() {
     let last = |dir: &Path| segments(dir).pop().unwrap();
     let damages: [Damage<'_>; 4] = [
         ("ledger.io", &|dir| fs::write(last(dir), b"").unwrap()),

@@ -31,12 +31,12 @@ impl EntryStore for Temporary {
 }
 
 #[test]
-fn in_memory() {
+fn the_memory_store_passes_the_conformance_suite() {
     suite(MemoryStore::new);
 }
 
 #[test]
-fn in_files() {
+fn the_file_store_passes_the_conformance_suite() {
     suite(|| {
         let dir = tempfile::tempdir().unwrap();
         let ledger = FileStore::create(&dir.path().join("deep/er")).unwrap();

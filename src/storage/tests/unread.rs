@@ -94,7 +94,7 @@ fn segments_that_are_not_those_of_the_history_do_not_fit() {
 }
 
 #[test]
-fn a_sealed_segment_with_another_hash_is_told() {
+fn a_sealed_segment_with_another_hash_is_detected() {
     for (segment, holds) in [(0, false), (1, false), (2, true)] {
         let dir = three_segments();
         let path = &segments(dir.path())[segment];
