@@ -1,4 +1,4 @@
-//! A question and its three outcomes.
+//! An authorization question and its three outcomes: allowed, denied or unavailable.
 
 use std::sync::Arc;
 
@@ -16,7 +16,7 @@ use crate::values::time::{Seconds, Timestamp};
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct Question<'a> {
-    /// The kind of grant that it needs.
+    /// The kind of grant that the subject needs.
     pub kind: GrantKind,
     /// The model or agent.
     pub subject: &'a Subject,
@@ -63,7 +63,7 @@ named_enum! {
     }
 }
 
-/// Allowed or denied, and what that rests on.
+/// The answer to a question, allowed or denied, with the grant and the ledger entry that it is based on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[must_use = "an answer may be a denial"]
 pub struct Answer {

@@ -1,4 +1,8 @@
-//! The function that answers every authorization question.
+//! The [`Authorizer`], which answers every authorization question.
+//!
+//! An answer takes three steps. The ledger's grants give the group's verdict. Local facts, such as a block, may then
+//! turn it into a denial. Finally, an answer that still allows becomes unavailable if this installation may be missing
+//! a revocation.
 
 mod denials;
 mod doubts;
@@ -31,7 +35,7 @@ pub struct Authorizer {
     state: Arc<State>,
     pub(super) local: Arc<Snapshot>,
     clock: Timestamp,
-    /// When the ledger was last known to be complete; `None` if it is written here.
+    /// When the ledger was last known to be up to date; `None` on a host whose files are not a cache of a database.
     pub(super) confirmed: Option<Timestamp>,
     /// Why the ledger can't be read, if the view is only the last readable one.
     pub(super) unreadable: Option<Box<Unavailable>>,
@@ -39,7 +43,8 @@ pub struct Authorizer {
     pub(crate) database_outage: Option<Box<Unavailable>>,
 }
 
-// It never changes, so a panic can't leave it inconsistent. Only the error that it may hold hides that from the compiler.
+// An authorizer is immutable, so a panic can't leave it inconsistent. The compiler can't infer that, because of the
+// `LedgerError` that an authorizer may hold.
 impl std::panic::UnwindSafe for Authorizer {}
 impl std::panic::RefUnwindSafe for Authorizer {}
 
@@ -49,7 +54,8 @@ impl std::panic::RefUnwindSafe for Authorizer {}
 struct Interval {
     earliest: Timestamp,
     latest: Timestamp,
-    /// Local denials apply to the present whatever their date, so that a clock can't lift them.
+    /// True if the question is about now. Local denials then apply whatever their start time, so that setting the clock
+    /// back can't lift them.
     is_present: bool,
 }
 
@@ -79,13 +85,15 @@ impl Authorizer {
             // The host doesn't sign entries one by one, so their time counts only if there is no checkpoint.
             Role::Replica | Role::Copy => signed.or(recorded).or(Some(Timestamp::EARLIEST)),
         };
+
         let deadlines_until = match local.role {
             Role::Host | Role::ClusterNode => clock,
             Role::Replica | Role::Copy => signed.map_or(last_entry, |signed| signed.min(clock)),
         };
         let mut state = settle(&view, deadlines_until.max(last_entry));
-        // After an outage the host holds a deadline back until the objections that replicas kept have arrived. So a
-        // grant that follows from one counts only once it is recorded.
+
+        // After an outage, the host delays a deadline until the rejections that waited at the replicas have arrived. So
+        // a grant that a deadline would create counts only once it is in the ledger.
         let newest = |state: &State| state.grants.iter().next_back().map(|(id, _)| id);
         let may_be_held_back = match local.role {
             Role::Host => local.facts.has_replicas,
@@ -97,6 +105,7 @@ impl Authorizer {
         {
             state = Arc::clone(&view.state);
         }
+
         Self {
             state,
             unreadable: None,
@@ -122,7 +131,7 @@ impl Authorizer {
         self.authorize_at(question, self.clock)
     }
 
-    /// Decides whether a subject may act at a given time, by what is known now.
+    /// Decides whether a subject may act at a given time, using what is known now.
     ///
     /// # Errors
     /// As [`authorize`](Self::authorize).
@@ -151,7 +160,7 @@ impl Authorizer {
         if !question.is_shared || own.as_ref().is_ok_and(Answer::is_allowed) {
             return own;
         }
-        // One grant that holds is enough, and one that may hold outranks a denial.
+        // Prefer an answer that allows, then one that is unavailable, and a denial last.
         let delegated = self.answer(GrantKind::Delegation, question, at);
         std::cmp::max_by_key(delegated, own, |answer| match answer {
             Ok(answer) => (answer.is_allowed(), false, answer.verdict.reason),
@@ -168,6 +177,7 @@ impl Authorizer {
         let time = self.interval(at);
         let (verdict, local_denial) = self.verdict(kind, question, time);
         let host_age = self.host_age_at(at);
+
         let is_overridden = if verdict.is_allowed() {
             self.check_available(&verdict, at)
         } else {
@@ -178,6 +188,7 @@ impl Authorizer {
             unavailable.host_age = host_age;
             unavailable
         })?;
+
         Ok(Answer {
             kind,
             verdict,
@@ -248,6 +259,8 @@ impl Authorizer {
     }
 
     /// A period around `at` in which [`authorize_at`](Self::authorize_at) has the same outcome.
+    ///
+    /// Callers use it to cache an answer for the many calls of a log.
     pub(crate) fn stable_period(&self, question: Question<'_>, at: Timestamp) -> Range<Timestamp> {
         let (local, time) = (&self.local, self.interval(at));
         let limits = question
@@ -258,6 +271,7 @@ impl Authorizer {
             let oldest = self.confirmed.into_iter().chain(self.informed_at()).min()?;
             Some(oldest.saturating_add(limit).next())
         });
+
         let delegations = self
             .state
             .grants
@@ -291,6 +305,7 @@ impl Authorizer {
                     .iter()
                     .flat_map(|period| [period.start, period.end]),
             );
+
         changes.fold(Timestamp::EARLIEST..Timestamp::MAX, |period, change| {
             if change <= at {
                 period.start.max(change)..period.end
@@ -300,7 +315,7 @@ impl Authorizer {
         })
     }
 
-    /// Returns whether entries that others had at `time` may still be on their way here.
+    /// Returns whether entries that the group had at `time` may not have been replicated here yet.
     pub(crate) fn may_lack_entries_of(&self, time: Timestamp) -> bool {
         let is_older = |confirmed| confirmed <= time.saturating_add(CLOCK_TOLERANCE);
         self.confirmed.is_some_and(is_older) || self.local.has(Fault::HostBehind)
@@ -310,8 +325,9 @@ impl Authorizer {
         self.view.state.now > self.clock.saturating_add(CLOCK_TOLERANCE)
     }
 
-    /// Earlier times are judged by the dates in the history. While those are in doubt, the last minute counts as the
-    /// present, so that the record of a call agrees with the check before it.
+    /// The earliest time that counts as the present. Earlier times are judged by the dates in the ledger. While those
+    /// dates are in doubt, the present includes the last minute, so that the record of a call agrees with the check
+    /// before it.
     fn present_from(&self) -> Timestamp {
         if self.has_future_entries() || self.local.has(Fault::ClockSkew) {
             before(self.clock, CLOCK_TOLERANCE.get() * 1_000_000)
@@ -339,7 +355,7 @@ impl Authorizer {
         }
     }
 
-    /// The group's verdict, less the grants that local facts rule out.
+    /// The group's verdict, ignoring the grants that local facts rule out.
     fn verdict(
         &self,
         kind: GrantKind,
@@ -357,14 +373,14 @@ impl Authorizer {
         })
     }
 
-    /// A revocation is decided by a ballot and never by a deadline, so the recorded state has them all.
+    /// A revocation is decided by a ballot and never by a deadline, so the state needs no deadlines applied for this.
     fn revoked_agents(&self) -> &RevokedAgents {
         self.local
             .revoked_agents
             .get_or_init(|| RevokedAgents::of(&self.view.state))
     }
 
-    /// The local fact that rules out a grant, or one that it was delegated from.
+    /// The local fact that rules out a grant, or any grant that it was delegated from.
     fn objection(
         &self,
         id: GrantId,
@@ -422,8 +438,8 @@ impl Authorizer {
         })
     }
 
-    /// A renewal ends the old grant. In the moment before its deadline is confirmed, a denial would stop a subject
-    /// that nobody voted to stop.
+    /// Fails if the subject is denied only because the host has not yet signed the deadline that renews its grant. The
+    /// renewal has ended the old grant, so a denial would stop a subject that nobody voted to stop.
     fn check_renewal(
         &self,
         verdict: &Verdict,
@@ -435,6 +451,7 @@ impl Authorizer {
             .grant
             .filter(|_| is_unsigned)
             .and_then(|id| self.state.grants.get(id));
+
         if grant.is_some_and(|grant| !grant.terms.replaces.is_empty()) {
             let message = "the renewal of this grant has not been confirmed yet".to_owned();
             return Err(Unavailable::new(
@@ -446,7 +463,8 @@ impl Authorizer {
         Ok(())
     }
 
-    /// Checks that a grant can be relied on, and returns whether that takes the override.
+    /// Checks that this installation is current enough to rely on a grant. Returns true if only the operator's override
+    /// makes it so.
     fn check_available(&self, verdict: &Verdict, at: Timestamp) -> Result<bool, Unavailable> {
         self.check_rollback()?;
         let is_overridden = match self.check_following(at) {
@@ -463,7 +481,7 @@ impl Authorizer {
         let Some((error, head)) = &self.local.rollback else {
             return Ok(());
         };
-        // A restore explains the rollback, and has its own way out.
+        // If a restore caused the rollback, report the restore, because its hint describes the right recovery.
         let mut faults = self.local.faults.iter();
         if let Some(restored) = faults.find(|reported| reported.fault == Fault::Restored) {
             return Err(restored.to_error());
@@ -474,9 +492,10 @@ impl Authorizer {
         Err(unavailable)
     }
 
-    /// Checks everything that the override can lift.
+    /// Checks that this installation is following the group: no serious fault, and not stale. The operator's override
+    /// can lift these failures, and no others.
     pub(super) fn check_following(&self, at: Timestamp) -> Result<(), Unavailable> {
-        // Missing entries can't change what held before the last known one, but another history can.
+        // Missing entries can't change a verdict for a time before the last known entry, but a fork can.
         let is_history = at < self.present_from().min(self.view.state.now);
         let matters =
             |fault: Fault| fault.makes_unavailable() && (!is_history || fault == Fault::Fork);
@@ -529,13 +548,14 @@ impl Authorizer {
         Err(Unavailable::new("host.silent", message, hint))
     }
 
-    /// Since when a revocation could have passed without the host's hearing of it.
+    /// The time since which a revocation could have passed without the host hearing of it.
     pub(super) fn informed_at(&self) -> Option<Timestamp> {
         let contacts = &self.local.facts.contacts;
         contacts.informed_at(self.local.role, &self.view.state, self.clock)
     }
 
-    /// Says whom the host has not heard from. A replica is told only for how long.
+    /// Describes which members' servers the host has not heard from. A replica knows only for how long, and not the
+    /// names.
     pub(super) fn isolation(&self, since: Timestamp, at: Timestamp) -> String {
         let servers = self.local.facts.contacts.servers.iter();
         let unheard = servers.filter(|(_, heard)| **heard <= since);

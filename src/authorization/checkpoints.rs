@@ -91,6 +91,7 @@ pub fn verify_tree_head<S: Storage>(
     if view.head.seq < size {
         return Err(HeadError::truncated(size, view.head.seq));
     }
+
     let found = if size == view.head.seq {
         view.merkle.tree_root()
     } else {

@@ -1,7 +1,8 @@
-//! How fresh a host is.
+//! Whether a host has heard from enough members' servers to know of every revocation.
 //!
-//! The members' servers can complete a revocation without the host, so its own ledger does not show that there is none.
-//! Only members that have announced an address count. Otherwise a closed laptop could stop everyone's models.
+//! The members' servers can complete a revocation without the host, so the host's ledger alone does not prove that
+//! there is none. Only members that have announced an address count. Otherwise a closed laptop could stop everyone's
+//! models.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -17,18 +18,18 @@ use crate::values::time::{Seconds, Timestamp};
 /// The host's last contacts with the members' servers, by this machine's clock. It is not part of the stable API.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contacts {
-    /// They say nothing about the host of another term.
+    /// The term in which the contacts were made. They are ignored in any other term.
     pub term: u64,
     /// On the host: each other member with an announced address.
     pub servers: BTreeMap<NodeId, Timestamp>,
-    /// On the host: the strictest limit of a grant, so that health need not read them all.
+    /// On the host: the strictest freshness limit of any grant, so that a health report need not read all grants.
     pub strictest: Option<Seconds>,
     /// On a replica whose host is overdue: that host's [`informed_at`](Self::informed_at).
     pub inherited: Option<Timestamp>,
 }
 
 impl Contacts {
-    /// A damaged file reads as empty, and is written again with the next poll.
+    /// Reads the contacts in a ledger directory. A damaged file reads as empty, and is rewritten by the next poll.
     #[must_use]
     pub fn load(dir: &Path) -> Self {
         CONTACTS.load(dir).ok().flatten().unwrap_or_default()

@@ -1,4 +1,7 @@
-//! The answer to a question without a kind, in which an agent may also act by delegation.
+//! Questions that include delegations: an agent may act under its own grant, or under a delegation from another agent.
+//!
+//! Revoking an agent as a whole leaves the delegations that it holds unchanged in the state. This module treats them as
+//! revoked when it answers such a question.
 
 use std::collections::BTreeMap;
 
@@ -39,8 +42,8 @@ impl RevokedAgents {
         self.0.values().flatten().map(|(.., at)| *at)
     }
 
-    /// The first revocation of the holder of this delegation, or of one above it, after the vote on that delegation had
-    /// opened. As between grants of one kind (CON-15), the later decision wins.
+    /// The first revocation of the agent that holds this delegation, or a delegation above it in the chain, after the
+    /// vote on that delegation had opened. As between grants of one kind (CON-15), the later decision wins.
     #[must_use]
     pub fn ending(&self, id: GrantId, state: &State) -> Option<(ProposalId, Timestamp)> {
         let delegations =
@@ -71,13 +74,13 @@ pub fn overtakes(decision: &Action, older: &Action) -> bool {
     ends_delegation || decision.overtakes(older)
 }
 
-/// A grant, then the one that it was delegated from, up to the first.
+/// A grant, followed by the grants that it was delegated from, nearest first.
 pub(super) fn lineage(grants: &Grants, id: GrantId) -> impl Iterator<Item = (GrantId, &Grant)> {
     let found = |id| Some((id, grants.get(id)?));
     std::iter::successors(found(id), move |(_, grant)| found(grant.parent?))
 }
 
-/// The group's verdict by the grants of one kind, less those that `objection` rules out.
+/// The group's verdict from the grants of one kind, ignoring any grant for which `objection` returns a reason.
 pub(super) fn verdict_unless<T>(
     grants: &Grants,
     kind: GrantKind,
@@ -93,25 +96,28 @@ pub(super) fn verdict_unless<T>(
     let Some((reason, cause)) = allowing.and_then(&objection) else {
         return (verdict, None);
     };
+
     // Another grant may be unaffected, such as a delegation from a different agent.
     let is_live = |grant: &Grant| grant.granted_at <= at && grant.state(at) == CheckReason::Granted;
     let other = (grants.of(kind, subject).iter().rev())
         .filter(|id| grants.get(**id).is_some_and(is_live) && objection(**id).is_none())
         .map(|id| grants.verdict(*id, context, at))
         .find(Verdict::is_allowed);
+
     (verdict.reason, verdict.fresh_within) = (reason, None);
     verdict.obligations.clear();
     other.map_or((verdict, cause), |other| (other, None))
 }
 
 impl Question<'_> {
-    /// The kinds of grant that can allow it. Of equal answers, the last one counts.
+    /// The kinds of grant that can allow the subject. The question's own kind comes last, so that it wins a tie.
     pub(super) fn kinds(self) -> impl Iterator<Item = GrantKind> + Clone {
         let delegation = self.is_shared.then_some(GrantKind::Delegation);
         delegation.into_iter().chain([self.kind])
     }
 
-    /// What the recorded history alone says at `at`, and by which kind of grant. It authorizes nothing now.
+    /// The verdict of the ledger alone at `at`, and the kind of grant that gave it. This ignores local facts, so never
+    /// use it to authorize a request.
     #[must_use]
     pub fn in_history(self, state: &State, at: Timestamp) -> (GrantKind, Verdict) {
         let verdict = |kind| {

@@ -1,4 +1,7 @@
 //! Revocations and freezes that a failover dropped from the history.
+//!
+//! The new host may continue from before a stop that this installation had already verified. Allowing the subject again
+//! would undo the group's decision, so the stop is kept as a marker and goes on denying here.
 
 use serde::Serialize;
 
@@ -33,7 +36,7 @@ pub struct DroppedDecision {
 }
 
 impl DroppedDecision {
-    /// The decision that a marker keeps; `None` if `state` has decided it again, or holds nothing for it to deny.
+    /// The dropped stop that a marker describes; `None` if `state` has decided it again, or has nothing for it to deny.
     pub(super) fn pending(marker: Marker, note: &Note, state: &State) -> Option<Self> {
         let (proposal, target, reason, until) = match marker {
             Marker::DroppedRevocation { by, grant } => {
@@ -80,6 +83,7 @@ impl DroppedDecision {
             }
             _ => return None,
         };
+
         let is_voted_down = state.proposals.get(proposal).is_some_and(is_voted_down);
         (!is_voted_down).then_some(Self {
             proposal,
@@ -121,7 +125,8 @@ impl DroppedDecision {
     }
 }
 
-/// A vote that merely ran out because its ballots were dropped has decided nothing.
+/// Returns whether a majority rejected the proposal. A vote that only failed because its ballots were dropped in the
+/// failover does not overturn the stop.
 fn is_voted_down(vote: &ProposalState) -> bool {
     let count = vote.ended.as_ref().and_then(|end| end.decision.as_ref());
     vote.status == ProposalStatus::Rejected
@@ -168,6 +173,7 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
         at: Some(at),
         ..Note::default()
     };
+
     let (agents_before, agents_after) = (RevokedAgents::of(old), RevokedAgents::of(new));
     let revocations = old.grants.iter().filter_map(move |(id, grant)| {
         let holder_revoked = || {
@@ -187,7 +193,8 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
             )
         })
     });
-    // A revocation also supersedes the votes that were open, and the new history may pass them.
+
+    // A revocation also supersedes the grant proposals that were open, which the new history could still pass.
     let is_passed = |vote: &&ProposalState| vote.status == ProposalStatus::Passed;
     let lost = old.proposals.iter().filter(is_passed);
     let lost = lost.filter(move |vote| new.proposals.get(vote.id).filter(is_passed).is_none());
@@ -209,7 +216,9 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
             })
         })
     });
-    // The old host's clock may have run ahead, so freezes count that are in force by either history's time.
+
+    // The old host's clock may have been fast, so keep every freeze that is in force at the last entry of either
+    // history.
     let freezes = old
         .grants
         .freezes(old.now)
@@ -225,5 +234,6 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
         let is_dropped = kept.is_none_or(|vote| vote.status != ProposalStatus::Passed);
         is_dropped.then(|| (marker, note(target.clone(), freeze.from)))
     });
+
     revocations.chain(superseded).chain(freezes)
 }

@@ -23,7 +23,7 @@ const MAX_AGE: Duration = Duration::from_millis(250);
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Facts {
     pub(super) role: Role,
-    /// True if replicas are known, which may hold ballots that this ledger lacks.
+    /// True if this ledger has known replicas, which may hold ballots that it lacks.
     pub(super) has_replicas: bool,
     pub(super) markers: Vec<(Marker, Note)>,
     /// The name of a marker that this version can't read.
@@ -72,8 +72,8 @@ impl Stamp {
         }
     }
 
-    /// How long a second change can get the same stamp: a kernel tick, or up to two seconds on a file system that
-    /// stores no fractions.
+    /// For how long two changes can get the same stamp: a kernel tick, or up to two seconds on a file system that
+    /// stores only whole seconds.
     const fn resolution(self) -> Duration {
         match self.directory {
             Some((_, _, 0)) => Duration::from_secs(2),
@@ -94,16 +94,20 @@ struct Cached {
 }
 
 impl FactsCache {
-    /// The facts as of `stamp` or later. While they are unchanged, so is the pointer.
+    /// Returns the facts as of `stamp` or later. Unchanged facts come in the same `Arc`, so callers can compare
+    /// pointers.
     pub(super) fn get(&mut self, dir: &Path, stamp: Stamp) -> io::Result<Arc<Facts>> {
         let now = Instant::now();
         let same = self.0.as_ref().filter(|cached| cached.stamp == stamp);
+        // A second change within the stamp's resolution leaves the stamp the same, so trust only facts that were read
+        // after that window.
         if let Some(cached) = same
             && cached.read - cached.stamp_seen > stamp.resolution()
             && now - cached.read < MAX_AGE
         {
             return Ok(Arc::clone(&cached.facts));
         }
+
         let stamp_seen = same.map_or(now, |cached| cached.stamp_seen);
         let facts = Facts::read(dir)?;
         let facts = match self.0.take() {

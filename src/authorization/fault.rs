@@ -7,9 +7,9 @@ use crate::values::text::named_enum;
 named_enum! {
     /// A fault that replication [reports](super::Installation::report).
     ///
-    /// `NoPeer` and the five from `MissingKey` to
-    /// `Omitted` leave grants usable. The others make them unavailable, so report those only on a verified
-    /// signature or a local fact: otherwise anyone could halt the group.
+    /// `MissingKey`, `LoginRefused`, `ClockSkew`, `Unreachable`, `Omitted` and `NoPeer` leave grants usable. The others
+    /// make them unavailable, so report those only on a verified signature or a local fact: otherwise anyone could halt
+    /// the group.
     #[non_exhaustive]
     Fault, "the name of a fault",
     {
@@ -64,7 +64,7 @@ impl Fault {
         (!self.makes_unavailable(), self)
     }
 
-    /// Returns whether the fault consists of missing entries, so that having them ends it.
+    /// Returns whether the fault means that entries are missing, so that catching up ends it.
     pub(super) const fn is_lag(self) -> bool {
         matches!(
             self,
@@ -185,8 +185,8 @@ pub(super) struct ReportedFault {
 }
 
 impl ReportedFault {
-    /// Returns whether the cause may still exist. The ledger itself shows when it doesn't, so a crash between
-    /// catching up and clearing the fault does no harm.
+    /// Returns whether the fault's cause may still exist. This is derived from the ledger, so a crash between catching
+    /// up and clearing the fault does no harm.
     pub(super) fn applies_to(&self, state: &State) -> bool {
         match self.fault {
             Fault::Fork => state.term <= self.term,

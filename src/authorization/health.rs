@@ -12,7 +12,7 @@ const SILENCE: Seconds = Seconds::FIVE_MINUTES;
 /// A cluster's nodes attest their heads every two seconds.
 const NO_QUORUM: Seconds = Seconds::new(15).unwrap();
 
-/// A host polls the members' servers every five seconds, and a restart of theirs must not look like a fault.
+/// A host polls the members' servers every five seconds. This leaves room for one of those servers to restart.
 const ISOLATION: Seconds = Seconds::MINUTE;
 
 /// How well an installation is following the group.
@@ -30,7 +30,7 @@ pub struct Health {
 }
 
 impl Health {
-    /// Every value of [`state`](Self::state) in this version.
+    /// Every value of [`state`](Self::state) in this version, except `unreadable`.
     pub fn states() -> impl Iterator<Item = &'static str> {
         let faults = Fault::ALL.iter().map(|fault| fault.name());
         [
@@ -51,9 +51,9 @@ impl Health {
         self.role
     }
 
-    /// `ok`, `silent` (unconfirmed for five minutes), `no-quorum` (a cluster node, for 15 seconds), `isolated` (the host
-    /// could have missed a revocation, for a minute), `stale` (past the staleness limit), `rolled-back`, `unreadable`,
-    /// or the name of the most serious [`Fault`].
+    /// `ok`, `silent` (unconfirmed for five minutes), `no-quorum` (a cluster node, for 15 seconds), `isolated` (the
+    /// host could have missed a revocation, for a minute), `stale` (past the staleness limit), `rolled-back`,
+    /// `unreadable`, or the name of the most serious [`Fault`].
     #[must_use]
     pub const fn state(&self) -> &'static str {
         self.state
@@ -83,7 +83,7 @@ impl Health {
         self.host_age_seconds
     }
 
-    /// How many entries that the host signed are known to be missing here.
+    /// The number of entries that the host is known to have signed and that are missing here.
     #[must_use]
     pub const fn lag(&self) -> u64 {
         self.lag_entries
@@ -106,6 +106,7 @@ impl Authorizer {
         let is_available = self.unreadable.is_none()
             && self.check_rollback().is_ok()
             && (is_overridden || self.check_following(now).is_ok());
+
         let (state, problem) = self.worst_problem().unzip();
         let effect = if !is_available {
             "No model or agent is allowed here"
@@ -124,6 +125,7 @@ impl Authorizer {
                 format!("An operator's override keeps existing grants usable until {until}.")
             }),
         ];
+
         let signed = self.local.faults.iter().map(|reported| reported.size).max();
         Health {
             role: self.local.role,
@@ -151,6 +153,7 @@ impl Authorizer {
             };
             return Some((state, problem));
         }
+
         let worst = self.local.faults.first();
         if worst.is_none_or(|reported| !reported.fault.makes_unavailable())
             && let Err(problem) = self.check_following(self.now())
@@ -163,6 +166,7 @@ impl Authorizer {
         if let Some(outage) = &self.database_outage {
             return Some((Fault::Unreachable.name(), Unavailable::clone(outage)));
         }
+
         if self.has_future_entries() {
             let message = format!(
                 "the last entry is dated {}, in this machine's future",

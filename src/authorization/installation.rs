@@ -1,4 +1,4 @@
-//! Changing what an installation knows about itself.
+//! An installation's local facts: its role, faults, blocks and override. Each is stored as a marker file.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -28,13 +28,13 @@ named_enum! {
     #[non_exhaustive]
     Role, "host, replica, copy or cluster-node",
     {
-        /// It writes the ledger.
+        /// The installation writes the ledger.
         Host = "host",
-        /// It follows a host.
+        /// The installation replicates a host's ledger.
         Replica = "replica",
-        /// It was copied and follows nobody.
+        /// The ledger was copied, and is never updated.
         Copy = "copy",
-        /// It records what a cluster decides.
+        /// The installation stores the entries that a cluster decides.
         ClusterNode = "cluster-node",
     }
 }
@@ -72,7 +72,7 @@ pub struct Block {
     pub since: Option<Timestamp>,
     /// Who blocked it.
     pub by: String,
-    /// Why.
+    /// The operator's reason.
     pub reason: String,
 }
 
@@ -95,8 +95,8 @@ pub(super) fn digest_of(subject: &Subject) -> Digest {
     Digest::of(subject.as_str().as_bytes())
 }
 
-/// The local facts of one ledger directory. They survive restarts, are never replicated, and count from the next
-/// answer of every process that uses the directory.
+/// The local facts of one ledger directory. They survive restarts and are never replicated. A change applies to the
+/// next answer of every process that uses the directory.
 #[derive(Debug, Clone)]
 pub struct Installation {
     pub(super) dir: PathBuf,
@@ -115,13 +115,13 @@ impl Installation {
         }
     }
 
-    /// Its role. A directory that can't be listed counts as a copy.
+    /// The installation's role. A directory that can't be listed counts as a copy.
     #[must_use]
     pub fn role(&self) -> Role {
         markers::names(&self.dir).map_or(Role::Copy, |names| Role::of(&names))
     }
 
-    /// Marks the ledger as a copy: its answers age, and it takes no submissions until
+    /// Marks the ledger as a copy: its answers become stale over time, and it accepts no submissions until
     /// [`claim_host`](Self::claim_host) succeeds.
     ///
     /// # Errors
@@ -130,7 +130,7 @@ impl Installation {
         Marker::Copy.create(&self.dir, &Note::default())
     }
 
-    /// Marks the ledger as the host's export of so many entries: its answers age until it is written to.
+    /// Marks the ledger as the host's export of `entries` entries. It counts as a copy until an entry is appended.
     pub fn mark_export(&self, entries: u64) -> io::Result<()> {
         self.replace(Marker::Export(entries), &Note::default())
     }
@@ -258,14 +258,15 @@ impl Installation {
         Ok(blocks.collect())
     }
 
-    /// Enforces `denials`, and ends the other pending stops that `is_judged` names. One that the caller knows nothing
-    /// of stays: another process may have been unable to store its statements.
+    /// Enforces `denials`, and removes the other pending stops for which `is_judged` returns true. A stop that the
+    /// caller does not know stays in force, because another process may have been unable to store its statements.
     #[doc(hidden)]
     pub fn set_pending(&self, denials: &[PendingDenial], is_judged: impl Fn(ProposalId) -> bool) {
         let (wanted, present): (Vec<_>, _) = (
             denials.iter().map(PendingDenial::marker).collect(),
             self.markers().unwrap_or_default(),
         );
+
         for (marker, note) in wanted
             .iter()
             .filter(|(marker, _)| !present.contains(marker))
@@ -274,14 +275,15 @@ impl Installation {
                 marker.set_in_memory(&self.dir, Some(note.clone()));
             }
         }
+
         self.discard(|marker| {
             matches!(marker, Marker::Pending(stop) if is_judged(stop.by))
                 && wanted.iter().all(|(wanted, _)| *wanted != marker)
         });
     }
 
-    /// Makes grants unavailable in every process of this directory, because a complete stop could not be stored, or
-    /// ends that. An installation that can't store one stop can't be trusted to remember the next.
+    /// Sets or clears the marker for a complete stop that could not be stored. It makes grants unavailable in every
+    /// process of this directory, because an installation that can't store one stop can't be trusted to store the next.
     #[doc(hidden)]
     pub fn set_unstored_stop(&self, is_unstored: bool) {
         let marker = Marker::UnstoredStop;
@@ -292,7 +294,7 @@ impl Installation {
         }
     }
 
-    /// Sets a few inodes aside, so that a denial reaches every process of this directory after the disk has run out.
+    /// Reserves a few empty files, so that a denial can still be stored when the disk has no free inodes.
     #[doc(hidden)]
     pub fn reserve_inodes(&self) -> io::Result<()> {
         markers::create_spares(&self.dir)
@@ -311,8 +313,8 @@ impl Installation {
         self.unblock_at(subject, system_time())
     }
 
-    /// Lifts a block. Answers about the time in which it was in force stay denials, so a call from then is not
-    /// recorded as granted. Returns `false` if there was none.
+    /// Lifts a block. Questions about the time when it was in force are still denied, so a call from then is not
+    /// recorded as granted. Returns `false` if there was no block.
     pub fn unblock_at(&self, subject: &Subject, now: Timestamp) -> io::Result<bool> {
         let subject = digest_of(subject);
         let block = Marker::Block(subject);
@@ -359,7 +361,7 @@ impl Installation {
         self.remove(|marker| matches!(marker, Marker::Override { .. }))
     }
 
-    /// Takes on the local facts of the installation that this one replaces.
+    /// Copies the local facts of the installation that this one replaces.
     pub(crate) fn inherit(&self, original: &Self) -> io::Result<()> {
         if original.role() != Role::Host {
             self.mark_copy()?;

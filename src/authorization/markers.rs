@@ -35,7 +35,7 @@ static UNSAVED_CHANGES: AtomicU64 = AtomicU64::new(0);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Marker {
     Block(Digest),
-    /// A block that has ended. Logs may arrive later, and their calls are judged by it.
+    /// A block that has ended. It is kept because logs may be imported later, with calls from while it was in force.
     LiftedBlock {
         subject: Digest,
         from: Timestamp,
@@ -64,7 +64,7 @@ pub(super) enum Marker {
     Pending(PendingMarker),
     /// The statements of a complete stop could not be stored.
     UnstoredStop,
-    /// Copied on a machine without the host's key.
+    /// The ledger was copied on a machine without the host's key.
     Copy,
     /// Exported with this many entries: a copy until someone appends to it.
     Export(u64),
@@ -156,13 +156,14 @@ impl Marker {
             ["quorum", at] => Self::Quorum(time(at)?),
             _ => return None,
         };
-        // Any other spelling could never be removed.
+
+        // Accept only the canonical spelling: removal goes by `name()`, so a file with another could never be removed.
         (marker.name() == name).then_some(marker)
     }
 
     /// The marker's content; empty if it is missing or damaged.
     pub(super) fn note(self, dir: &Path) -> Note {
-        // These pile up, and nothing shows their notes.
+        // Lifted blocks accumulate and their notes are never shown, so skip reading them.
         if matches!(self, Self::LiftedBlock { .. }) {
             return Note::default();
         }
@@ -195,14 +196,16 @@ impl Marker {
             }
         }
         forget_unsaved(dir, &name);
+
         if self.note(dir) != *note {
-            // The name alone counts, so that a full disk loses only the note.
+            // Only the name affects answers, so it is fine to lose the note on a full disk.
             let _ = files::replace(&path, MODE, &serde_json::to_vec(note)?);
         }
         Ok(())
     }
 
-    /// The spare files that it may take. The last is left for a marker that stops everything.
+    /// The numbers of the spare files that this marker may use. The last spare is reserved for markers that make every
+    /// grant unavailable.
     const fn spares(self) -> std::ops::Range<usize> {
         match self {
             Self::UnstoredStop => 0..SPARES,
@@ -285,7 +288,7 @@ pub(super) fn names(dir: &Path) -> io::Result<Vec<String>> {
     Ok(names)
 }
 
-/// A counter that grows with every change that the directory doesn't show.
+/// A counter of the marker changes that exist only in memory, and so don't change the directory's timestamp.
 pub(super) fn unsaved_changes() -> u64 {
     UNSAVED_CHANGES.load(SeqCst)
 }

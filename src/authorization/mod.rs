@@ -4,6 +4,10 @@
 //! its role, the host's last signature, the pinned head, reported faults and the operator's blocks. Every interface
 //! only formats that result.
 //!
+//! The local facts take three steps to an answer. [`Installation`] writes them as marker files in the ledger directory
+//! (`markers`). Each open ledger caches those files (`facts`), and verifies them against its current head (`monitor`).
+//! An [`Authorizer`] then combines the result with the ledger's state and the clock (`authorizer`).
+//!
 //! ```no_run
 //! use althing::authorization::Question;
 //! use althing::{Context, GrantKind, Ledger, Subject};

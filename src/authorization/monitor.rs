@@ -37,7 +37,7 @@ pub(crate) struct Snapshot {
     pub(super) signed_size: Option<u64>,
     /// The most serious first.
     pub(super) faults: Vec<ReportedFault>,
-    /// Why the ledger is not what it was, and the missing entry if that is known.
+    /// How the ledger differs from a head that was seen earlier, and that head if it is known.
     pub(super) rollback: Option<(HeadError, Option<Head>)>,
     /// Ordered by digest.
     pub(super) blocks: Vec<Block>,
@@ -46,7 +46,7 @@ pub(crate) struct Snapshot {
     pub(super) dropped: Vec<DroppedDecision>,
     pub(super) override_period: Option<std::ops::Range<Timestamp>>,
     pub(super) max_staleness: Option<Seconds>,
-    /// Worked out for the first question that a delegation would answer.
+    /// Computed on the first question that involves a delegation.
     pub(super) revoked_agents: OnceLock<RevokedAgents>,
     head: Head,
     pub(super) facts: Arc<Facts>,
@@ -127,13 +127,16 @@ impl Snapshot {
         let Some(signed_at) = signed_at.filter(|_| head.origin.term == view.state.term) else {
             return;
         };
-        // Replication compared a shorter head when it stored it. Doing so again would read the ledger for each new entry.
+
+        // A checkpoint that is shorter than the ledger was verified when replication stored it. Verifying it again
+        // would read the ledger after each new entry.
         if head.tree.size >= view.head.seq
             && let Err(error) = verify_tree_head(head, view, files)
         {
             self.rollback.get_or_insert((error, None));
             return;
         }
+
         let signed_at = Timestamp::from_micros(signed_at.saturating_mul(1_000_000));
         self.confirmed_at = self.confirmed_at.max(signed_at);
         self.signed_size = Some(head.tree.size);
@@ -145,7 +148,8 @@ impl Snapshot {
 
     /// Refuses a write that would fork the group's history.
     pub(crate) fn check_writable(&self) -> Result<(), LedgerError> {
-        // The role on disk, because appending to the host's own export is how a restore goes live.
+        // Use the role on disk, in which the host's own export is still a host: appending to the export is how a
+        // restore goes live.
         let role = self.facts.role;
         if role != Role::Host {
             let source = io::Error::new(
@@ -157,6 +161,7 @@ impl Snapshot {
             let path = "this ledger".into();
             return Err(crate::storage::OpenError::Io { path, source }.into());
         }
+
         match self.rollback {
             Some((_, Some(head))) => Err(LedgerError::OtherHistory(head)),
             _ if self.has(Fault::HostBehind) || self.has(Fault::Fork) || self.has(Fault::Moved) => {
@@ -182,7 +187,8 @@ pub(crate) struct Monitor {
 struct Known {
     facts: FactsCache,
     snapshot: Option<Arc<Snapshot>>,
-    /// Heads that the ledger has yet to be seen to contain. After that, an open ledger only moves forward.
+    /// `checked` and `pinned` are heads that the ledger must contain. They are cleared once verified, because an open
+    /// ledger only moves forward.
     checked: Option<Head>,
     pinned: Vec<PinnedHead>,
     max_staleness: Option<Seconds>,
@@ -241,6 +247,7 @@ impl Monitor {
         {
             return Arc::clone(last);
         }
+
         let mut snapshot = Snapshot {
             role: facts.role,
             confirmed_at: None,
@@ -256,6 +263,7 @@ impl Monitor {
             head: view.head,
             facts: Arc::clone(facts),
         };
+
         for (marker, note) in &facts.markers {
             snapshot.add(*marker, note, &view.state);
         }
@@ -267,10 +275,12 @@ impl Monitor {
                 size: 0,
                 detail: format!("the file {name}"),
             }));
+
         snapshot
             .faults
             .sort_by_key(|reported| reported.fault.rank());
         snapshot.blocks.sort_by_key(|block| block.digest);
+
         if let Some(text) = &facts.checkpoint
             && let Ok(checkpoint) = Checkpoint::parse(text.as_bytes())
         {
@@ -298,6 +308,7 @@ impl Known {
                 .map_err(|error| (error, Some(pinned.head())))?;
         }
         self.pinned.clear();
+
         if let Some(checked) = self.checked
             && let Err(error) = verify_entry(checked, view.head, files)
             && !was_dropped(checked, files.dir(), state.term)
@@ -309,8 +320,8 @@ impl Known {
     }
 }
 
-/// Returns whether a failover before `term` set this entry aside. A bare head doesn't say which term it is from, so
-/// only the old history can tell a failover from a rollback.
+/// Returns whether a failover before `term` dropped this entry. A bare head doesn't say which term it is from, so only
+/// the saved old history can tell a failover from a rollback.
 pub(crate) fn was_dropped(entry: Head, dir: &Path, term: u64) -> bool {
     let children = |dir: &Path| files::list(dir).unwrap_or_default();
     let is_earlier = |name: &String| {
@@ -326,6 +337,7 @@ pub(crate) fn was_dropped(entry: Head, dir: &Path, term: u64) -> bool {
         }
         false
     };
+
     children(dir).into_iter().filter(is_earlier).any(|history| {
         let history = dir.join(history);
         children(&history)

@@ -47,6 +47,7 @@ impl PendingDenial {
             ),
             _ => return None,
         };
+
         let marker = PendingMarker {
             by,
             target: digest_of_target(&target),
@@ -64,14 +65,14 @@ impl PendingDenial {
         self
     }
 
-    /// The proposal that it is for.
+    /// The proposal of the stop.
     #[cfg(feature = "testing")]
     #[must_use]
     pub const fn proposal(&self) -> ProposalId {
         self.marker.by
     }
 
-    /// When it ends; [`Timestamp::MAX`] if it has no end of its own.
+    /// When the denial ends; [`Timestamp::MAX`] if it has no end of its own.
     #[must_use]
     pub const fn until(&self) -> Timestamp {
         self.marker.until
@@ -122,7 +123,8 @@ pub(super) enum Scope {
 }
 
 impl PendingMarker {
-    /// `None` once the ledger has recorded the stop, has lifted it, or holds nothing for it to deny.
+    /// The stop that this marker enforces; `None` once the ledger has recorded or lifted it, or has nothing for it to
+    /// deny.
     pub(super) fn in_force(self, note: &Note, state: &State) -> Option<DroppedDecision> {
         if self.has_taken_effect(state) {
             return None;
@@ -142,7 +144,8 @@ impl PendingMarker {
         })
     }
 
-    /// The revocation of one grant passes without effect if a renewal has replaced that grant first.
+    /// Returns whether the stop is in the ledger and has worked. A revocation of a single grant passes without effect
+    /// if a renewal has replaced that grant first.
     fn has_taken_effect(self, state: &State) -> bool {
         let vote = state.proposals.get(self.by);
         if vote.is_none_or(|vote| vote.status != ProposalStatus::Passed) {
@@ -163,7 +166,8 @@ impl PendingMarker {
         })
     }
 
-    /// A grant whose vote is still open counts too, because it may pass at any moment.
+    /// Returns whether the stop covers any grant of `target`. A grant whose vote is still open counts too, because it
+    /// may pass at any moment.
     fn revokes_any(self, target: &FreezeTarget, state: &State) -> bool {
         let is_revoked = |vote: &ProposalState| {
             vote.content.action.grants().is_some_and(|(kind, _)| {
@@ -177,7 +181,8 @@ impl PendingMarker {
         }
     }
 
-    /// Returns whether it denies this grant of its target. `is_shared` is for a question without a kind.
+    /// Returns whether the stop denies this grant of its target. `is_shared` is true for a question that includes
+    /// delegations.
     pub(super) fn reaches(
         self,
         id: GrantId,
@@ -214,8 +219,8 @@ impl PendingMarker {
         false
     }
 
-    /// The terms of a grant that was proposed before this stop was complete. An old revocation must not end a grant
-    /// that the group gave knowing of it.
+    /// The terms of the grant, if it was proposed before this stop was complete. An old revocation must not end a grant
+    /// that the group approved afterwards.
     fn earlier_grant(self, id: GrantId, state: &State) -> Option<&GrantTerms> {
         let proposal = &state.proposals.get(id)?.content;
         if proposal.created_at > self.from {

@@ -83,7 +83,7 @@ impl PinnedHead {
         let verified = if self.ledger != found.ledger {
             Err(HeadError::other_ledger(self.ledger, found.ledger))
         } else if found.term > self.term {
-            // Replay has verified that a majority chose where the new host continues.
+            // A failover may drop entries. Replay has verified that a majority chose where the new host continues.
             Ok(())
         } else {
             verify_entry(self.head(), found.head(), files)
@@ -107,6 +107,7 @@ pub(super) fn verify_entry<S: Storage>(
     if head.seq < expected.seq {
         return Err(HeadError::truncated(expected.seq, head.seq));
     }
+
     let found = files
         .find(expected.seq)
         .map_err(|error| HeadError::unreadable(&error))?;
@@ -123,7 +124,8 @@ pub(super) fn is_entry(raw: &[u8], entry: Head) -> bool {
     Line::decode(raw).is_ok_and(|line| line.entry_hash == entry.hash && line.hash_matches())
 }
 
-/// A directory of pinned heads and snapshots. Keep it private, and out of the ledger's backups. See [`Ledger::pin`](crate::Ledger::pin).
+/// A directory of pinned heads and snapshots. Keep it private, and out of the ledger's backups. See
+/// [`Ledger::pin`](crate::Ledger::pin).
 #[derive(Debug, Clone)]
 pub struct PinnedHeads {
     dir: PathBuf,
@@ -168,7 +170,8 @@ impl PinnedHeads {
             .try_for_each(|pinned| pinned.verify(found, files))
     }
 
-    /// As [`verify`](Self::verify), but a rollback is no error: this returns the furthest head that the ledger lacks.
+    /// As [`verify`](Self::verify), but a rollback is not an error: this returns the latest pinned head that the ledger
+    /// lacks.
     #[doc(hidden)]
     pub fn missing_from<S: Storage>(
         &self,
@@ -233,13 +236,14 @@ impl PinnedHeads {
         self.dir.join("snapshots").join(name.to_string())
     }
 
-    /// Removes the snapshots whose ledgers are gone. Their pinned heads stay, to notice an older copy in their place.
+    /// Removes the snapshots whose ledgers are gone. Their pinned heads stay, so that an older ledger in the same place
+    /// is still detected.
     #[doc(hidden)]
     pub fn remove_abandoned_snapshots(&self) {
         let dir = self.dir.join("snapshots");
         for name in files::list(&dir).unwrap_or_default() {
             if name.parse::<Digest>().is_ok() {
-                // One that can't be removed only takes space.
+                // A snapshot that can't be removed only wastes space.
                 let _ = SnapshotDir(dir.join(name)).remove_if_abandoned();
             }
         }
@@ -249,7 +253,7 @@ impl PinnedHeads {
         self.dir.join("ledgers").join(format!("{ledger}.json"))
     }
 
-    /// Links are not followed, so that a ledger is also missed when the link to it dangles.
+    /// Symlinks are not resolved, so that the pin is still found when a link to the ledger dangles.
     fn path_file(&self, path: &Path) -> PathBuf {
         let name = name_of(path);
         self.dir.join("paths").join(format!("{name}.json"))
@@ -271,7 +275,8 @@ fn load(file: &Path) -> Result<Option<PinnedHead>, HeadError> {
         io::ErrorKind::InvalidData => failure("state.malformed", file, error),
         _ => failure("state.unreadable", file, error),
     })?;
-    // A pin from the first release is about a ledger that has to be migrated, and says nothing about its successor.
+    // A pin from the first release belongs to a ledger that has to be migrated, and does not apply to the migrated
+    // ledger.
     let text = text.filter(|text| !text.starts_with(r#"{"origin":"althing/v1/"#));
     let head = text.map(|text| serde_json::from_str(&text)).transpose();
     head.map_err(|error| failure("state.malformed", file, error))

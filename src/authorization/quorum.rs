@@ -1,8 +1,8 @@
 //! A cluster's validators, and the proof that a quorum of them had a ledger's head at some time.
 //!
-//! A running node *attests* its head: it signs the checkpoint with its member's voting key, under a name that is derived
-//! from the member's id. No host or replica signs under that name, so attestations also prove that a cluster writes the
-//! ledger. Other verifiers skip them as signatures of unknown keys.
+//! A running node *attests* its head: it signs the checkpoint with its member's voting key, under a name that is
+//! derived from the member's id. No host or replica signs under that name, so attestations also prove that a cluster
+//! writes the ledger. Other verifiers skip them as signatures of unknown keys.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -20,16 +20,17 @@ use crate::values::slug::Slug;
 /// The role that names a cluster's validators.
 pub const VALIDATOR_ROLE: &str = "cluster-validator";
 
-/// The role applies once this many members have it. It is voted for one member at a time, and fewer tolerate no fault.
+/// The role applies only once this many members have it. It is granted to one member at a time, and a smaller cluster
+/// would tolerate no fault.
 pub const MIN_VALIDATORS: usize = 4;
 
-/// Returns whether `roles` name a validator.
+/// Returns whether `roles` include the validator role.
 #[must_use]
 pub fn has_validator_role(roles: &BTreeSet<Slug>) -> bool {
     roles.iter().any(|role| role.as_str() == VALIDATOR_ROLE)
 }
 
-/// Those of `members` that have the role, if enough do, and otherwise all.
+/// Returns the members with the validator role if there are enough of them, and otherwise all members.
 pub fn select_validators<T>(mut members: Vec<T>, has_role: impl Fn(&T) -> bool) -> Vec<T> {
     if members.iter().filter(|member| has_role(member)).count() >= MIN_VALIDATORS {
         members.retain(has_role);
@@ -37,7 +38,7 @@ pub fn select_validators<T>(mut members: Vec<T>, has_role: impl Fn(&T) -> bool) 
     members
 }
 
-/// The members whose nodes decide.
+/// The members whose cluster nodes take part in consensus.
 #[must_use]
 pub fn validators(state: &State) -> Vec<(NodeId, &Member)> {
     select_validators(state.members.iter().collect(), |(_, member)| {
@@ -91,6 +92,7 @@ pub fn quorum_time(
     if (head.origin.ledger, head.origin.term) != (state.ledger, state.term) {
         return None;
     }
+
     let attestations = attestors.iter().filter_map(|signer| {
         let signed = checkpoint.cosignature_of(signer.node, &signer.key)?;
         let is_valid = head.is_signed_by(&signed, &signer.key, verifier);
@@ -98,6 +100,7 @@ pub fn quorum_time(
     });
     let mut attestations: Vec<_> = attestations.collect();
     attestations.sort_by_key(|(at, _)| Reverse(*at));
+
     let total = attestors.iter().map(|signer| signer.weight.get()).sum();
     let mut attested = 0;
     attestations.into_iter().find_map(|(at, weight)| {
@@ -129,7 +132,7 @@ mod tests {
     use crate::values::key::KeyAlgorithm;
     use crate::values::merkle::TreeRoot;
 
-    /// Who signs, under whose name, whether as a node, and when.
+    /// The signer, the member whose name it uses, whether it signs as a cluster node, and the time.
     type Line = (usize, usize, bool, u64);
 
     fn checkpoint(group: &TestGroup, term: u64, lines: &[Line]) -> Checkpoint {
@@ -147,6 +150,7 @@ mod tests {
             Checkpoint::unsigned(head).unwrap(),
             group.state.head_signers(),
         );
+
         for &(signer, named, is_node, posix_seconds) in lines {
             let name = if is_node {
                 attestor(group.id(named))
@@ -184,6 +188,7 @@ mod tests {
             (0, &[member(0, 5), node(0, 5)], None),
             (0, &[member(1, 5), member(2, 5), member(3, 5)], None),
         ];
+
         for (term, lines, expected) in cases {
             let found = vouched_at(
                 &checkpoint(&group, term, lines),

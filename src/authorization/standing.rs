@@ -1,8 +1,8 @@
-//! What holds for a subject, and what comes next.
+//! A subject's standing: whether it may act, every reason why not, and when that will next change.
 //!
 //! A check answers one question with one reason. People ask about a model as a whole, which may have several grants,
-//! each with several obstacles. Lists, pages, mail and reports read that here and decide nothing themselves, so they
-//! can't contradict a check.
+//! each denied for several reasons. Lists, pages, mail and reports all read the standing and decide nothing themselves,
+//! so they can't contradict a check.
 
 mod grant;
 mod reader;
@@ -40,11 +40,11 @@ pub struct Standing {
     pub next_change: Option<NextChange>,
 }
 
-/// A grant's standing, and what becomes of it.
+/// A grant's standing, and its next change.
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 pub struct GrantOutlook {
-    /// What holds now.
+    /// The grant's standing now.
     #[serde(flatten)]
     pub standing: GrantStanding,
     /// When it starts or stops allowing, if nobody acts.
@@ -63,7 +63,7 @@ pub struct ActiveFreeze {
     pub vote: VoteBrief,
 }
 
-/// A change that time alone brings.
+/// A change that will happen without anyone acting, such as an expiry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct NextChange {
@@ -76,7 +76,7 @@ pub struct NextChange {
 }
 
 impl Authorizer {
-    /// What holds for a subject at this installation, and what comes next. An agent's delegations count as its grants.
+    /// A subject's standing at this installation, with its next change. An agent's delegations count as its grants.
     ///
     /// This is for telling people. To decide a request, call [`authorize`](Self::authorize) with its context.
     #[must_use]
@@ -140,7 +140,9 @@ impl Authorizer {
                 .is_some_and(|grant| kinds_of(kind).contains(&grant.kind))
         });
         let candidates = Vec::from_iter(live.chain(coming));
-        // A deadline that has passed counts only once the host has recorded it, and then its grant allows at once.
+
+        // A grant whose deadline has passed counts only once the host has recorded it, so report that change as due
+        // now.
         let permission = present.permission(kind, subject, self.now());
         let overdue = candidates
             .iter()

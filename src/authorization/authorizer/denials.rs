@@ -1,4 +1,4 @@
-//! This installation's part of a grant's standing. A check stops at the first of these facts, and a standing lists all.
+//! The local denials in a grant's standing. A check reports only the first, whereas a standing lists them all.
 
 use super::Authorizer;
 use crate::authorization::delegations::lineage;
@@ -10,7 +10,7 @@ use crate::values::id::GrantId;
 use crate::values::time::Timestamp;
 
 impl Authorizer {
-    /// The time in the history that a question about `asked` is judged at.
+    /// The time at which a question about `asked` is evaluated. The present is never earlier than the last entry.
     pub(in crate::authorization) fn judged_at(&self, asked: Timestamp) -> Timestamp {
         self.interval(asked).latest
     }
@@ -50,7 +50,8 @@ impl Authorizer {
         causes
     }
 
-    /// Corrects the standing of a grant that nothing stops, if this installation can't rely on its clock or its ledger.
+    /// Downgrades the standing of an otherwise allowed grant, if this installation can't rely on its clock or its
+    /// ledger.
     pub(in crate::authorization) fn add_doubts(
         &self,
         standing: &mut GrantStanding,

@@ -1,5 +1,5 @@
-//! Grants that the ledger shows, and that this installation can't rely on yet: its clock disagrees with the host's, or
-//! nobody has signed the entry.
+//! Grants that the ledger shows, but that this installation can't rely on yet: its clock disagrees with the host's, or
+//! the host has not signed the entry that created the grant.
 
 use std::collections::BTreeSet;
 
@@ -37,14 +37,15 @@ impl Authorizer {
             }
         }
 
-        // A slow clock takes the host's signature late. Until then, the old grant holds by that clock.
+        // If this clock is slow, the host's signature seems to be in the future, and is ignored until the clock catches
+        // up. Meanwhile the grant that was renewed is still valid by this clock, so the subject may act.
         let is_bridged =
             || self.local.has(Fault::ClockSkew) && self.renews(grant, context, self.clock);
         (self.follows_unsigned_deadline(id) && !is_bridged()).then_some(CheckReason::NoGrant)
     }
 
-    /// Returns whether `grant` replaces one that allows the same at `at`, directly or through other renewals. The
-    /// subject may then act whichever clock is right.
+    /// Returns whether `grant` replaces a grant that allows the same context at `at`, directly or through other
+    /// renewals. The subject may then act whichever clock is right.
     fn renews(&self, grant: &Grant, context: Option<&Context>, at: Timestamp) -> bool {
         let mut seen = BTreeSet::new();
         let mut unvisited = Vec::from_iter(&grant.terms.replaces);
@@ -52,13 +53,15 @@ impl Authorizer {
             let Some(earlier) = self.state.grants.get(*id) else {
                 continue;
             };
-            // A revocation counts whatever its date.
+
+            // Only a grant that ended by renewal qualifies. A revoked grant never does, whatever the revocation's date.
             let was_renewed = earlier
                 .ended
                 .is_some_and(|(by, _)| self.state.grants.get(by).is_some());
             if !was_renewed || !seen.insert(id) || earlier.terms.subject != grant.terms.subject {
                 continue;
             }
+
             if holds(earlier, at)
                 && context.is_none_or(|context| earlier.terms.scope.admits(context))
             {
@@ -69,7 +72,8 @@ impl Authorizer {
         false
     }
 
-    /// Entries that follow from a deadline need no signature, so anyone who withholds the objections can produce them.
+    /// Returns whether the grant's vote ended at a deadline that the host or the cluster has not confirmed yet. The
+    /// entries for a deadline need no member's signature, so anyone who withholds the rejections can produce them.
     fn follows_unsigned_deadline(&self, id: GrantId) -> bool {
         let (size, time) = match (self.local.role, self.local.signed_size, self.confirmed) {
             (Role::ClusterNode, ..) => (self.view.head.seq, self.view.state.now),

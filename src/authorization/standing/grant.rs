@@ -1,4 +1,4 @@
-//! What holds for one grant.
+//! The standing of one grant: whether it allows, and every reason why not.
 
 use serde::Serialize;
 
@@ -7,16 +7,16 @@ use crate::rules::grants::CheckReason;
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
 
-/// The three outcomes of a check. Of several grants, the greatest counts.
+/// The three outcomes of a check, ordered so that a subject's outcome is the maximum over its grants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Permission {
-    /// It may not act.
+    /// The subject may not act.
     Denied,
     /// This installation can't tell. Treat that as a denial.
     Unavailable,
-    /// It may act.
+    /// The subject may act.
     Allowed,
 }
 
@@ -30,7 +30,7 @@ pub struct GrantStanding {
     pub permission: Permission,
     /// The group's decision alone: `Granted`, or the reason that a check gives.
     pub decision: CheckReason,
-    /// Everything in the ledger that keeps it from allowing.
+    /// Every cause in the ledger that denies the grant.
     pub group_denials: Vec<DenialCause>,
     /// This installation's own denials, starting with the one that a check gives.
     pub local_denials: Vec<DenialCause>,
@@ -75,7 +75,7 @@ impl GrantStanding {
 pub struct DenialCause {
     /// Its reason code.
     pub reason: CheckReason,
-    /// The local fact behind it; `None` for a decision in the ledger.
+    /// The local fact that causes it; `None` for a decision in the ledger.
     pub local: Option<LocalDenial>,
     /// The grant's own subject, or an agent that delegated to it.
     pub subject: Subject,

@@ -11,21 +11,21 @@ use crate::rules::kind::GrantKind;
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
 
-/// The standing of any grant at any time. A list shares one among its rows.
+/// Computes the standing of any grant at any time. Share one instance among the rows of a list.
 #[doc(hidden)]
 #[derive(Debug, Clone)]
 pub struct Standings<'a> {
     state: &'a State,
     local: LocalFacts<'a>,
-    /// Worked out for the first delegation.
+    /// Computed on the first delegation.
     revoked_agents: OnceLock<RevokedAgents>,
 }
 
-/// How much of an installation's own knowledge counts.
+/// Which of an installation's local facts are taken into account.
 #[derive(Debug, Clone, Copy)]
 enum LocalFacts<'a> {
     None,
-    /// Blocks and unrecorded stops. Its health says nothing about a forecast.
+    /// Only blocks and unrecorded stops. Forecasts use this, because today's health says nothing about the future.
     Denials(&'a Authorizer),
     All(&'a Authorizer),
 }
@@ -146,7 +146,7 @@ impl<'a> Standings<'a> {
         ids.filter_map(move |id| self.grant(id, at))
     }
 
-    /// The standing of those grants that have not ended. It reads none of the others.
+    /// The standing of a subject's grants that have not ended. The ended grants are not read.
     pub fn live_grants(
         &self,
         kind: GrantKind,
@@ -231,6 +231,7 @@ impl<'a> Standings<'a> {
                 instants.extend(self.holder_revocation(*id, grant).map(|(_, at)| at));
             }
         }
+
         if let LocalFacts::Denials(authorizer) | LocalFacts::All(authorizer) = self.local {
             instants.extend(
                 authorizer

@@ -1,4 +1,4 @@
-//! Who asked for something, and what the members said about it.
+//! A summary of a vote: who proposed it, and the reasons that the members gave.
 
 use serde::Serialize;
 
