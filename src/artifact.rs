@@ -29,7 +29,7 @@ const IGNORED: [&str; 5] = [
 /// Holds download timestamps, which differ between two downloads of one revision.
 const DOWNLOAD_CACHE: &str = ".cache/huggingface/";
 
-/// Belongs to the file system at the top of a volume, and only root can read it.
+/// This folder belongs to the file system at the top of a volume, and only root can read it.
 const LOST_AND_FOUND: &str = "lost+found/";
 
 /// The identity of a model's file or folder.
@@ -134,7 +134,7 @@ impl Artifact {
         list.into_iter().flat_map(FileList::iter)
     }
 
-    /// The digest with the files behind it, for a proposal or a comparison.
+    /// The digest and the files that it covers, for a proposal or a comparison.
     #[must_use]
     pub fn model_files(&self) -> ModelFiles {
         ModelFiles::new(self.digest, self.contents.clone())
@@ -177,7 +177,7 @@ pub fn file_names(folder: impl AsRef<Path>) -> io::Result<Vec<String>> {
         .collect())
 }
 
-/// Whether an entry that a service user cannot read is no part of the model.
+/// Returns whether an error may be ignored, because permission was denied for an entry that is not part of the model.
 fn is_dispensable(name: &str, error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::PermissionDenied
         && (name == LOST_AND_FOUND || name.starts_with(DOWNLOAD_CACHE))
@@ -190,6 +190,7 @@ fn list_files(root: &Path) -> io::Result<BTreeMap<String, (PathBuf, u64)>> {
         files.insert(String::new(), (root.to_owned(), metadata.len()));
         return Ok(files);
     }
+
     let mut folders = vec![(String::new(), root.to_owned())];
     while let Some((parent, folder)) = folders.pop() {
         let entries = match fs::read_dir(&folder) {
@@ -206,10 +207,12 @@ fn list_files(root: &Path) -> io::Result<BTreeMap<String, (PathBuf, u64)>> {
             if parent.is_empty() && IGNORED.contains(&name) {
                 continue;
             }
+
             if entry.file_type()?.is_dir() {
                 folders.push((format!("{parent}{name}/"), path));
                 continue;
             }
+
             let target = fs::metadata(&path).map_err(|error| about(&path, &error))?;
             if target.is_dir() {
                 return Err(refuse("a symlink to a folder; copy the model with cp -rL"));

@@ -18,7 +18,7 @@ use crate::values::time::Timestamp;
 
 const MAX_INTERVAL_SECONDS: u32 = 60;
 
-/// Callers can invent names without end. Beyond this many, names without a grant are counted together.
+/// Callers can invent any number of names. Once there are this many counters, further names without a grant share one.
 const MAX_UNKNOWN: usize = 16;
 
 /// Counts denied attempts and records the totals: within a second at first, and once a minute while denials continue.
@@ -49,6 +49,7 @@ impl DenialLog {
             records: Mutex::new(records),
             tallies: Mutex::default(),
         });
+
         let ((stop, stopped), log) = (channel(), Arc::clone(&shared));
         let timer = thread::Builder::new()
             .name("denials".into())
@@ -63,6 +64,7 @@ impl DenialLog {
                 }
                 log.flush();
             });
+
         let timer = Some((stop, timer.map_err(|_| RecordsError::Closed)?));
         Ok(Self { shared, timer })
     }
@@ -73,7 +75,7 @@ impl DenialLog {
             .add((Some(subject.clone()), reason.to_owned()), 1, at);
     }
 
-    /// Records the counts now. If the write fails, they are kept for the next one.
+    /// Records the counts now. If the write fails, they are kept for the next write.
     pub fn flush(&self) {
         self.shared.flush();
     }
@@ -106,7 +108,7 @@ impl Shared {
     }
 
     fn flush(&self) {
-        // Held throughout, so that a flush before exit also waits for one that is under way.
+        // Hold this lock throughout, so that the flush before exit waits for a flush that is already under way.
         let records = self.records.lock().unwrap_or_else(PoisonError::into_inner);
         let tallies = std::mem::take(&mut *self.tallies());
         let events = tallies.iter().map(|((subject, reason), (count, at))| {

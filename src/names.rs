@@ -79,6 +79,7 @@ impl SubjectName {
             is_granted_or_proposed(state, *kind, subject)
                 || self.is_bare() && has_own_freeze(state, subject)
         });
+
         let Self { as_model, as_agent } = self;
         match known.next() {
             Some(first) if known.all(|(_, subject)| subject == first.1) => Ok(first),
@@ -134,7 +135,7 @@ impl SubjectName {
         Ok(subject)
     }
 
-    /// The one subject of this name whose votes have all ended without a grant.
+    /// The model or agent of this name that was once proposed, even if never granted; `None` if neither or both were.
     fn once_proposed(&self, state: &State) -> Option<(GrantKind, Subject)> {
         let is_proposed = |subject: &Subject| state.proposals.has_grant_proposal(subject.as_str());
         match (is_proposed(&self.as_model), is_proposed(&self.as_agent)) {
@@ -199,8 +200,8 @@ serde_as_text!(SubjectName, "a name, DID or URN");
 
 /// The model that a log names, such as `hosted_vllm/openai/gpt-oss-20b`, if the group has decided on it.
 ///
-/// The group may have spelled it with any number of the provider prefixes removed. If it used several spellings, one
-/// that is stopped comes first, so that a grant for another does not hide a revocation.
+/// The group may have spelled it with any number of the provider prefixes removed. If it used several spellings, a
+/// stopped spelling wins, so that a grant for another spelling does not hide a revocation.
 pub(crate) fn logged_model(state: &State, name: &str) -> Option<Subject> {
     let spellings = std::iter::successors(Some(name), |name| {
         let (prefix, rest) = name.split_once('/')?;
@@ -213,6 +214,7 @@ pub(crate) fn logged_model(state: &State, name: &str) -> Option<Subject> {
     let names = spellings
         .take(8)
         .filter_map(|name| name.parse::<SubjectName>().ok());
+
     let known = names.map(|name| name.as_model).filter(|subject| {
         !state.grants.of(GrantKind::Model, subject).is_empty()
             || is_stopped_without_grant(state, subject)
@@ -252,20 +254,22 @@ fn local_name(subject: &Subject) -> &str {
     subject.as_str().splitn(3, ':').last().unwrap_or_default()
 }
 
-/// For a subject that never had a grant, the one that was probably meant: the same name in another letter case or
-/// namespace, with or without a publisher's prefix, or up to two typos away.
+/// Suggests what was meant by a subject that never had a grant: the same name in another letter case or namespace, with
+/// or without a publisher's prefix, or up to two typos away.
 #[must_use]
 pub fn suggestion(state: &State, subject: &Subject) -> Option<Subject> {
     let mut kinds = GrantKind::ALL.iter();
     if kinds.any(|kind| !state.grants.of(*kind, subject).is_empty()) {
         return None;
     }
+
     let typed = local_name(subject);
     let max_typos = (typed.len() / 4).min(2);
     let is_suffix = |long: &str, short: &str| {
         long.split_once('/')
             .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(short))
     };
+
     let newest = state.grants.newest_subjects().take(MAX_CANDIDATES);
     let near = newest.filter_map(|granted| {
         let name = local_name(granted);
