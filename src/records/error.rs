@@ -16,10 +16,10 @@ pub enum RecordsError {
     /// There are no records yet.
     #[error("{} holds no records yet", .0.display())]
     None(PathBuf),
-    /// Everybody would get another pseudonym.
+    /// The person keys are missing or truncated. Going on without them would give everyone a second pseudonym.
     #[error("the person keys in {} are missing or truncated; without them, everyone would get a second pseudonym", .0.display())]
     NoPersons(PathBuf),
-    /// The ledger can't say what is allowed.
+    /// The ledger can't be read, so calls can't be judged.
     #[error(transparent)]
     Ledger(Arc<LedgerError>),
     /// The lines of one submission don't fit into one write.
@@ -27,22 +27,22 @@ pub enum RecordsError {
         "expected at most 56 MiB of records at a time, found more in the first {0} lines: submit fewer lines"
     )]
     TooMany(u64),
-    /// The writer was closed, or has no thread.
+    /// The writer was closed, or its thread is not running.
     #[error("the record writer has stopped")]
     Closed,
     /// The chain can't be opened.
     #[error(transparent)]
     Open(#[from] OpenError),
-    /// The records were not acknowledged.
+    /// The write failed, so the records were not acknowledged.
     #[error(transparent)]
     Append(#[from] AppendError),
     /// A record can't be written as a line.
     #[error("a record can't be written: {0}")]
     Encode(#[from] EncodeError),
-    /// A record is not what records are.
+    /// A line is intact, but is not a valid record.
     #[error("line {seq} is not a valid record")]
     Malformed {
-        /// Its number.
+        /// The line's number.
         seq: u64,
     },
     /// The key of a person can't be used.
@@ -51,13 +51,13 @@ pub enum RecordsError {
     /// The records can't be read.
     #[error(transparent)]
     Read(#[from] ReadLineError),
-    /// A line was changed, removed or put in.
+    /// A line was changed, removed or inserted.
     #[error(transparent)]
     Chain(#[from] VerifyError),
     /// Records are missing.
     #[error("record {seq} is missing or was replaced, and no deletion record accounts for it")]
     Missing {
-        /// Its number.
+        /// The number of a missing record.
         seq: u64,
     },
 }

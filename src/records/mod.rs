@@ -1,8 +1,12 @@
-//! Records: what a member's models and agents did, on a chain of its own (REC-1).
+//! Records: what a member's models and agents did, in a hash chain that is separate from the ledger (REC-1).
 //!
-//! The ledger holds what the group decides. Each member keeps its records to itself, in `DIR/records`, and judges each
-//! by the ledger: may the model run, was the agent allowed to? Now and then it signs the head of its records into the
-//! ledger, so that nothing can be changed or left out afterwards (SIGN-7).
+//! The ledger holds what the group decides. Each member keeps its records private, in `DIR/records`, and each record of
+//! a call has the ledger's verdict on whether the call was allowed. From time to time the member signs an anchor of its
+//! records into the ledger, so that no earlier record can be changed or removed unnoticed (SIGN-7).
+//!
+//! [`Records`] writes records, and [`RecordLog`] searches and verifies them. The code has four parts: `import` turns
+//! the rows of a log into records, `usage` judges and counts them, `privacy` pseudonymizes and encrypts them, and
+//! `store` keeps them on disk.
 
 mod error;
 mod import;
@@ -53,20 +57,20 @@ pub use usage::uses::{
     DailyUses, RefusedBatches, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
 };
 
-/// The name that a member gives to its records where it keeps only one log.
+/// The default name under which a member anchors its record log.
 pub const LOG: &str = "records";
 
 named_enum! {
-    /// The kinds of records, by the names that their lines have as operations.
+    /// The kind of a record, which is stored as the `operation` of its line.
     RecordKind, "a kind of record",
     {
         /// A model answered.
         Prediction = "prediction",
         /// An agent used a tool.
         Action = "action",
-        /// Somebody says something about an earlier record: overridden, corrected, the true outcome.
+        /// A note on an earlier record, such as an override, a correction or the true outcome.
         FollowUp = "follow_up",
-        /// A log that was kept before.
+        /// The hash of a log that another program kept earlier.
         OlderLog = "older_log",
         /// Old records were deleted.
         Deletion = "deletion",
@@ -74,39 +78,40 @@ named_enum! {
 }
 
 impl RecordKind {
-    /// Returns whether the ledger is asked about records of this kind.
+    /// Returns whether records of this kind get a verdict from the ledger.
     #[must_use]
     pub const fn is_judged(self) -> bool {
         matches!(self, Self::Prediction | Self::Action)
     }
 }
 
-/// The outcome of the lines of a log.
+/// The counts for the lines of a log that were recorded.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(tag = "schema", rename = "althing.recorded/1")]
 pub struct RecordedLog {
-    /// The number of lines.
+    /// The number of records that were written.
     pub recorded: u64,
-    /// Those of what was not allowed, as far as the ledger knew.
+    /// The number of calls that were not allowed, according to the ledger at the time of recording. [`Records::append`]
+    /// also counts unjudged calls here.
     pub denied: u64,
-    /// Why not: the number of lines for each reason.
+    /// The number of denied calls for each reason.
     pub reasons: BTreeMap<CheckReason, u64>,
-    /// Those that came more than five minutes after what they are about.
+    /// The number of records that were written more than five minutes after their call.
     pub late: u64,
-    /// Those without a time that could be read: that of the record counts.
+    /// The number of records without a readable time, which are dated by their recording.
     pub undated: u64,
-    /// Those in which no person was found.
+    /// The number of records in which no person was found.
     pub without_person: u64,
-    /// Those in which no request was found.
+    /// The number of records in which no request id was found.
     pub without_request: u64,
-    /// Those that were too long to be kept: the hash is.
+    /// The number of records whose output was too long, so that only its hash is kept.
     pub cut: u64,
-    /// Those with bytes that were not UTF-8, and were read as Latin-1.
+    /// The number of lines with invalid UTF-8, which was read as Latin-1.
     pub latin1: u64,
 }
 
 impl RecordedLog {
-    /// Adds what became of others.
+    /// Adds the counts for other lines to these.
     pub fn add(&mut self, others: &Self) {
         self.recorded += others.recorded;
         self.denied += others.denied;

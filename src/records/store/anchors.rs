@@ -25,7 +25,8 @@ pub(crate) struct AnchorMemory {
 }
 
 impl AnchorMemory {
-    /// A lost file weakens only the check for callers that do not name the member.
+    /// Returns an empty memory if the file is lost, which weakens verification only for callers that don't name the
+    /// member.
     pub(crate) fn load(ledger: &Path) -> Self {
         disk::load(&records_dir(ledger).join(FILE))
             .ok()
@@ -52,6 +53,7 @@ impl AnchorMemory {
                 || is_same_member
                     && (self.roots.contains(&anchor.root) || matching.contains(anchor))
         });
+
         let member = own.clone().min_by_key(|anchor| anchor.anchored_at)?.node;
         own.filter(|anchor| anchor.node == member)
             .max_by_key(|anchor| (anchor.anchored_at, anchor.size))

@@ -19,7 +19,7 @@ pub(crate) fn records_dir(ledger: &Path) -> PathBuf {
     ledger.join("records")
 }
 
-/// The files of one member's records. Programs that write to them take turns.
+/// One member's record files, open for writing. A write lock lets only one process append at a time.
 pub(crate) struct RecordBook {
     dir: PathBuf,
     store: FileStore<PrivateDisk>,
@@ -27,13 +27,13 @@ pub(crate) struct RecordBook {
 }
 
 impl RecordBook {
-    /// Opens the records beside a ledger, or begins them, and takes the turn.
+    /// Opens or creates the records in a ledger directory, and takes the write lock.
     pub(crate) fn open(ledger: &Path, wait: LockTimeout) -> Result<Self, RecordsError> {
         let dir = records_dir(ledger);
         let store = match FileStore::open_on(PrivateDisk, &dir, options(wait)) {
             Err(OpenError::NotFound { .. } | OpenError::NotInitialized { .. }) => {
                 match FileStore::create_on(PrivateDisk, &dir, options(wait)) {
-                    // Somebody else was faster.
+                    // Another process created them first.
                     Err(OpenError::Exists { .. }) => {
                         FileStore::open_on(PrivateDisk, &dir, options(wait))?
                     }
@@ -42,19 +42,21 @@ impl RecordBook {
             }
             store => store?,
         };
+
         if store.head().seq == 0 {
             PersonKeys::create(ledger)?;
         }
         Ok(Self { dir, store, wait })
     }
 
-    /// Waits for the turn, and goes on behind what others wrote meanwhile.
+    /// Takes the write lock, and catches up with the records that other processes have written meanwhile.
     pub(crate) fn take_turn(&mut self) -> Result<(), RecordsError> {
         self.store.recover().map_err(AppendError::Io)?;
         let Err(error) = self.store.resume(self.wait).map(drop) else {
             return Ok(());
         };
-        // The file that was written to last may have been deleted with its month.
+
+        // Resuming fails if our last segment has been pruned since. In that case only, reopen the store.
         let files = self.store.files().segments().map_err(AppendError::Io)?;
         if files
             .first()
@@ -66,9 +68,9 @@ impl RecordBook {
         Ok(())
     }
 
-    /// Lets other programs write.
+    /// Releases the write lock.
     pub(crate) fn release(&mut self) {
-        // A write that failed is taken back first. Where that fails, too, the next turn tries again.
+        // Roll back a failed write first. If that fails too, it is retried when the lock is next taken.
         let _ = self.store.recover();
         self.store.release();
     }
@@ -84,7 +86,7 @@ impl RecordBook {
         Ok(self.store.append(lines.previous(), lines)?)
     }
 
-    /// Writes one record that comes from no log. It may be about a file, by its name and hash.
+    /// Writes one record that is not a row of a log. It may refer to a file, by the file's name and hash.
     pub(crate) fn write_note(
         &mut self,
         kind: RecordKind,
@@ -103,11 +105,12 @@ impl RecordBook {
             request,
             shared: &SharedMembers::default(),
         });
+
         let lines = drafts.chain(&mut self.tip(), now)?;
         lines.map_or(Ok(()), |lines| self.write(&lines))
     }
 
-    /// Begins a file if a month has begun since the last record, so that old months can be deleted.
+    /// Starts a new segment if a new month has begun since the last record, so that whole months can be deleted.
     pub(crate) fn begin_month(&mut self, now: Timestamp) -> Result<(), RecordsError> {
         let month = |time: Timestamp| time.to_string().split_at(7).0.to_owned();
         let last = self.store.tip().timestamp;
@@ -117,14 +120,14 @@ impl RecordBook {
         Ok(())
     }
 
-    /// Deletes the files whose records all come before one.
+    /// Deletes the segments whose records all come before the record `seq`.
     pub(crate) fn delete_files_before(&mut self, seq: u64) -> Result<(), RecordsError> {
         let deleted = self.store.delete_files_before(seq);
         Ok(deleted.map_err(AppendError::Io)?)
     }
 }
 
-/// Opens the chain for writing. Only the file that is written to is read, so it is short.
+/// The options for opening the chain. Opening reads only the last segment, so segments are kept small.
 fn options(wait: LockTimeout) -> OpenOptions {
     OpenOptions {
         wait,

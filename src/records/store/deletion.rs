@@ -1,4 +1,4 @@
-//! Deleting old records, and saying so (REC-5).
+//! Deletes old records, and records the deletion so that the remaining chain still verifies (REC-5).
 
 #![allow(clippy::disallowed_types, reason = "records are in files")]
 
@@ -19,32 +19,32 @@ use crate::values::digest::Digest;
 use crate::values::merkle::{MerkleAccumulator, peak_sizes};
 use crate::values::time::Timestamp;
 
-/// The end of a file that is deleted: with it, all that came later still verifies.
+/// The state of the chain at the end of a deleted segment, from which verification can resume.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct FileEnd {
     /// The hash of its last record.
     hash: Digest,
     /// The number of its last record.
     last: u64,
-    /// The perfect subtrees over all records up to there, the largest first: the root of each, and its number of leaves.
+    /// The root and leaf count of each perfect Merkle subtree over the records up to `last`, the largest first.
     tree: Vec<(Digest, u64)>,
 }
 
 impl FileEnd {
-    /// Returns whether its subtrees are those that so many records have.
+    /// Returns whether the subtrees have the sizes that a Merkle tree of `last` records must have.
     fn is_well_formed(&self) -> bool {
         let leaves = self.tree.iter().map(|(_, leaves)| *leaves);
         leaves.eq(peak_sizes(self.last))
     }
 }
 
-/// Old records that can be deleted: whole files, of which there is one for each month or more.
+/// A planned deletion of old records. Only whole files are deleted, and each month has at least one file.
 pub struct RecordDeletion {
     book: RecordBook,
     files: Vec<FileEnd>,
-    /// The number of records.
+    /// The number of records that would be deleted.
     pub records: u64,
-    /// The time of the last of them.
+    /// When the last of those records was written.
     pub until: Option<Timestamp>,
 }
 
@@ -58,7 +58,8 @@ impl std::fmt::Debug for RecordDeletion {
 }
 
 impl RecordDeletion {
-    /// Finds the files in which every record was recorded before a time, and verifies the log as [`verify`](crate::records::verify) does.
+    /// Finds the files in which every record was recorded before a time, and verifies the log as
+    /// [`verify`](crate::records::verify) does.
     ///
     /// # Errors
     /// [`RecordsError`].
@@ -78,10 +79,12 @@ impl RecordDeletion {
             )) => {}
             Err(error) => return Err(RecordsError::Ledger(error.into())),
         }
+
         let mut book = RecordBook::open(ledger, wait)?;
         book.begin_month(now)?;
-        // Somebody may be asked next, and no writer waits for the answer.
+        // The caller may now ask the user to confirm, and writers must not wait for that.
         book.release();
+
         let files = reader(ledger)?;
         let (tip, mut tree) = start_of_rest(&files)?;
         let mut found = Self {
@@ -90,6 +93,7 @@ impl RecordDeletion {
             records: 0,
             until: None,
         };
+
         let mut chain = ChainVerifier::resume(tip);
         let mut lines = LineReader::new(files.reader());
         for (last, time) in ends_before(ledger, before)? {
@@ -109,16 +113,16 @@ impl RecordDeletion {
         Ok(found)
     }
 
-    /// Records what is deleted, and deletes it.
+    /// Writes the deletion records, and then deletes the files.
     ///
     /// # Errors
-    /// [`RecordsError`]. What a crash leaves undone can be done again.
+    /// [`RecordsError`]. After a crash, run the deletion again to finish it.
     pub fn carry_out(mut self, now: Timestamp) -> Result<(), RecordsError> {
         let Some(last) = self.files.last().map(|it| it.last) else {
             return Ok(());
         };
         self.book.take_turn()?;
-        // Each is short, so that a record of them is never cut.
+        // Write small chunks, so that a deletion record is never too long to be stored whole.
         for some in self.files.chunks(32) {
             self.book
                 .write_note(RecordKind::Deletion, None, &some, now)?;
@@ -127,7 +131,7 @@ impl RecordDeletion {
     }
 }
 
-/// The last records of the files that ended before a time.
+/// The number and time of the last record in each segment that ended before `before`.
 fn ends_before(ledger: &Path, before: Timestamp) -> Result<Vec<(u64, Timestamp)>, RecordsError> {
     let files = LedgerFiles::of_dir(&records_dir(ledger));
     let mut ends = Vec::new();
@@ -146,7 +150,8 @@ fn ends_before(ledger: &Path, before: Timestamp) -> Result<Vec<(u64, Timestamp)>
     Ok(ends)
 }
 
-/// Returns where the records begin that are still there: at the first, or behind what a record says was deleted.
+/// Returns the head and Merkle state from which the remaining records continue. Both are empty if nothing was deleted,
+/// and otherwise come from a deletion record.
 pub(crate) fn start_of_rest(
     files: &LedgerReader,
 ) -> Result<(DatedHead, MerkleAccumulator), RecordsError> {
@@ -157,6 +162,7 @@ pub(crate) fn start_of_rest(
     else {
         return Ok(Default::default());
     };
+
     let mut end = None;
     let is_it = |it: &FileEnd| (it.last, it.hash) == (seq - 1, prev_hash) && it.is_well_formed();
     scan::<RecordsError>(files, has_any(&[RecordKind::Deletion.name()]), |record| {
@@ -166,6 +172,7 @@ pub(crate) fn start_of_rest(
         }
         Ok(())
     })?;
+
     let FileEnd { hash, last, tree } = end.ok_or(RecordsError::Missing { seq: seq - 1 })?;
     let tip = DatedHead {
         head: Head { seq: last, hash },

@@ -1,4 +1,4 @@
-//! Records as text, before they have their place on the chain (REC-2).
+//! Records that are serialized as JSON, but not yet linked into the chain (REC-2).
 
 use std::ops::Range;
 
@@ -10,13 +10,13 @@ use crate::records::{RecordKind, RecordsError};
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
-/// The longest output that is kept, in bytes as a JSON string. It leaves room in a line for the longest of all other members.
+/// The longest output that is kept, in bytes as a JSON string. It leaves room in a line for all other fields.
 const MAX_OUTPUT_BYTES: usize = 900 << 10;
 
 /// The most bytes that a line has besides its data.
 const ENVELOPE_BYTES: usize = 320;
 
-/// The members of a record.
+/// The fields of one record.
 pub(crate) struct RecordDraft<'a> {
     pub(crate) kind: RecordKind,
     pub(crate) happened_at: Timestamp,
@@ -28,7 +28,7 @@ pub(crate) struct RecordDraft<'a> {
     pub(crate) shared: &'a SharedMembers,
 }
 
-/// The members that many records of a log have in common, each as JSON.
+/// The fields that many records of a log have in common, each already serialized as JSON.
 #[derive(Default)]
 pub(crate) struct SharedMembers {
     pub(crate) context: Option<String>,
@@ -39,7 +39,7 @@ pub(crate) struct SharedMembers {
     pub(crate) version: Option<String>,
 }
 
-/// The data of records, one behind the other.
+/// The JSON of several records, concatenated in one buffer.
 #[derive(Default)]
 pub(crate) struct RecordDrafts {
     text: Vec<u8>,
@@ -47,13 +47,15 @@ pub(crate) struct RecordDrafts {
 }
 
 impl RecordDrafts {
-    /// Adds a record. Returns whether its output is kept: of one that is too long, the hash is.
+    /// Adds a record. Returns `false` if its output is too long, so that only the output's hash is kept.
     pub(crate) fn push(&mut self, record: &RecordDraft<'_>) -> bool {
-        // An escape makes six bytes of one at most.
+        // Escaping turns a byte into at most six, so a short output need not be measured.
         let is_kept = record.output.len() < MAX_OUTPUT_BYTES / 6
             || record.output.len() < MAX_OUTPUT_BYTES
                 && serde_json::to_vec(record.output).is_ok_and(|it| it.len() <= MAX_OUTPUT_BYTES);
+
         let (start, shared) = (self.text.len(), record.shared);
+        // Canonical JSON needs the fields in alphabetical order.
         self.value("about", record.about);
         self.json("context", shared.context.as_deref());
         self.digest(
@@ -70,7 +72,8 @@ impl RecordDrafts {
         self.json("subject", shared.subject.as_deref());
         self.json("tool", shared.tool.as_deref());
         self.json("version", shared.version.as_deref());
-        // In the place of the first member's comma.
+
+        // Each field starts with a comma. Replace the first one with the opening brace.
         self.text[start] = b'{';
         self.text.push(b'}');
         self.records.push((record.kind, start..self.text.len()));
@@ -111,7 +114,7 @@ impl RecordDrafts {
         self.records.len()
     }
 
-    /// The most bytes that their lines will have.
+    /// An upper bound on the size of the records' lines.
     pub(crate) fn bytes(&self) -> usize {
         self.text.len() + self.count() * ENVELOPE_BYTES
     }
@@ -123,7 +126,8 @@ impl RecordDrafts {
             .truncate(self.records.last().map_or(0, |(_, it)| it.end));
     }
 
-    /// Makes the lines that follow `tip`, and moves it behind them; `None` without a record.
+    /// Encodes the records as lines that follow `tip`, and advances `tip` past them. Returns `None` if there are no
+    /// records.
     pub(crate) fn chain(
         &self,
         tip: &mut DatedHead,
@@ -132,7 +136,7 @@ impl RecordDrafts {
         if self.records.is_empty() {
             return Ok(None);
         }
-        // The clock may be behind the last record. Its own time stands in each record.
+        // Line timestamps must not go backwards, even if the clock does. Each record has its own `happened_at`.
         let at = tip.timestamp.map_or(now, |last| last.max(now));
         let records = self.records.iter();
         let records = records.map(|(kind, data)| (at, kind.name(), &self.text[data.clone()]));

@@ -150,6 +150,7 @@ impl RecordLog {
         let mut audit = verify_chain(&self.ledger, state)?;
         let (verified, memory) = (&audit.verified, AnchorMemory::load(&self.ledger));
         let mut restores = Restores::load(&self.ledger)?;
+
         let own = self.name_or(name, state)?;
         let is_own = |anchor: &&RecordsAnchor| restores.is_same_log(&own, &anchor.log);
         let remembered = memory.latest(state, &verified.anchors);
@@ -162,11 +163,13 @@ impl RecordLog {
             .chain(inherited.iter().filter(is_own))
             .filter(|anchor| !verified.continues(anchor))
             .collect();
+
         for anchor in unmatched {
             if !restores.explain(anchor) {
                 return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
             }
         }
+
         memory.update(&self.ledger, state, verified);
         audit.restores = restores.0;
         Ok(audit)
@@ -221,6 +224,7 @@ impl RecordLog {
             Some(pseudonyms) => pseudonyms,
             None => Vec::from_iter(query.person),
         };
+
         let mut keys = None;
         query.search_fields(&self.ledger, &pseudonyms, |record| {
             let record = self.open_with(record, &mut keys)?;
@@ -261,8 +265,8 @@ impl RecordLog {
         restored::check(&self.ledger, wait)
     }
 
-    /// Destroys a person's keys, then records the erasure with a copy of its tombstones, but not the name or the pseudonym.
-    /// Returns whether there was a key. Either way, rows from before `now` are erased when they arrive.
+    /// Destroys a person's keys, then records the erasure with a copy of its tombstones, but not the name or the
+    /// pseudonym. Returns whether there was a key. Either way, rows from before `now` are erased when they arrive.
     ///
     /// # Errors
     /// [`RecordsError`]. On a full disk, the keys may be destroyed without the record.

@@ -26,7 +26,8 @@ named_enum! {
         Blocked = "blocked",
         /// The verdict relies on an operator's override.
         Overridden = "overridden",
-        /// The row contradicts itself or the context given for the whole log, or may have another subject, so it is not granted.
+        /// The row contradicts itself or the context given for the whole log, or may have another subject, so it is not
+        /// granted.
         Conflict = "conflict",
         /// The row has no usable time and was judged as of its recording.
         Undated = "undated",
@@ -40,7 +41,8 @@ named_enum! {
         Event = "event",
         /// A limited amount is unreadable or missing.
         DoubtfulAmount = "doubtful-amount",
-        /// A follow-up's person is its `user`, who may only be its author. It also belongs to the person of its request.
+        /// A follow-up's person was taken from its `user` field, which may name only its author. The follow-up also
+        /// belongs to the person of its request.
         Authored = "authored",
         /// A name or value that the verdict needs is missing or doubtful. The call is neither granted nor a violation,
         /// whatever the stored reason.
@@ -80,13 +82,14 @@ impl Marks {
         let Some((_, value, _)) = split(context) else {
             return Self::default();
         };
-        // Nearly every record of a file has this value, and `verify` reads them all.
+        // Fast path for a mapping without marks, which nearly every imported record has. `verify` reads them all.
         let rest = value
             .strip_prefix(VERSION)
             .and_then(|rest| rest.strip_prefix(' '));
         if rest.is_some_and(|rest| rest.starts_with(MAPPING)) {
             return Self::default();
         }
+
         let mut words = value.split(' ');
         // A later version may restrict the verdict in a way that this one cannot see.
         let start = Self::default().with(RecordMark::Unavailable, words.next() != Some(VERSION));

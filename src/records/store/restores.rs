@@ -1,7 +1,7 @@
-//! A record log that goes on after a restore (REC-13).
+//! Anchoring a record log after it was restored from a backup (REC-13).
 //!
-//! The ledger may hold an anchor of records that the backup lacks, and takes no shorter anchor under the same name. So
-//! after each restore the log is anchored under a new name, which ends with the time of the restore. The old anchor
+//! The ledger may hold an anchor of records that the backup lacks, and it refuses a shorter anchor under the same name.
+//! So after each restore the log is anchored under a new name, which ends with the time of the restore. The old anchor
 //! stays in the ledger, and shows what was lost.
 
 use std::fmt;
@@ -55,7 +55,7 @@ impl RecordRestore {
         self.kept
     }
 
-    /// The anchors from before the restore that cover lost records. They no longer prove anything about the others.
+    /// The anchors from before the restore that cover lost records. They can't prove the surviving records either.
     #[must_use]
     pub fn lost_anchors(&self) -> &[RecordsAnchor] {
         &self.lost_anchors
@@ -74,6 +74,7 @@ impl fmt::Display for RecordRestore {
             None => write!(f, " from a snapshot")?,
         }
         write!(f, ", and whatever was recorded after it is lost")?;
+
         let Some(anchor) = self.lost_anchors.iter().max_by_key(|anchor| anchor.size) else {
             return Ok(());
         };
@@ -102,7 +103,7 @@ impl Restores {
         Ok(Self(stored.unwrap_or_default()))
     }
 
-    /// Adds a restore, and puts it on the chain if there is one.
+    /// Saves a restore, and also records it as an event if the record log exists.
     pub(crate) fn add(
         ledger: &Path,
         backup_at: Option<Timestamp>,
@@ -118,6 +119,7 @@ impl Restores {
         {
             return Err(failed(&dir)(error));
         }
+
         let restore = RecordRestore {
             restored_at: now,
             backup_at,
@@ -127,6 +129,7 @@ impl Restores {
         let Self(mut all) = Self::load(ledger)?;
         all.push(restore.clone());
         disk::save(&dir.join(FILE), &all)?;
+
         if let Some(book) = &mut book {
             let event = RecordEvent::new(EventKind::Restored, now).with_detail(restore.to_string());
             event.write(book, now)?;
@@ -168,7 +171,7 @@ impl Restores {
     }
 }
 
-/// The part of a name that restores keep, and the time of the restore that it names, or 0.
+/// Splits a log's name into its stem and the time of the restore in its suffix, which is 0 without a suffix.
 fn split(name: &Slug) -> (&str, u64) {
     let name = name.as_str();
     if let Some((stem, digits)) = name.rsplit_once(MARK)

@@ -55,7 +55,8 @@ pub enum Retracted {
 pub struct Retraction {
     first: u64,
     last: u64,
-    /// Other programs may have written meanwhile, so only records that name this mapping, or like it none, are meant.
+    /// Other programs may have written records in the same range, so only records with this mapping id are covered.
+    /// `None` covers the calls that have no mapping.
     #[serde(skip_serializing_if = "Option::is_none")]
     mapping: Option<String>,
     count: u64,
@@ -89,7 +90,7 @@ impl Retraction {
         &self.reason
     }
 
-    /// Returns whether a record is one of the import's. What operators and wrappers did can't be retracted.
+    /// Returns whether a record belongs to the retracted import. Events of operators and wrappers never do.
     #[must_use]
     pub fn covers(&self, record: &StoredRecord<'_>) -> bool {
         self.records().contains(&record.line.seq)
@@ -105,7 +106,7 @@ impl Retraction {
     }
 }
 
-/// Shows each record in a range that is still on disk.
+/// Calls `see` with each record in a range that is still on disk.
 pub(crate) fn each_record(
     ledger: &Path,
     records: RangeInclusive<u64>,
@@ -118,6 +119,7 @@ pub(crate) fn each_record(
     if last < oldest {
         return Ok(());
     }
+
     for line in files
         .range(first.max(oldest), last)
         .map_err(ReadLineError::Io)?
@@ -154,6 +156,7 @@ impl RecordLog {
         if last < first || last > RecordBook::open(&self.ledger, wait)?.tip().head.seq {
             return Err(RetractionError::Missing(last));
         }
+
         let line = self.line(first)?.ok_or(RetractionError::Missing(first))?;
         let start = StoredRecord::read(&line)?;
         let mut retraction = Retraction {
@@ -167,6 +170,7 @@ impl RecordLog {
         if !retraction.covers(&start) {
             return Err(RetractionError::NotImported(first));
         }
+
         let earlier = self.retractions()?;
         let mut count = 0;
         each_record(&self.ledger, first..=last, |record| {
@@ -185,7 +189,7 @@ impl RecordLog {
     /// [`RecordsError`] if the records cannot be written.
     pub fn retract(&self, retraction: &Retraction, wait: LockTimeout) -> Result<(), RecordsError> {
         let mut book = RecordBook::open(&self.ledger, wait)?;
-        // The index comes first. After a crash it names a record that is no retraction, which does no harm.
+        // Write the index first. After a crash it may list a record that is not a retraction, which readers skip.
         let mut index = self.retraction_index()?;
         index.insert(book.tip().head.seq + 1);
         disk::save(&records_dir(&self.ledger).join(INDEX), &index)?;
@@ -228,7 +232,8 @@ impl RecordLog {
         if !retractions.iter().any(may_cover) {
             return Ok(Retracted::Nothing);
         }
-        // Pruned records must not be imported again.
+
+        // Pruned records count as not retracted, so that they are not imported again.
         let mut has_others = self.line(*records.start())?.is_none();
         let mut has_retracted = false;
         each_record(&self.ledger, records, |record| {
@@ -238,6 +243,7 @@ impl RecordLog {
                 has_others |= !is_retracted;
             }
         })?;
+
         Ok(match (has_retracted, has_others) {
             (false, _) => Retracted::Nothing,
             (true, true) => Retracted::Part,

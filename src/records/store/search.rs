@@ -1,4 +1,4 @@
-//! Finding records. Only lines in which the wanted bytes occur are read as records.
+//! Searches the records. For speed, a line is parsed only if a substring search shows that it may match.
 
 use std::collections::BTreeSet;
 use std::ops::Bound::{Included, Unbounded};
@@ -18,33 +18,33 @@ use crate::values::digest::Digest;
 use crate::values::id::{GrantId, Subject};
 use crate::values::time::Timestamp;
 
-/// Conditions that a record has to meet, all of them. The default finds every record.
+/// The conditions that a record must all meet. The default matches every record.
 #[derive(Debug, Clone, Default)]
 pub struct RecordQuery {
-    /// The request: its own records, and follow-ups about it.
+    /// A request id, which matches the request's own records and the follow-ups about it.
     pub request: Option<String>,
     /// The pseudonym of a person: their records, and follow-ups about requests that are theirs alone.
     pub person: Option<Digest>,
-    /// The model or agent, as the group calls it.
+    /// The model or agent, by its subject in the ledger.
     pub subject: Option<Subject>,
-    /// The model or agent, as its log calls it.
+    /// The model or agent, by its name in the imported log.
     pub model: Option<String>,
-    /// The grant that allowed it.
+    /// The grant that allowed the call.
     pub grant: Option<GrantId>,
-    /// A text that stands in the output, however it is escaped or composed.
+    /// Text that the output contains, in any JSON escaping or Unicode normalization.
     pub text: Option<String>,
-    /// The earliest time at which it happened.
+    /// The earliest time of the call (inclusive).
     pub since: Option<Timestamp>,
-    /// The time before which it happened.
+    /// The time before which the call happened (exclusive).
     pub until: Option<Timestamp>,
 }
 
 impl RecordQuery {
-    /// Shows each record beside a ledger that meets the conditions, once and in order. Erasable content stays
+    /// Calls `see` with each matching record in a ledger directory, once and in order. Erasable content stays
     /// encrypted; [`RecordLog::search`](crate::records::RecordLog::search) decrypts it.
     ///
     /// # Errors
-    /// [`RecordsError`] where they can't be read or one that is found was changed, or the first error of `see`.
+    /// [`RecordsError`] if the records can't be read or a matching record was changed, or the first error of `see`.
     pub fn search<E: From<RecordsError>>(
         &self,
         ledger: &Path,
@@ -73,6 +73,7 @@ impl RecordQuery {
             Err(RecordsError::None(_)) => return Ok(()),
             files => files?,
         };
+
         let wanted = WantedMembers::of(self, persons, &files)?;
         scan(&files, has_any(&wanted.needles()), |record| {
             let is_in_time = self.since.is_none_or(|it| it <= record.happened_at)
@@ -85,14 +86,14 @@ impl RecordQuery {
     }
 }
 
-/// The values of a query as they stand in lines.
+/// The values of a query, JSON-encoded as they appear in a record's line.
 struct WantedMembers {
     request: Option<String>,
     persons: Vec<String>,
     subject: Option<String>,
     model: Option<String>,
     grant: Option<String>,
-    /// The person's requests. A follow-up names only these, and may be recorded before them.
+    /// The person's request ids. A follow-up may name only the request, and may be recorded before it.
     requests: BTreeSet<Vec<u8>>,
 }
 
@@ -109,6 +110,7 @@ impl WantedMembers {
             .collect();
         let quoted: Vec<_> = persons.iter().map(String::as_str).collect();
         let requests = (!quoted.is_empty()).then(|| own_requests(&quoted, files));
+
         Ok(Self {
             request: query.request.as_ref().map(name),
             persons,
@@ -119,7 +121,7 @@ impl WantedMembers {
         })
     }
 
-    /// Texts of which every wanted line has one.
+    /// Substrings of which every matching line contains at least one.
     fn needles(&self) -> Vec<&str> {
         if !self.persons.is_empty() && self.request.is_none() {
             return self
@@ -137,12 +139,13 @@ impl WantedMembers {
     fn are_in(&self, record: &StoredRecord<'_>) -> bool {
         let is = |wanted: &Option<String>, found| wanted.is_none() || wanted.as_deref() == found;
         let is_granted = record.reason == Some(CheckReason::Granted);
-        // A follow-up that names another person is never shown to this one, unless that may be its author.
+        // A follow-up that names another person is never shown to this person, unless the other may only be its author.
         let follows_person = record.kind == RecordKind::FollowUp
             && (record.person.is_none() || record.has(RecordMark::Authored))
             && record
                 .about
                 .is_some_and(|it| self.requests.contains(it.as_bytes()));
+
         (is(&self.request, record.request) || is(&self.request, record.about))
             && (self.persons.is_empty()
                 || self
@@ -156,7 +159,8 @@ impl WantedMembers {
     }
 }
 
-/// The requests of a person that no record of another person has, too: of a shared one, nobody knows whom a follow-up is about.
+/// The request ids that only this person's records have. If several persons share a request, it is unknown whom a
+/// follow-up is about.
 fn own_requests(persons: &[&str], files: &LedgerReader) -> Result<BTreeSet<Vec<u8>>, RecordsError> {
     let (mut own, mut shared) = (BTreeSet::<Vec<u8>>::new(), BTreeSet::new());
     scan::<RecordsError>(files, has_any(persons), |record| {
@@ -172,7 +176,8 @@ fn own_requests(persons: &[&str], files: &LedgerReader) -> Result<BTreeSet<Vec<u
         );
         Ok(())
     })?;
-    // No quoted string begins with another one, so only the nearest can be the start of a text.
+
+    // No JSON string is a prefix of another, so only the nearest id in sort order can be a prefix of `text`.
     let starts_with_own = |text: &[u8]| {
         let nearest = own
             .range::<[u8], _>((Unbounded, Included(text)))
@@ -184,6 +189,7 @@ fn own_requests(persons: &[&str], files: &LedgerReader) -> Result<BTreeSet<Vec<u
         name.find_iter(line)
             .any(|at| starts_with_own(&line[at + name.needle().len()..]))
     };
+
     scan::<RecordsError>(files, has_own, |record| {
         let is_other = record
             .person
@@ -205,7 +211,7 @@ pub(crate) fn reader(ledger: &Path) -> Result<LedgerReader, RecordsError> {
     }
 }
 
-/// A test of whether one of the needles occurs in a line, wherever that is.
+/// Returns a predicate for lines that contain any of the needles, in any field.
 pub(crate) fn has_any(needles: &[&str]) -> impl Fn(&[u8]) -> bool + use<> {
     let finders: Vec<_> = needles
         .iter()
@@ -214,7 +220,7 @@ pub(crate) fn has_any(needles: &[&str]) -> impl Fn(&[u8]) -> bool + use<> {
     move |line| finders.iter().any(|it| it.find(line).is_some())
 }
 
-/// Shows each record whose line passes a quick test.
+/// Calls `see` with each record whose raw line passes the quick test `may_be_wanted`.
 pub(crate) fn scan<E: From<RecordsError>>(
     files: &LedgerReader,
     may_be_wanted: impl Fn(&[u8]) -> bool,

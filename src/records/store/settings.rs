@@ -19,7 +19,7 @@ pub(crate) struct Settings {
     pub(crate) erasable: bool,
     /// Some record is encrypted, so follow-ups must look up their request.
     pub(crate) has_erasable: bool,
-    /// The number of the last recorded erasure, which restored keys and tombstones lack.
+    /// The number of the last recorded erasure. It reveals keys and tombstones that were restored from an older backup.
     #[serde(default)]
     pub(crate) last_erasure: u64,
 }

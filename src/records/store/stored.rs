@@ -1,4 +1,4 @@
-//! Reading a record from its line: strict, and without a copy (REC-2).
+//! Parses a record from its line, strictly and without copying (REC-2).
 
 use std::borrow::Cow;
 
@@ -17,12 +17,12 @@ use crate::values::time::Timestamp;
 pub struct StoredRecord<'a> {
     /// The line, with the record's number and the time at which it was recorded.
     pub line: Line<'a>,
-    /// The kind.
+    /// The kind of record.
     pub kind: RecordKind,
-    /// The time that the log names; that of the recording where it names none.
+    /// The call's time according to the imported log, or the time of recording if the log has none.
     pub happened_at: Timestamp,
-    /// The ledger's answer when it was recorded: only predictions and actions have one. It means nothing
-    /// in a record that is marked [unjudged](RecordMark::Unjudged), where it is never `Granted`.
+    /// The verdict at the time of recording, which only predictions and actions have. It means nothing in a record that
+    /// is marked [unjudged](RecordMark::Unjudged), where it is never `Granted`.
     pub reason: Option<CheckReason>,
     // Canonical JSON, so that equal values have equal text.
     pub(crate) about: Option<&'a str>,
@@ -43,16 +43,18 @@ impl<'a> StoredRecord<'a> {
     /// Reads a line, given without its line feed, and checks that it carries its own hash.
     ///
     /// # Errors
-    /// [`RecordsError`] where it was changed, or is no record.
+    /// [`RecordsError`] if the line was changed, or is not a record.
     pub fn read(raw: &'a [u8]) -> Result<Self, RecordsError> {
         let record = Self::unhashed(raw).filter(|it| it.line.hash_matches());
         record.ok_or_else(|| fault_of(raw))
     }
 
-    /// Reads a line without a look at its hash; `None` where it is no record.
+    /// Parses a line without verifying its hash; `None` if it is not a record.
     pub(crate) fn unhashed(raw: &'a [u8]) -> Option<Self> {
         let line = Line::decode_envelope(raw).ok()?;
         let kind: RecordKind = line.operation.parse().ok()?;
+
+        // The reader only moves forward, so fields must be read in their canonical order.
         let mut data = ObjectReader::new(line.data);
         let (about, context) = (data.string("about"), data.value("context"));
         data.string("cut");
@@ -66,10 +68,12 @@ impl<'a> StoredRecord<'a> {
             reason = Some(data.string("reason")?.trim_matches('"').parse().ok()?);
             data.leave()?;
         }
+
         let marks = context.map(Marks::read).unwrap_or_default();
         if marks.deny() && reason == Some(CheckReason::Granted) {
             reason = Some(CheckReason::Frozen);
         }
+
         let record = Self {
             marks,
             line,
@@ -110,13 +114,13 @@ impl<'a> StoredRecord<'a> {
         serde_json::from_str(&output).ok()
     }
 
-    /// The grant that allowed it, or came closest.
+    /// The grant that allowed the call, or came closest.
     #[must_use]
     pub fn grant(&self) -> Option<GrantId> {
         unquoted(self.grant?).parse().ok()
     }
 
-    /// The log's line without the members that were taken out of it.
+    /// The imported row, without the fields that were extracted from it.
     #[must_use]
     pub fn output(&self) -> Cow<'a, str> {
         unquoted(self.output)
@@ -128,13 +132,14 @@ impl<'a> StoredRecord<'a> {
         is_late(self.happened_at, self.line.timestamp)
     }
 
-    /// The record as one JSON object: `record`, `kind`, `recorded_at`, any `marks` and `mapping`, and the members of its
+    /// The record as one JSON object: `record`, `kind`, `recorded_at`, any `marks` and `mapping`, and the fields of its
     /// data. The reason of an unjudged call is `unjudged`.
     #[must_use]
     pub fn to_json(&self) -> String {
         let (number, kind, at) = (self.line.seq, self.kind, self.line.timestamp);
         let members = self.line.data.get(1..).unwrap_or_default();
         let mut members = Cow::Borrowed(members);
+
         if let Some(stored) = self
             .context
             .filter(|_| self.marks != Marks::default() || self.mapping().is_some())
@@ -151,6 +156,7 @@ impl<'a> StoredRecord<'a> {
                 .replacen(&format!(r#""context":{stored}"#), &shown, 1)
                 .into();
         }
+
         if let Some(reason) = self.reason.filter(|_| self.has(RecordMark::Unjudged)) {
             // The context comes first, and may have a key of this name too.
             let start = members.find(r#""judgement":{"#).unwrap_or_default();
@@ -161,11 +167,12 @@ impl<'a> StoredRecord<'a> {
             );
             members = [&members[..start], &rest].concat().into();
         }
+
         format!(r#"{{"record":{number},"kind":"{kind}","recorded_at":"{at}",{members}"#)
     }
 }
 
-/// Says why a line is no record.
+/// Returns the error that explains why a line is not a valid record.
 fn fault_of(raw: &[u8]) -> RecordsError {
     let seq = LinePosition::parse(raw).map_or(0, |it| it.seq);
     if let Some((stated, computed)) = stated_hash_differs(raw) {

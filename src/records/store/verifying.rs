@@ -1,4 +1,5 @@
-//! Verifying records on all cores: each line for itself, and then how they hang together.
+//! Verifies the record log. Worker threads parse and hash chunks of lines in parallel, and the calling thread then
+//! checks in order that the lines form a chain.
 
 #![allow(
     clippy::disallowed_methods,
@@ -33,24 +34,24 @@ use crate::storage::OpenError;
 use crate::values::merkle::{LeafHash, MerkleAccumulator, TreeRoot};
 use crate::values::time::Timestamp;
 
-/// The result of a look at all records.
+/// The result of verifying all records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VerifiedRecords {
     /// The last record.
     pub head: Head,
-    /// The root over all of them, which the member signs into the ledger.
+    /// The Merkle root over all records, which the member signs into the ledger as an anchor.
     pub tree: TreeRoot,
-    /// The number of the last record that was deleted; 0 where none was.
+    /// The number of the last record that was deleted; 0 if none was.
     pub deleted: u64,
-    /// The records that somebody should look at.
+    /// The numbers of records that need attention.
     pub counts: RecordCounts,
-    /// The heads of exactly these records that members signed into the ledger.
+    /// The anchors in the ledger that match a prefix of these records.
     pub anchors: Vec<RecordsAnchor>,
 }
 
 impl VerifiedRecords {
-    /// Returns whether these are the records whose head was signed then, with whatever came since. Of those that were deleted
-    /// only the record of that speaks.
+    /// Returns whether these records extend the records that `anchor` covers. An anchor that ends among the deleted
+    /// records can't be checked any more, and is accepted.
     #[must_use]
     pub fn continues(&self, anchor: &RecordsAnchor) -> bool {
         anchor.size <= self.deleted || self.anchors.contains(anchor)
@@ -61,7 +62,7 @@ impl VerifiedRecords {
 #[derive(Debug, Clone)]
 #[non_exhaustive]
 pub struct RecordAudit {
-    /// Its counts leave out unjudged and retracted records.
+    /// The verified chain. Its counts of denied and recalled calls leave out unjudged and retracted records.
     pub verified: VerifiedRecords,
     /// The number of calls that could not be judged.
     pub unjudged: u64,
@@ -71,22 +72,24 @@ pub struct RecordAudit {
     pub restores: Vec<RecordRestore>,
 }
 
-/// Numbers of records that somebody should look at.
+/// The numbers of records that need attention.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RecordCounts {
-    /// Those of what was not allowed, as far as was known then.
+    /// Calls that were not allowed, according to the ledger at the time of recording.
     pub denied: u64,
-    /// Those that came more than five minutes after what they are about.
+    /// Records that were written more than five minutes after their call.
     pub late: u64,
-    /// Those that were recorded as allowed and were not: a recall or a freeze had not arrived here yet.
+    /// Calls that were recorded as allowed but were not, because a revocation or freeze had not arrived here yet.
     pub recalled: u64,
 }
 
-/// Verifies the whole chain, and judges it once more by a [settled](State::settled) state of the ledger.
+/// Verifies the whole chain, and judges its calls again by `state`, which should have its [deadlines
+/// applied](State::settled).
 ///
 /// # Errors
-/// [`RecordsError`] for the first line that was changed, removed or put in, and [`RecordsError::Missing`] if the records
-/// no longer match the anchor that this directory remembers. [`RecordLog::verify`] also checks a given member's anchor.
+/// [`RecordsError`] for the first line that was changed, removed or inserted, and [`RecordsError::Missing`] if the
+/// records no longer match the anchor that this directory remembers. [`RecordLog::verify`] also checks a given member's
+/// anchor.
 pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsError> {
     RecordLog::at(ledger)
         .verify(state, &[], None)
@@ -108,13 +111,15 @@ pub(crate) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, 
         held: Vec::new(),
     };
     check_lines(files.reader(), state, &mut joined)?;
-    // What the lines themselves don't show: a file that is missing, or another one than was sealed.
+
+    // The lines alone don't show that a segment is missing, or differs from the segment that was sealed.
     if let Some(refusal) = files.refusal() {
         return Err(RecordsError::Open(OpenError::Refused {
             path: records_dir(ledger),
             refusal: refusal.clone(),
         }));
     }
+
     let (all, retracted) = (
         joined.tally,
         count_retracted(ledger, &joined.retractions, state)?,
@@ -137,7 +142,8 @@ pub(crate) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, 
     })
 }
 
-/// A retraction follows the records that it covers, so these are read a second time.
+/// Counts the retracted records, each only once. A retraction comes after the records that it covers, so they have to
+/// be read a second time.
 fn count_retracted(
     ledger: &Path,
     retractions: &[Retraction],
@@ -178,20 +184,20 @@ impl Tally {
     }
 }
 
-/// Everything that is known of the lines so far.
+/// The state of the sequential pass, which joins the checked chunks in order.
 struct Joined<'a> {
     chain: ChainVerifier,
     merkle: MerkleAccumulator,
     tally: Tally,
     retractions: Vec<Retraction>,
-    /// All heads of records in the ledger.
+    /// Every anchor in the ledger.
     anchors: Vec<&'a RecordsAnchor>,
-    /// Those that are heads of these records.
+    /// The anchors that match these records.
     held: Vec<RecordsAnchor>,
 }
 
 impl Joined<'_> {
-    /// Takes lines that continue those before.
+    /// Adds the next chunk, and verifies that its lines continue the chain.
     fn take(&mut self, chunk: &CheckedChunk) -> Result<(), RecordsError> {
         for (line, leaf) in &chunk.lines {
             self.chain.link(line).map_err(VerifyError::from)?;
@@ -202,26 +208,29 @@ impl Joined<'_> {
                 }
             }
         }
+
         self.tally.denied += chunk.tally.denied;
         self.tally.late += chunk.tally.late;
         self.tally.recalled += chunk.tally.recalled;
         self.tally.unjudged += chunk.tally.unjudged;
         self.retractions.extend_from_slice(&chunk.retractions);
+
         let Some(bad) = &chunk.bad else {
             return Ok(());
         };
+        // Let the chain verifier describe the bad line. If it accepts the line, only the record's data is malformed.
         let seq = self.chain.read(bad)?.seq;
         Err(RecordsError::Malformed { seq })
     }
 }
 
-/// Lines that were checked each for itself.
+/// Lines that were each parsed and hashed, but not yet checked against their neighbours.
 #[derive(Default)]
 struct CheckedChunk {
     lines: Vec<(Line<'static>, LeafHash)>,
     tally: Tally,
     retractions: Vec<Retraction>,
-    /// The first line that is not what it should be.
+    /// The first line that is not a record or has the wrong hash.
     bad: Option<Vec<u8>>,
 }
 
@@ -233,12 +242,14 @@ impl CheckedChunk {
             let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
             let (raw, others) = rest.split_at(end);
             rest = others.get(1..).unwrap_or_default();
+
             let Some(record) =
                 &StoredRecord::unhashed(raw).filter(|record| record.line.hash_matches())
             else {
                 found.bad = Some(raw.to_owned());
                 return found;
             };
+
             found.tally.count(record, || {
                 let question = (record.kind, record.subject, record.context);
                 let ask = || (question, was_allowed(record, state));
@@ -247,6 +258,7 @@ impl CheckedChunk {
             if record.has(RecordMark::Event) {
                 found.retractions.extend(Retraction::of(record));
             }
+
             let leaf = LeafHash::of_entry(&record.line.entry_hash);
             found.lines.push((record.line.without_text(), leaf));
         }
@@ -254,7 +266,8 @@ impl CheckedChunk {
     }
 }
 
-/// Judges a record by the whole ledger, with the period for which the answer holds. What can't be read was not allowed.
+/// Returns whether today's ledger allows a recorded call, and the period for which that answer is valid. A record
+/// without a readable subject or context counts as not allowed.
 fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timestamp>) {
     let at = record.happened_at;
     let context = serde_json::from_str(&super::marks::strip(record.context.unwrap_or("{}")));
@@ -262,6 +275,7 @@ fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timesta
     else {
         return (false, at..at);
     };
+
     // This audits the group's history, so the installation's present health plays no part.
     let (grants, kinds) = (&state.grants, grant_kinds(record.kind));
     let mut period = Timestamp::EARLIEST..Timestamp::MAX;
@@ -275,6 +289,7 @@ fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timesta
             period.end = period.end.min(change);
         }
     }
+
     (
         kinds
             .iter()
@@ -286,7 +301,7 @@ fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timesta
 /// Bytes that one thread checks at a time: the longest line with its line feed.
 const CHUNK: usize = MAX_LINE_BYTES + 1;
 
-/// Bytes, cut behind lines.
+/// Splits a stream into numbered chunks that end at line boundaries.
 struct Chunks<R> {
     source: R,
     /// The beginning of the next chunk.
@@ -296,7 +311,7 @@ struct Chunks<R> {
 }
 
 impl<R: Read> Chunks<R> {
-    /// Fills a buffer with the next lines; none at the end.
+    /// Reads the next whole lines into `buffer`, and returns them. The result is empty at the end of the stream.
     fn read<'b>(&mut self, buffer: &'b mut [u8]) -> io::Result<&'b [u8]> {
         let mut filled = self.rest.len();
         if let Some(start) = buffer.get_mut(..filled) {
@@ -308,6 +323,7 @@ impl<R: Read> Chunks<R> {
                 read => filled += read,
             }
         }
+
         let filled = buffer.get(..filled).unwrap_or_default();
         let end = memchr::memrchr(b'\n', filled).map_or(filled.len(), |at| at + 1);
         let (lines, rest) = filled.split_at(end);
@@ -329,6 +345,7 @@ fn check_lines(
         rest: Vec::new(),
         next: 0,
     });
+
     thread::scope(|scope| {
         let (sender, checked) = sync_channel(threads);
         for _ in 0..threads {
@@ -336,6 +353,8 @@ fn check_lines(
             scope.spawn(move || check_chunks(chunks, state, &sender));
         }
         drop(sender);
+
+        // Chunks finish in any order, so hold each back until its predecessors have been joined.
         let (mut waiting, mut next) = (BTreeMap::new(), 0);
         for (number, chunk) in checked {
             waiting.insert(number, chunk);
@@ -360,11 +379,12 @@ fn check_chunks<R: Read>(
         let mut source = chunks.lock().unwrap_or_else(PoisonError::into_inner);
         let (number, lines) = (source.next, source.read(&mut buffer));
         drop(source);
+
         let checked = match lines {
             Ok([]) => return,
             lines => lines.map(|lines| CheckedChunk::of(lines, state)),
         };
-        // Behind a bad line nobody waits for more.
+        // The receiver hangs up after the first error.
         if sender.send((number, checked)).is_err() {
             return;
         }

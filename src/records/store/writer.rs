@@ -1,4 +1,7 @@
-//! The one thread that writes records: everything that waits goes into one durable write.
+//! The writer thread, which combines all waiting submissions into one durable write (group commit).
+//!
+//! The thread holds the write lock for a *turn*, in which it writes one or more batches. It then releases the lock, so
+//! that other processes can write to the same log.
 
 #![allow(
     clippy::disallowed_types,
@@ -28,17 +31,18 @@ use crate::records::{
 };
 use crate::storage::{AppendError, LockTimeout};
 
-/// Time after which a busy writer lets other programs write, and after which an idle one does.
+/// How long a busy writer keeps the write lock.
 const TURN: Duration = Duration::from_millis(250);
+/// How long an idle writer waits for another submission before it releases the write lock.
 const IDLE: Duration = Duration::from_millis(20);
 
-/// Bytes of records from which a batch takes no further submission.
+/// A batch of this size takes no further submissions.
 const FULL_BYTES: usize = 4 << 20;
 
-/// Bytes from which a write takes long enough to be worth a thread, so that the next batch is made meanwhile.
+/// A batch of this size is written on another thread, so that the next batch can be prepared meanwhile.
 const LONG_BYTES: usize = 256 << 10;
 
-/// The outcome of a submission. All that share a write share its error.
+/// The outcome of a submission. Submissions in the same write share its error.
 pub type RecordResult = Result<RecordedLog, Arc<RecordsError>>;
 
 type Outcome = Result<LogReport, Arc<RecordsError>>;
@@ -47,9 +51,9 @@ type Answer = Box<dyn FnOnce(Outcome) + Send>;
 /// Returns the new value of a position, given the report with the numbers of the records.
 type PositionValue = Box<dyn FnOnce(&LogReport) -> String + Send>;
 
-/// One member's records of what its models and agents did, each judged by a ledger.
+/// A handle for recording what a member's models and agents did, each call with the ledger's verdict.
 ///
-/// Clones are the same records, for any thread. Other programs may write to them, too.
+/// Clones share one writer, and can be used from any thread. Other processes may write to the same log.
 ///
 /// ```no_run
 /// use althing::records::{LogForm, RecordKind};
@@ -69,11 +73,12 @@ pub struct Records {
     wait: LockTimeout,
     queue: Sender<LogSubmission>,
     is_closed: Arc<AtomicBool>,
-    /// Dropped behind the queue, whose end ends the thread.
+    /// This must be declared after `queue`: dropping it joins the thread, which ends only once the queue is dropped.
     _thread: Arc<WriterThread>,
 }
 
-/// The writer's thread, which the last handle waits for: a program that ended within a turn would look like a crash.
+/// Joins the writer thread when the last handle is dropped. Exiting while it holds the write lock would look like a
+/// crash.
 #[derive(Debug)]
 struct WriterThread(Option<JoinHandle<()>>);
 
@@ -95,7 +100,8 @@ enum Content {
 }
 
 impl Records {
-    /// Starts the writer of the records beside a ledger, with the ledger's clock. The first record makes the files.
+    /// Starts a writer for the records in the ledger's directory, using the ledger's clock. The files are created with
+    /// the first record.
     ///
     /// # Errors
     /// [`RecordsError::Closed`] if its thread can't be started.
@@ -112,6 +118,7 @@ impl Records {
         let thread = thread
             .spawn(move || writer.run())
             .map_err(|_| RecordsError::Closed)?;
+
         Ok(Self {
             dir: ledger.dir().into(),
             wait: ledger.options().wait,
@@ -124,16 +131,17 @@ impl Records {
     /// Records lines of a log, all or none, and returns once they are durable. Empty lines are left out.
     ///
     /// # Errors
-    /// [`RecordsError`]. No line is refused for what it says.
+    /// [`RecordsError`]. No line is refused because of its content.
     pub fn append(&self, form: impl Into<Arc<LogForm>>, lines: impl Into<Vec<u8>>) -> RecordResult {
         let (answer, answered) = channel();
         self.append_then(form, lines, move |result| drop(answer.send(result)));
         answered.recv().map_err(|_| RecordsError::Closed)?
     }
 
-    /// As [`append`](Self::append), without waiting: the caller limits how much waits. The writer calls each `answer` in the order
-    /// of submission, and drops it if it has panicked. An answer must not own a clone of these records: the last one waits for the
-    /// writer.
+    /// As [`append`](Self::append), without waiting. The queue is unbounded, so the caller must limit what it submits.
+    ///
+    /// The writer calls each `answer` in the order of submission, or drops it if the writer has panicked. `answer` must
+    /// not own a clone of this handle, because dropping the last clone waits for the writer.
     pub fn append_then(
         &self,
         form: impl Into<Arc<LogForm>>,
@@ -234,8 +242,8 @@ impl Records {
         Positions::open(&self.dir, self.wait)
     }
 
-    /// Returns a function that lets no further write begin. Called from an answer, it keeps later lines from being recorded
-    /// behind a gap.
+    /// Returns a function that makes all later writes fail. Call it from the `answer` of a failed submission, so that
+    /// later lines are not recorded after a gap.
     pub fn closer(&self) -> impl Fn() + Send + use<> {
         let is_closed = Arc::clone(&self.is_closed);
         move || is_closed.store(true, SeqCst)
@@ -259,7 +267,7 @@ impl RecordWriter {
             match self.begin_turn(&dir, &mut book, &mut requests, &mut recent) {
                 Ok((book, turn)) => turn.write_all(first, book),
                 Err(error) => {
-                    // Those who waited meanwhile don't wait as long again, one after the other.
+                    // Fail every queued submission now, or each would wait for the same timeout in turn.
                     let error = Arc::new(error);
                     self.waiting.extend(self.submissions.try_iter());
                     for submission in std::iter::once(first).chain(self.waiting.drain(..)) {
@@ -289,6 +297,7 @@ impl RecordWriter {
             unopened => unopened.insert(RecordBook::open(dir, wait)?),
         };
         book.take_turn()?;
+
         let turn = WriterTurn {
             reader: LogReader::open(dir, book.tip().head.seq, requests, recent)?,
             tip: book.tip(),
@@ -299,7 +308,7 @@ impl RecordWriter {
     }
 }
 
-/// The time in which no other program writes records.
+/// The writer's state while it holds the write lock.
 struct WriterTurn<'a> {
     writer: &'a mut RecordWriter,
     reader: LogReader<'a>,
@@ -320,12 +329,13 @@ impl WriterTurn<'_> {
                 })
             } else {
                 batch.write(book, is_closed);
-                // Where the write failed, the turn ends.
+                // If the write failed, end the turn.
                 (book.tip() == self.tip)
                     .then(|| self.next_batch())
                     .flatten()
             };
         }
+
         // A call whose record was not written must not count as a duplicate when it is retried.
         if book.tip() != self.tip {
             *self.reader.recent = None;
@@ -340,10 +350,11 @@ impl WriterTurn<'_> {
         Some(self.batch(first))
     }
 
-    /// Makes the lines of a submission and of those that wait behind it.
+    /// Builds a batch from `first` and as many of the waiting submissions as fit.
     fn batch(&mut self, first: LogSubmission) -> RecordBatch {
         let ledger = &self.writer.ledger;
-        // Before the look at the ledger: each is judged by all that was decided when it came.
+        // Take the submissions before reading the ledger, so that each is judged by every decision made before it
+        // arrived.
         self.writer
             .waiting
             .extend(self.writer.submissions.try_iter());
@@ -351,6 +362,7 @@ impl WriterTurn<'_> {
         let now = authorizer
             .as_ref()
             .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());
+
         let mut asked_positions = Vec::new();
         let (mut next, mut answers) = (Some(first), Vec::<(Answer, Outcome)>::new());
         self.reader.drafts.truncate(0);
@@ -372,18 +384,22 @@ impl WriterTurn<'_> {
                 }
                 (_, Err(error)) => Err(RecordsError::Ledger(error.clone().into())),
             };
+
             asked_positions.push(it.position);
-            // A failure ends the batch, so that it is told before anything behind it is written.
+            // A failure ends the batch, so that it is reported before any later submission is written.
             if report.is_ok() && self.reader.drafts.bytes() < FULL_BYTES {
                 next = self.writer.waiting.pop_front();
             }
             answers.push((it.answer, report.map_err(Arc::new)));
         }
+
+        // New person keys must be durable before any record refers to them.
         let synced = self.reader.persons.sync().map_err(RecordsError::from);
         let lines = synced.and_then(|()| self.reader.drafts.chain(&mut self.tip, now));
         if lines.is_err() {
             *self.reader.recent = None;
         }
+
         if let Ok(Some(lines)) = &lines {
             let mut entries = lines.entries().iter();
             for report in answers
@@ -399,12 +415,14 @@ impl WriterTurn<'_> {
                 });
             }
         }
+
         let mut positions = BTreeMap::new();
         for (position, (_, outcome)) in asked_positions.into_iter().zip(&answers) {
             if let (Some((path, value)), Ok(report)) = (position, outcome) {
                 positions.insert(path, value(report));
             }
         }
+
         RecordBatch {
             tip: self.tip,
             lines,
@@ -414,7 +432,7 @@ impl WriterTurn<'_> {
     }
 }
 
-/// The lines of one write, if there are any, and those who wait for it.
+/// The lines of one write, if there are any, and the callbacks that wait for it.
 struct RecordBatch {
     /// The end of the chain after this write.
     tip: DatedHead,
