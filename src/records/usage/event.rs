@@ -75,7 +75,7 @@ pub struct RecordEvent {
 }
 
 impl RecordEvent {
-    /// The detail of a [`Stopped`](EventKind::Stopped) event that rests on an operator's word, because nobody saw the
+    /// The detail of a [`Stopped`](EventKind::Stopped) event that an operator declared, because no wrapper saw the
     /// process end.
     pub const CLEARED: &'static str = "cleared";
 

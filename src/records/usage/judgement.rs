@@ -1,4 +1,4 @@
-//! The ledger's answer about a record (REC-3).
+//! The ledger's verdict on a recorded call (REC-3).
 
 use std::ops::Range;
 
@@ -14,19 +14,19 @@ use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
 use crate::values::time::Timestamp;
 
-/// The ledger's answer about a record.
+/// The verdict as it is stored in a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub(crate) struct Judgement {
-    /// The last entry that was known.
+    /// The ledger's last entry when the call was judged.
     entry: u64,
-    /// The grant that allowed it, or came closest.
+    /// The grant that allowed the call, or came closest.
     #[serde(skip_serializing_if = "Option::is_none")]
     grant: Option<GrantId>,
     /// `granted`, or why not.
     pub(crate) reason: CheckReason,
 }
 
-/// A judgement with what the record's extension says about it.
+/// A judgement, with the marks that the record gets and the period for which it can be reused.
 pub(crate) struct Ruling {
     pub(crate) judgement: Judgement,
     pub(crate) marks: Marks,
@@ -36,8 +36,8 @@ pub(crate) struct Ruling {
 }
 
 impl Ruling {
-    /// Makes the call unjudged if a doubt reaches its verdict. Released readers know only
-    /// verdicts, so the stored one is never `granted`.
+    /// Marks the call as unjudged if the doubt could change its verdict. Released readers don't know that mark, so the
+    /// stored reason is never `granted`.
     pub(crate) fn with_doubt(mut self, doubt: Option<Doubt>) -> Self {
         if doubt.is_some_and(|doubt| doubt.reaches(self.judgement.reason)) {
             self.marks = self.marks.with(RecordMark::Unjudged, true);
@@ -71,7 +71,7 @@ pub(crate) const fn question<'a>(
 }
 
 impl Judgement {
-    /// Asks whether something was allowed when it happened, and adds to the row's marks.
+    /// Judges a call as of the time `at`, and adds any marks that follow from the answer to `marks`.
     pub(crate) fn authorize(
         authorizer: &Authorizer,
         kind: RecordKind,
@@ -93,6 +93,7 @@ impl Judgement {
                 authorizer.stable_period(question, at)
             }),
         };
+
         match question.map(|question| authorizer.authorize_at(question, at)) {
             Some(Ok(answer)) => {
                 ruling.judgement.grant = answer.verdict().grant;
@@ -115,18 +116,20 @@ impl Judgement {
     }
 }
 
-/// The answers to the last few questions, each with the period in which it holds: a log asks the same again and again.
+/// A cache of recent answers, each with the period in which it is valid. The calls in a log repeat the same few
+/// questions.
 pub(crate) struct RecentAnswers<Q, A>(Vec<(Q, A, Range<Timestamp>)>);
 
 impl<Q, A> RecentAnswers<Q, A> {
-    /// Few enough that looking through all is quicker than asking.
+    /// Small enough that a linear search is faster than asking the authorizer.
     const MOST: usize = 32;
 
     pub(crate) const fn new() -> Self {
         Self(Vec::new())
     }
 
-    /// The answer to a question about the time `at`, from `ask` unless it is known. Only then the question is copied.
+    /// Returns the cached answer for the time `at`, or calls `ask` on a miss. The question is passed as a predicate, so
+    /// that a hit copies nothing.
     pub(crate) fn answer(
         &mut self,
         is_question: impl Fn(&Q) -> bool,

@@ -26,13 +26,13 @@ use crate::values::time::{Seconds, Timestamp};
 /// The number of days that are counted, today included.
 pub const USED_DAYS: u32 = 90;
 
-/// The files that are read at most, the newest first: a gigabyte.
+/// The most segment files that are read, newest first. At 16 MiB each, that is a gigabyte.
 const MOST_FILES: usize = 64;
 
-/// The models and agents that are told apart. All others are counted together.
+/// The most models and agents that are counted separately. All others are counted together.
 const MOST_NAMES: usize = 1_000;
 
-/// The subjects that are remembered as connected to Althing. Any others count as not connected.
+/// The most subjects that are remembered as connected to Althing. Any others count as not connected.
 const MOST_CONNECTED: usize = 100_000;
 
 /// The counts are saved once this many records were added.
@@ -45,16 +45,16 @@ type Reasons = BTreeMap<CheckReason, u64>;
 pub struct UsedName {
     /// The kind of grant that it needs: model or agent.
     pub kind: GrantKind,
-    /// The subject, or where the group has none its name in the log that it was taken from.
+    /// The subject or, if the call has none, its name in the imported log.
     pub name: String,
 }
 
 /// The uses of one model or agent.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DailyUses {
-    /// For each day by its first instant in UTC, and each answer of the ledger, the number of uses.
+    /// The number of uses by day and verdict. A day is keyed by its first instant in UTC.
     pub days: BTreeMap<Timestamp, BTreeMap<CheckReason, u64>>,
-    /// The time of the last one that was not allowed.
+    /// The time of the last use that was not allowed.
     pub last_denied: Option<Timestamp>,
 }
 
@@ -85,11 +85,11 @@ pub struct UseCounts {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RefusedBatches {
-    /// Their number.
+    /// The number of batches.
     pub count: u64,
-    /// When the last one was refused.
+    /// When the last batch was refused.
     pub last_at: Timestamp,
-    /// The error code of the last one.
+    /// The error code of the last refusal.
     pub last_code: String,
 }
 
@@ -97,15 +97,15 @@ pub struct RefusedBatches {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SetAside {
-    /// Those that could not be judged.
+    /// The number of calls that could not be judged.
     pub unjudged: u64,
-    /// Those of imports that were marked as mistaken.
+    /// The number of calls in imports that were marked as mistaken.
     pub retracted: u64,
-    /// When the last of the unjudged ones was recorded.
+    /// When the last unjudged call was recorded.
     pub last_recorded: Option<Timestamp>,
 }
 
-/// What [`DailyUses`] has no field for.
+/// Further data about a name. It is separate because the public [`DailyUses`] can't gain fields.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 struct Details {
     /// Violations that were recorded late, by the day on which they happened.
@@ -121,16 +121,18 @@ struct Backfill {
 }
 
 impl UseCounts {
-    /// Counts the records beside a ledger that came since the last call. A member without records has none.
+    /// Counts the records in a ledger directory that were added since the last call. A directory without records is not
+    /// an error.
     ///
     /// # Errors
-    /// If they can't be read.
+    /// If the records can't be read.
     pub fn update(&mut self, ledger: &Path, now: Timestamp) -> io::Result<()> {
         let files = LedgerFiles::of_dir(&records_dir(ledger));
         let segments = match files.segments() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             segments => segments?,
         };
+
         let first_day = day_before(now, USED_DAYS - 1);
         let first = segments.first().map_or(1, |it| it.first_seq);
         if self.next == 0
@@ -138,9 +140,12 @@ impl UseCounts {
         {
             *self = saved;
         }
+
         let newest = &segments[segments.len().saturating_sub(MOST_FILES)..];
         let days = first_day..Timestamp::MAX;
         self.count_from(&files, newest, Timestamp::EARLIEST, &days)?;
+
+        // Drop the days that have left the window.
         self.set_aside.retain(|_, days| {
             days.retain(|day, calls| *day >= first_day || calls.last_recorded >= Some(first_day));
             !days.is_empty()
@@ -156,6 +161,7 @@ impl UseCounts {
                 .retain(|_, day| day.last_recorded >= Some(first_day));
             !details.backfilled.is_empty() || details.last_local_denial >= Some(first_day)
         });
+
         if self.next - self.saved > SAVE_AFTER {
             self.saved = self.next;
             cache::save(self, &files, first, first_day);
@@ -256,8 +262,8 @@ impl UseCounts {
         self.details.get(name)?.last_local_denial
     }
 
-    /// Counts the new records, or at first those written since `day`. A retraction follows the
-    /// records that it covers, so a new one starts the count over.
+    /// Counts the new records, or on the first call those written since `day`. A retraction comes after the records
+    /// that it covers, so finding a new retraction restarts the count.
     fn count_from(
         &mut self,
         files: &LedgerFiles,
@@ -275,11 +281,13 @@ impl UseCounts {
                 .first()
                 .map_or(1, |segment| segment.first_seq);
             self.next = self.next.max(oldest);
+
             let known = self.retractions.len();
             self.count(files, segments, days)?;
             if self.retractions.len() == known {
                 return Ok(());
             }
+
             *self = Self {
                 retractions: std::mem::take(&mut self.retractions),
                 ..Self::default()
@@ -287,7 +295,7 @@ impl UseCounts {
         }
     }
 
-    /// Counts whole batches: a part of one may vanish again.
+    /// Counts only complete batches, because crash recovery may remove an incomplete one.
     fn count(
         &mut self,
         files: &LedgerFiles,
@@ -296,7 +304,7 @@ impl UseCounts {
     ) -> io::Result<()> {
         let (mut batch, mut events) = (Vec::new(), Vec::new());
         let mut last = self.next.saturating_sub(1);
-        // An error is the end of what is there, or damage.
+        // A read error means either the end of the log or damage. The check after the loop tells them apart.
         for line in files.range(self.next, u64::MAX)?.map_while(Result::ok) {
             let Some(record) = StoredRecord::unhashed(&line) else {
                 break;
@@ -310,6 +318,7 @@ impl UseCounts {
             events.extend(record.event().filter(|_| !is_retracted));
             let retraction = Retraction::of(&record).filter(|new| !self.retractions.contains(new));
             self.retractions.extend(retraction);
+
             if record.line.batch.is_last() {
                 batch.drain(..).for_each(|used| self.add(used, days));
                 events
@@ -318,6 +327,7 @@ impl UseCounts {
                 self.next = last + 1;
             }
         }
+
         if let Some(file) = segments.last()
             && has_another_behind(files, file, last)?
         {
@@ -341,6 +351,7 @@ impl UseCounts {
             }
             return;
         }
+
         if used.is_local_denial {
             let details = bounded_entry(&mut self.details, used.name.clone());
             details.last_local_denial = details.last_local_denial.max(Some(used.at));
@@ -352,6 +363,7 @@ impl UseCounts {
             backfill.last_happened = backfill.last_happened.max(Some(used.at));
             *backfill.reasons.entry(used.reason).or_default() += 1;
         }
+
         if days.contains(&day) {
             let uses = bounded_entry(&mut self.names, used.name);
             *uses
@@ -365,7 +377,7 @@ impl UseCounts {
     }
 
     fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
-        // A person's word is kept apart from the evidence of enforcement.
+        // A person's statement is kept apart from the evidence of enforcement.
         if event.kind() == EventKind::SwitchedOff {
             if let Some(grant) = event.grant() {
                 self.switch_offs
@@ -407,7 +419,7 @@ impl UseCounts {
     }
 }
 
-/// Returns the entry for a name, or the shared one once the map is full.
+/// Returns the entry for a name or, once the map is full, the shared entry `others`.
 fn bounded_entry<T: Default>(map: &mut BTreeMap<UsedName, T>, mut name: UsedName) -> &mut T {
     if map.len() >= MOST_NAMES && !map.contains_key(&name) {
         name.name = "others".to_owned();
@@ -428,7 +440,7 @@ struct Use {
 }
 
 impl Use {
-    /// The use in a record; `None` where it is about something else.
+    /// The use that a record describes; `None` unless it is a prediction or an action.
     fn of(record: &StoredRecord<'_>, is_retracted: bool) -> Option<Self> {
         let kind = match record.kind {
             RecordKind::Prediction => GrantKind::Model,
@@ -450,7 +462,8 @@ impl Use {
     }
 }
 
-/// Returns whether a whole line that is not the next one stands behind line number `last`. What came just now is.
+/// Returns whether record `last` is followed by a complete line that is not the next record, which means damage. The
+/// next record itself is fine, because it may have been appended just now.
 fn has_another_behind(files: &LedgerFiles, file: &SegmentInfo, last: u64) -> io::Result<bool> {
     let behind = files.bytes_of(file, last)?;
     let line = files.read_segment(file, behind, MAX_LINE_BYTES as u64 + 1)?;
@@ -459,7 +472,7 @@ fn has_another_behind(files: &LedgerFiles, file: &SegmentInfo, last: u64) -> io:
     Ok(whole.is_some_and(|line| !is_next(line)))
 }
 
-/// The first instant in UTC of the day that lies a number of days before an instant.
+/// The first instant of the UTC day that is `days` days before `at`.
 #[must_use]
 pub fn day_before(at: Timestamp, days: u32) -> Timestamp {
     let length = Seconds::DAY.get() * 1_000_000;
@@ -467,7 +480,7 @@ pub fn day_before(at: Timestamp, days: u32) -> Timestamp {
     Timestamp::from_micros(day * length).unwrap_or(at)
 }
 
-/// The number of the first record of the newest files, back to the one that a day began in.
+/// The number of the first record in the last segment that began before `day`, or else in the oldest of `segments`.
 fn first_of(files: &LedgerFiles, segments: &[SegmentInfo], day: Timestamp) -> io::Result<u64> {
     let mut first = 1;
     for segment in segments.iter().rev() {
@@ -518,6 +531,7 @@ mod tests {
                 shared: &shared,
             });
         }
+
         let lines = drafts.chain(&mut book.tip(), at(day)).unwrap();
         book.write(&lines.unwrap()).unwrap();
     }
@@ -540,6 +554,7 @@ mod tests {
         let mut uses = UseCounts::default();
         uses.update(dir.path(), at("2026-06-01")).unwrap();
         assert_eq!(shown(&uses), [""; 0], "nobody has recorded anything");
+
         let mut book = RecordBook::open(dir.path(), LockTimeout::No).unwrap();
         let triage = "urn:model:triage";
         record(&mut book, "2026-01-05", &[(triage, NoGrant)]);
@@ -549,6 +564,7 @@ mod tests {
             &[(triage, Granted), (triage, NoGrant)],
         );
         uses.update(dir.path(), at("2026-06-01")).unwrap();
+
         record(
             &mut book,
             "2026-06-01",
@@ -563,12 +579,13 @@ mod tests {
             uses.update(dir.path(), at("2026-06-01")).unwrap();
             assert_eq!(shown(&uses), expected);
         }
-        // A day drops out when it is too old, and a file when it is deleted.
+
+        // A day drops out once it is too old.
         uses.update(dir.path(), at("2026-08-28")).unwrap();
         assert_eq!(shown(&uses), [expected[0], expected[2]]);
     }
 
-    /// A silence would look as if nothing had been used.
+    /// Skipping damaged records would make it look as if nothing had been used.
     #[test]
     fn damage_is_told_and_never_passed_over() {
         use CheckReason::NoGrant;
@@ -577,11 +594,13 @@ mod tests {
         for day in ["2026-05-30", "2026-05-31", "2026-06-01"] {
             record(&mut book, day, &[("a shadow", NoGrant)]);
         }
+
         let files = records_dir(dir.path()).join("ledger");
         let file = |number: u64| files.join(format!("{number:020}.jsonl"));
         let [may, june] = [1, 3].map(|number| std::fs::read_to_string(file(number)).unwrap());
         let second = may.find("\"seq\":2,").unwrap();
         let changed = |at: usize| format!("{}x{}", &may[..at], &may[at + 1..]);
+
         for (first, last, is_whole) in [
             (may.clone(), june.clone(), true),
             (may.clone(), june[..june.len() - 9].to_owned(), true),

@@ -42,6 +42,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
     let matches = saved.first == first
         && saved.first_day <= first_day
         && hash_of(log, saved.last)? == saved.last_hash;
+
     let names = saved
         .names
         .into_iter()
@@ -85,6 +86,7 @@ pub(super) fn save(
         next,
         ..
     } = counts.clone();
+
     let (names, details) = (names.into_iter(), details.into_iter());
     let saved = Saved {
         first_day,
