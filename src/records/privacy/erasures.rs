@@ -1,4 +1,6 @@
 //! The records' copy of the tombstones, from which lost ones are recovered (REC-10).
+//!
+//! Each erasure is also recorded as an event, so restoring an old backup of the tombstone file does not undo it.
 
 use std::path::Path;
 
@@ -33,7 +35,7 @@ impl Erasure {
         }
     }
 
-    /// Returns whether the file of tombstones lacks it.
+    /// Returns whether the tombstone file lacks any of this erasure's tombstones.
     pub(crate) fn is_lost(&self, keys: &PersonKeys) -> bool {
         self.tombstones
             .iter()
@@ -66,7 +68,8 @@ pub(crate) fn destroy(
     until: Timestamp,
 ) -> Result<(PersonKeys, Vec<Tombstone>), RecordsError> {
     let mut keys = PersonKeys::open(ledger, true)?;
-    // The new tombstone must not hide that others are missing. Damaged records must not prevent an erasure.
+    // Recover lost tombstones first, or the new tombstone's higher number would hide the gap. Ignore a failure, because
+    // damaged records must not prevent an erasure.
     let _ = recover(ledger, &mut keys);
     let last = Settings::load(ledger).map_or(0, |settings| settings.last_erasure);
     let stones = keys.destroy(person, until, last)?;
@@ -107,8 +110,8 @@ pub(crate) fn recover(ledger: &Path, keys: &mut PersonKeys) -> Result<(), Record
     keys.add_tombstones(&lost)
 }
 
-/// `NUMBER TIME TAG… MAC`. Any program can record an event, so only the holder of the key file must be able to make one
-/// that counts. The slots are left out, because they would show whose records were erased.
+/// Encodes tombstones as `NUMBER TIME TAG… MAC`. Any program can record an event, so the MAC proves that the holder of
+/// the key file made this one. The slots are left out, because they would show whose records were erased.
 fn encode(stones: &[Tombstone], keys: &PersonKeys) -> String {
     let Some(first) = stones.first() else {
         return String::new();

@@ -17,7 +17,7 @@ use crate::records::store::book::records_dir;
 use crate::records::{RecordsError, StoredRecord};
 use crate::storage::LedgerFiles;
 
-/// Marks a request that several persons have. Slots are aligned, so this bit is free.
+/// The flag for a request that several persons share. Slots are aligned, so their lowest bit is free.
 const SHARED: u64 = 1;
 
 /// The key slot of the latest erasable record with a request.
@@ -70,7 +70,8 @@ impl RequestIndex {
 
     fn insert(&mut self, request: u64, slot: u64) {
         let known = self.slots.entry(request).or_insert(slot);
-        // A row that was erased on arrival may repeat one of the same person.
+        // A row that was erased on arrival has no slot and may be about the same person, so it does not make the
+        // request shared.
         let is_shared = *known != slot && ![*known, slot].contains(&PersonKey::NO_SLOT);
         *known = slot | u64::from(is_shared);
     }

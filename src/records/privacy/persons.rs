@@ -1,7 +1,8 @@
-//! Pseudonyms of persons, each of whom can be forgotten (REC-4).
+//! The keys from which persons' pseudonyms are derived. Destroying a key forgets its person (REC-4).
 //!
-//! The keys stand in one private file, a hash table that is read and written in place: memory does not grow with the number
-//! of persons, one sync serves all who are new, and no key is ever copied, so that overwriting it destroys it.
+//! The keys are in one private file, a hash table that is read and written in place. So memory use does not grow with
+//! the number of persons, one fsync covers all new keys, and no key is ever copied on disk, which lets overwriting
+//! destroy it.
 //!
 //! ```text
 //! header   1 KiB: a secret of 32 bytes, the number of the last tombstone that was applied, then zeros
@@ -30,12 +31,12 @@ use crate::storage::{LockTimeout, files};
 use crate::values::digest::Digest;
 use crate::values::time::{Seconds, Timestamp};
 
-/// Bytes of a slot. It lies within one sector, so that a crash leaves all of it or nothing.
+/// The size of a slot. A slot lies within one disk sector, so a crash can't tear it.
 const SLOT: usize = 64;
 const BUCKET: usize = 16 * SLOT;
 const FREE: [u8; SLOT] = [0; SLOT];
 
-/// The slot of a person who was forgotten. It is not free: a search goes on behind it.
+/// The slot of a forgotten person. It does not count as free, so lookups continue past it.
 const FORGOTTEN: [u8; SLOT] = [0xff; SLOT];
 
 /// Where the header holds the number of the last tombstone that was applied.
@@ -48,7 +49,7 @@ const LONGEST_RECENT: usize = 256;
 /// Returns the pseudonym that a person has in the records beside a ledger, if any.
 ///
 /// # Errors
-/// [`RecordsError`] where the keys are missing or can't be used.
+/// [`RecordsError`] if the keys are missing or can't be used.
 pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsError> {
     Ok(PersonKeys::open(ledger, false)?
         .pseudonyms(person)?
@@ -56,11 +57,12 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
         .copied())
 }
 
-/// Destroys a person's key, durably: nobody can tell any more which records were theirs. Rows from before now are erased on
-/// arrival, and later ones get another pseudonym, whichever program writes them. [`RecordLog::forget`](crate::records::RecordLog::forget) also records the erasure.
+/// Durably destroys a person's key, so that their records can no longer be linked to them. Rows from before now are
+/// erased on arrival, and later rows get a new pseudonym, whichever program writes them.
+/// [`RecordLog::forget`](crate::records::RecordLog::forget) also records the erasure.
 ///
 /// # Errors
-/// [`RecordsError`] where the keys can't be written, or another program keeps its turn for longer than `wait`.
+/// [`RecordsError`] if the keys can't be written, or another process holds the write lock for longer than `wait`.
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
     let until = erased_until(ledger, person, system_time());
     let _turn = RecordBook::open(ledger, wait)?;
@@ -97,7 +99,7 @@ pub(crate) struct PersonKey {
 }
 
 impl PersonKey {
-    /// The slot of a key that was never stored: what it encrypts is erased at once.
+    /// The slot of a key that is never stored, so that anything encrypted with it is erased at once.
     pub(crate) const NO_SLOT: u64 = 0;
 
     pub(crate) fn random(slot: u64) -> Result<Self, SecretError> {
@@ -129,15 +131,17 @@ pub(crate) struct PersonKeys {
     recent: IndexMap<String, (Digest, Box<PersonKey>)>,
     /// The offsets of the keys that were made since the last sync.
     new: Vec<u64>,
-    /// True if a key was used that may not be on the disk yet: a writer that was killed leaves such keys, too.
+    /// True if a key was used that may not be durable yet. That includes existing keys, since a killed writer may have
+    /// left them unsynced.
     needs_sync: bool,
     was_synced: bool,
     tombstones: Tombstones,
-    /// Keys with a later tombstone came back with a backup. Readers ignore them, and writers destroy them.
+    /// The number of the last tombstone that was applied to the file. A key with a later tombstone was restored from a
+    /// backup: readers ignore it, and writers destroy it.
     applied: u64,
 }
 
-/// The slot in which a person's key stands, or would.
+/// The slot that holds a person's key, or the free slot where the key would go.
 struct KeySlot {
     tag: Tag,
     offset: u64,
@@ -146,17 +150,18 @@ struct KeySlot {
 }
 
 impl PersonKeys {
-    /// Makes the file where there is none. The caller has the turn to write.
+    /// Creates the key file unless it exists. The caller holds the write lock.
     pub(crate) fn create(ledger: &Path) -> Result<(), RecordsError> {
         let path = keys_path(ledger);
         private_files::ensure_dir(files::parent_of(&path)).map_err(SecretError::from)?;
         if files::exists(&path).map_err(failed(&path))? {
             return Ok(());
         }
-        // Tombstones match names only under the secret of their key file.
+        // Tombstones match names only under the secret of their own key file, so a new file would void them.
         if !Tombstones::load(ledger)?.is_empty() {
             return Err(RecordsError::NoPersons(path));
         }
+
         let mut header = Zeroizing::new([0; BUCKET]);
         header[..32].copy_from_slice(secret::random()?.as_slice());
         Ok(
@@ -170,6 +175,7 @@ impl PersonKeys {
         if !files::exists(&path).map_err(failed(&path))? {
             return Err(RecordsError::NoPersons(path));
         }
+
         let open = if writes {
             files::open_in_place
         } else {
@@ -177,11 +183,13 @@ impl PersonKeys {
         };
         private_files::check_dir(files::parent_of(&path)).map_err(SecretError::from)?;
         let file = private_files::checked(&path, open(&path)).map_err(SecretError::from)?;
+
         let bytes = file.metadata().map_err(failed(&path))?.len();
-        // The file grows by whole levels: any other length is that of a copy that was cut short.
+        // The file grows by whole levels, so any other length means that it was truncated.
         if !levels().any(|(start, _)| start == bytes) {
             return Err(RecordsError::NoPersons(path));
         }
+
         let mut bucket = Zeroizing::new([0; BUCKET]);
         file.read_exact_at(bucket.as_mut_slice(), 0)
             .map_err(failed(&path))?;
@@ -199,6 +207,7 @@ impl PersonKeys {
             needs_sync: false,
             was_synced: false,
         };
+
         if writes && keys.has_restored_keys() {
             keys.apply_tombstones()?;
         }
@@ -229,7 +238,7 @@ impl PersonKeys {
         self.applied
     }
 
-    /// A MAC that is no name's tag.
+    /// Returns a MAC of `text` that can't collide with the tag of any name.
     pub(crate) fn authenticate(&self, text: &str) -> Digest {
         // Names are UTF-8, which never has this byte.
         let message = [&[0xff], text.as_bytes()].concat();
@@ -255,7 +264,7 @@ impl PersonKeys {
         Ok(destroyed)
     }
 
-    /// The pseudonyms that forgotten persons have now, each with the tombstone that reaches furthest.
+    /// The new pseudonyms of persons who were forgotten and then recorded again, each with their latest tombstone.
     pub(crate) fn returned(&mut self) -> Result<BTreeMap<Digest, Tombstone>, SecretError> {
         let mut stones = Vec::from_iter(self.tombstones.iter().copied());
         stones.sort_by_key(|stone| stone.at);
@@ -287,7 +296,8 @@ impl PersonKeys {
                 .any(|stone| time <= stone.at)
     }
 
-    /// The pseudonym of a person, a new one if need be. No record may carry it before [`sync`](Self::sync).
+    /// Returns a person's pseudonym, creating a key if needed. Call [`sync`](Self::sync) before writing a record with
+    /// it.
     pub(crate) fn pseudonym(&mut self, person: &str) -> Result<Digest, SecretError> {
         match self.recent.get(person) {
             Some((pseudonym, _)) => Ok(*pseudonym),
@@ -330,7 +340,7 @@ impl PersonKeys {
         Ok(content)
     }
 
-    /// Returns the pseudonyms of all spellings of a name, that of the given one first.
+    /// Returns the pseudonyms of all spellings of a name, starting with the given spelling.
     pub(crate) fn pseudonyms(&mut self, person: &str) -> Result<Vec<Digest>, SecretError> {
         let mut found = Vec::new();
         for name in spelling::variants(person) {
@@ -364,6 +374,7 @@ impl PersonKeys {
                 });
             }
         }
+
         self.add_tombstones(&stones)?;
         Ok(stones)
     }
@@ -374,7 +385,7 @@ impl PersonKeys {
         if !self.tombstones.iter().any(|stone| *stone == marker) {
             stones.push(marker);
         }
-        // A full disk must not keep the keys alive.
+        // Destroy the keys even if the tombstones can't be stored, as on a full disk.
         if let Err(error) = self.tombstones.add(&stones) {
             let applied = self.applied;
             let mut due = new.iter().filter(|stone| stone.number > applied);
@@ -392,7 +403,8 @@ impl PersonKeys {
         for tag in due.map(|stone| stone.tag).collect::<Vec<_>>() {
             self.overwrite(tag)?;
         }
-        // This is durable before a returning person gets a key, which must not be taken for a restored one.
+        // This must be durable before a returning person gets a new key, or that key would look restored and be
+        // destroyed.
         self.applied = self.applied.max(self.tombstones.last_number());
         let written = self
             .file
@@ -410,7 +422,8 @@ impl PersonKeys {
         written
             .and_then(|()| self.file.sync_all())
             .map_err(|error| {
-                // The disk may still have the key, so the next attempt has to find it.
+                // The key may still be on disk, so put it back into the page cache, where the next attempt will find
+                // it.
                 let _ = self
                     .file
                     .write_all_at(self.bucket.as_slice(), slot - slot % BUCKET as u64);
@@ -418,14 +431,14 @@ impl PersonKeys {
             })
     }
 
-    /// Makes the keys durable whose pseudonyms were handed out.
+    /// Makes every key durable whose pseudonym has been handed out.
     pub(crate) fn sync(&mut self) -> Result<(), SecretError> {
         if !self.needs_sync {
             return Ok(());
         }
         let new = std::mem::take(&mut self.new);
         if let Err(error) = self.file.sync_all() {
-            // The page cache would go on showing keys that the disk never gets.
+            // After a failed fsync, the page cache would keep showing keys that never reach the disk, so clear them.
             for offset in new {
                 let _ = self.file.write_all_at(&FREE, offset);
             }
@@ -451,6 +464,7 @@ impl PersonKeys {
             } else {
                 self.bucket.fill(0);
             }
+
             let mut slots = self
                 .bucket
                 .as_chunks::<SLOT>()

@@ -24,7 +24,7 @@ const PERSON_FIELD: &str = r#""person":""#;
 const SHOWN: usize = 20;
 
 pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
-    // A key is written before its records, so the keys are opened after the records' end is fixed.
+    // Read the records first. A key is written before its records, so every key that they use is then in the file.
     let settings = Settings::load(ledger)?;
     let KeyUses { slots, events } = KeyUses::read(ledger, &settings)?;
     let mut keys = match PersonKeys::open(ledger, false) {
@@ -35,6 +35,7 @@ pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
         }
         keys => keys?,
     };
+
     let erasures = Vec::from_iter(events.iter().map(|event| Erasure::read(event, &keys)));
     let mut findings = Vec::new();
     if erasures.iter().any(|erasure| erasure.is_lost(&keys)) {
@@ -47,6 +48,7 @@ pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
             Err(error) => format!("`records/forgotten` lacks erasures, so those persons can come back, and they cannot be applied again: {error}"),
         });
     }
+
     if keys.has_foreign_tombstones() {
         findings.push(
             "`records/forgotten` has erasures from another key file, which cannot be applied, so those persons can come \
@@ -61,6 +63,7 @@ pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
             Err(error) => format!("the person keys predate an erasure, and it cannot be applied again: {error}"),
         });
     }
+
     findings.extend(missing_tombstones(
         &keys,
         &erasures,
@@ -68,6 +71,7 @@ pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
         settings.last_erasure,
     )?);
     findings.extend(undone_erasures(ledger, &mut keys, &erasures)?);
+
     let mut lost = BTreeSet::new();
     for (slot, person) in slots {
         // After a restore, another person may have been given the same slot.
@@ -77,6 +81,7 @@ pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
             lost.insert(slot);
         }
     }
+
     if !lost.is_empty() {
         findings.push(format!(
             "the person keys are older than the records, so the content of {} of the persons is unreadable \
@@ -96,7 +101,7 @@ fn missing_tombstones(
     last_erasure: u64,
 ) -> Result<Vec<String>, RecordsError> {
     let mut findings = Vec::new();
-    // The numbers show erasures that the records don't, as after they were pruned or restored too.
+    // Gaps in the numbering reveal erasures that the records lack too, as after they were pruned or restored.
     let recorded = erasures.iter().flat_map(|erasure| &erasure.tombstones);
     let numbers = BTreeSet::from_iter(
         keys.tombstones()
@@ -104,6 +109,7 @@ fn missing_tombstones(
             .chain(recorded)
             .map(|stone| stone.number),
     );
+
     let last = keys.applied().max(last_erasure);
     if (numbers.range(1..=last.max(1)).count() as u64) < last {
         findings.push(
@@ -112,6 +118,7 @@ fn missing_tombstones(
                 .to_owned(),
         );
     }
+
     let earlier = events
         .iter()
         .filter(|event| event.detail().is_none())
@@ -136,6 +143,7 @@ fn undone_erasures(
     if returned.is_empty() {
         return Ok(None);
     }
+
     let field = Finder::new(PERSON_FIELD);
     let is_returned = |rest: &[u8]| {
         let person = rest.get(PERSON_FIELD.len()..PERSON_FIELD.len() + 64);
@@ -143,13 +151,15 @@ fn undone_erasures(
         person.is_some_and(|person: Digest| returned.contains_key(&person))
     };
     let may_matter = |line: &[u8]| field.find_iter(line).any(|at| is_returned(&line[at..]));
+
     let mut undone = BTreeSet::<Tombstone>::new();
     scan::<RecordsError>(&reader(ledger)?, may_matter, |record| {
         let stone = person_of(record).and_then(|person| returned.get(&person));
         undone.extend(stone.filter(|stone| record.happened_at <= stone.at));
         Ok(())
     })?;
-    // A tombstone may reach beyond the time of its erasure, which is what the operator has noted.
+
+    // Report the time of the erasure, which the operator knows. Its tombstone may be dated later.
     let erased_at = |stone: &Tombstone| {
         let is_it = |erasure: &&Erasure| {
             erasure
@@ -162,6 +172,7 @@ fn undone_erasures(
             .rfind(is_it)
             .map_or(stone.at, |erasure| erasure.at)
     };
+
     let undone = BTreeSet::from_iter(undone.iter().map(erased_at));
     Ok((!undone.is_empty()).then(|| {
         format!(
@@ -198,6 +209,7 @@ impl KeyUses {
         if !settings.has_erasable && settings.last_erasure == 0 {
             return Ok(uses);
         }
+
         let may_matter = has_any(&[RecordMark::Erasable.name(), EventKind::Erased.name()]);
         let files = reader(ledger)?;
         let mut lines = LineReader::new(files.reader());

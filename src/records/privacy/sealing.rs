@@ -88,9 +88,11 @@ impl RecordKey {
         if header[SALT.end..] != *self.commitment() {
             return None;
         }
+
         let (cipher, nonce) = self.cipher()?;
         let plain = cipher.open_in_place(nonce, Aad::empty(), sealed).ok()?;
         let (fields, output) = str::from_utf8(plain).ok()?.split_once('\n')?;
+
         let content = Content {
             key: self.clone(),
             fields: serde_json::from_str(fields).ok()?,
@@ -140,13 +142,16 @@ impl Sealer {
             None => u128::from_be_bytes(secret::random()?.as_chunks().0[0]),
         };
         self.salt = Some(salt);
+
         let is_kept = draft.output.len() <= MAX_OUTPUT_BYTES;
         let cut = (!is_kept).then(|| Digest::of(std::mem::take(&mut draft.output).as_bytes()));
+
         // An overlong id was replaced by its hash, which would confirm a guess of its content.
         let hashed =
             |id: &mut Option<&str>| id.take_if(|id| id.starts_with("sha256:")).map(Value::from);
         let quoted = |hash: Digest| Value::from(hash.to_string());
         self.text.clear();
+        // These fields move into the ciphertext, as a line of JSON before the output.
         for (name, value) in [
             ("about", hashed(&mut draft.about)),
             ("cut", cut.map(quoted)),
@@ -171,6 +176,7 @@ impl Sealer {
         for part in ["{", self.text.trim_start_matches(','), "}\n", draft.output] {
             self.bytes.extend_from_slice(part.as_bytes());
         }
+
         let plain = &mut self.bytes[HEADER_BYTES..];
         let tag = key.cipher().and_then(|(cipher, nonce)| {
             cipher
@@ -179,6 +185,7 @@ impl Sealer {
         });
         let tag = tag.ok_or_else(|| AppendError::Io(std::io::Error::other("encryption failed")))?;
         self.bytes.extend_from_slice(tag.as_ref());
+
         self.text.clear();
         STANDARD.encode_string(&self.bytes, &mut self.text);
         draft.output = &self.text;
@@ -261,9 +268,11 @@ impl<'a> OpenedRecord<'a> {
         if !self.stored.has(RecordMark::Erasable) {
             return stored;
         }
+
         let mut fields: IndexMap<&str, Value> = serde_json::from_str(&stored).unwrap_or_default();
         fields.insert("output", self.output().into());
         fields.extend(self.is_erased().then_some(("erased", true.into())));
+
         // Encrypted fields only add to the record; they cannot replace its verdict or context.
         for (name, hidden) in self.content.iter().flat_map(|content| &content.fields) {
             let shown = fields.entry(name).or_insert_with(|| hidden.clone());

@@ -20,7 +20,7 @@ use crate::values::time::Timestamp;
 const HEADER: &[u8] = b"althing.forgotten/1\n";
 const ENTRY_BYTES: usize = 56;
 
-/// A name under the secret of the key file.
+/// The HMAC of a person's name under the key file's secret.
 pub(crate) type Tag = [u8; 32];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,7 +80,7 @@ impl Tombstones {
         self.iter().map(|stone| stone.number).max().unwrap_or(0)
     }
 
-    /// Returns whether it has a tombstone, with whichever slot.
+    /// Returns whether the file has this tombstone, ignoring the slot.
     pub(crate) fn has(&self, wanted: &Tombstone) -> bool {
         self.of(&wanted.tag)
             .any(|stone| (stone.number, stone.at) == (wanted.number, wanted.at))
