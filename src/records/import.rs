@@ -2,6 +2,15 @@
 //!
 //! It turns a row into drafts of records, with a verdict from `usage` and a pseudonym from `privacy`. Only `store` puts
 //! drafts on the chain, so a dry run and a real import read a log with the same code.
+//!
+//! A row passes through these modules in order:
+//!
+//! 1. `log_line` splits it into fields, and `layout` matches them with the paths of a `mapping` or a preset.
+//! 2. `calls` finds the calls in it.
+//! 3. `row` extracts each call's time, names, person and input.
+//! 4. `row_context` chooses the subject and the context to judge the call by.
+//! 5. `repeats` recognizes a call that is already recorded.
+//! 6. `log_reader`, which drives these steps, gets the verdict and drafts the record.
 
 pub(crate) mod amounts;
 pub(crate) mod calls;

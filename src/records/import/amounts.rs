@@ -1,10 +1,10 @@
-//! Reads the values that a grant limits. A value is read with certainty or not at all.
+//! Parses the amounts that a grant limits. An ambiguous number is rejected rather than guessed.
 
 use std::borrow::Cow;
 
 use super::log_line::unquoted;
 
-/// Returns a JSON value as a plain decimal number, unless it is none or locales read it differently.
+/// Returns a JSON value as a plain decimal number; `None` if it is not a number, or its value depends on the locale.
 pub(crate) fn read(value: &str) -> Option<Cow<'_, str>> {
     let is_number = |text: &str| {
         text.bytes().all(|byte| b"0123456789+-.eE".contains(&byte)) && text.parse::<f64>().is_ok()
@@ -17,6 +17,7 @@ pub(crate) fn read(value: &str) -> Option<Cow<'_, str>> {
     if is_number(text) && groups(text, '.').is_none() {
         return Some(text.to_owned().into());
     }
+
     [(',', '.'), ('.', ',')]
         .into_iter()
         .find_map(|(separator, point)| {

@@ -16,10 +16,11 @@ use super::row::{Doubt, Row};
 use crate::records::{LogMember, LogOptions, LogReport, Preset, RecordKind};
 use crate::values::time::Timestamp;
 
-/// The most bytes that the calls of one row may have together, since each repeats the rest of the row.
+/// The most bytes that the calls of one row may have together, since each call holds a copy of the rest of the row.
 const MAX_SPLIT_BYTES: usize = 16 << 20;
 
-/// A preset only tries its paths, so unreadable text there matters only if it has one of these.
+/// A preset's paths are only guesses, so unparsable text at such a path is taken to hide calls if it has one of these
+/// words.
 const CALL_WORDS: [&str; 3] = ["tool_call", "tool_use", "function_call"];
 
 /// What the calls of one row have in common.
@@ -40,12 +41,13 @@ pub(crate) struct Call {
     pub(crate) tool: Option<String>,
     pub(crate) arguments: Vec<String>,
     id: Option<String>,
-    /// This stands for the calls that may be behind a value of the wrong shape, at this path.
+    /// If set, this is a placeholder for calls that may be hidden in a value of the wrong shape at this path.
     hidden_at: Option<String>,
 }
 
 impl Call {
-    /// Returns whether this is an earlier call in another place. APIs list calls twice, in their own form and a common one.
+    /// Returns whether this call duplicates `earlier` from another list. Some APIs list each call twice, in their own
+    /// format and in a common one.
     fn repeats(&self, earlier: &Self) -> bool {
         let parsed = |call: &Self| -> Vec<Option<serde_json::Value>> {
             let texts = call.arguments.iter().map(|json| unquoted(json));
@@ -77,7 +79,8 @@ impl<'a> CallReader<'a> {
         }
     }
 
-    /// Shows each call in a line. `see` returns whether it takes the call; a line without any counts as skipped.
+    /// Calls `see` with each call in a line. `see` returns whether it accepts the call, and a line without an accepted
+    /// call counts as skipped.
     pub(crate) fn read<E>(
         &self,
         line: &str,
@@ -105,6 +108,7 @@ impl<'a> CallReader<'a> {
             });
             return Ok(());
         }
+
         let rules = &row_type.layout.rules;
         // The fields that a filter asks for may have been cut off.
         let is_cut_off = parsed.is_none()
@@ -117,6 +121,7 @@ impl<'a> CallReader<'a> {
             RecordKind::Prediction => self.model_calls(line, fields, &row_type),
             _ => Ok(None),
         };
+
         let is_too_many = found.is_err();
         let mut is_taken = false;
         let mut show = |call: &Call| {
@@ -132,13 +137,14 @@ impl<'a> CallReader<'a> {
             if !is_wanted && !is_cut_off {
                 return Ok(());
             }
+
             let mut row = Row::new(self.options, &row_type, call, text, fields, self.now);
             row.read(parsed.is_some(), report);
             if let Some(path) = &call.hidden_at {
                 // Without its tool, the call is also outside a grant that names tools.
                 row.doubt_shape(Doubt::Scope, path, report);
             }
-            // If a condition can't be read, the row may be no use at all.
+            // If a condition can't be evaluated, the row may not be a real call at all.
             let mut paths = rules.filter.0.keys().chain(rules.denied.0.keys());
             if let Some(path) = paths.find(|path| is_unreadable(path))
                 && !rules.denied.any_holds(text, fields)
@@ -155,9 +161,11 @@ impl<'a> CallReader<'a> {
                     report,
                 );
             }
+
             is_taken |= see(&mut row, report)?;
             Ok(())
         };
+
         match found.unwrap_or(None) {
             Some(calls) => calls.iter().try_for_each(show)?,
             None => show(&Call::default())?,
@@ -185,6 +193,7 @@ impl<'a> CallReader<'a> {
             layout = self.layout(Preset::detect(fields));
             shape = layout.shape(fields);
         }
+
         let kind = stated.and_then(|field| unquoted(field.value).parse().ok());
         let own = options.form.kind;
         RowType {
@@ -215,6 +224,7 @@ impl<'a> CallReader<'a> {
         if !hits().any(|hit| hit.is_nested || fields[hit.field].value.starts_with('[')) {
             return Ok(None);
         }
+
         for hit in hits() {
             let is_names = |value: Cow<'_, str>| value.starts_with('[') && value.contains('"');
             let list = match list_of(&hit.path) {
@@ -250,7 +260,8 @@ impl<'a> CallReader<'a> {
     ) -> Result<Option<Vec<Call>>, TooMany> {
         let (mut calls, mut budget) = (Vec::<Call>::new(), MAX_SPLIT_BYTES);
         let mut hidden_at = None;
-        // A program that states its tool reports one call, whatever that returned.
+        // A program that gives its tool in the context reports a single call, so calls in that tool's output don't
+        // count.
         let has_result = self.options.is_tool_given() && !self.options.is_imported;
         for (rule, lists) in row_type
             .layout
@@ -268,6 +279,7 @@ impl<'a> CallReader<'a> {
                     }
                 }
             }
+
             if let Some(own) = rule
                 .at
                 .is_empty()
@@ -291,14 +303,16 @@ impl<'a> CallReader<'a> {
                     _ => found.push(own),
                 }
             }
+
             for call in found {
                 if !calls.iter().any(|earlier| call.repeats(earlier)) {
                     calls.push(call);
                 }
             }
         }
+
         if hidden_at.is_some() {
-            // The row's own call without a name would only repeat this one.
+            // Drop the row's own unnamed call, which would only duplicate the placeholder.
             calls.retain(|call| call.tool.is_some() || !call.list.is_empty());
             calls.push(Call {
                 hidden_at,
@@ -330,6 +344,7 @@ impl<'a> CallReader<'a> {
             let has_word = CALL_WORDS.iter().any(|word| found.text.contains(word));
             is_expected || has_word || is_list && !is_mixed
         };
+
         let paths = if is_mixed {
             Vec::from_iter(rule.filter.0.keys())
         } else {
@@ -357,6 +372,7 @@ fn listed_calls(
         let has_arguments = call.arguments.iter().any(|arguments| arguments != item);
         (call.tool.is_some() || has_arguments || !rule.filter.0.is_empty()).then_some(call)
     };
+
     let items = select(fields, list)
         .into_iter()
         .filter(|item| item != "null");
@@ -364,6 +380,7 @@ fn listed_calls(
     if calls.iter().all(Option::is_none) {
         return Ok(Vec::new());
     }
+
     let copies = split(line, list, budget).ok_or(TooMany)?;
     let calls = calls.into_iter().zip(copies).filter_map(|(call, copy)| {
         Some(Call {
@@ -380,6 +397,7 @@ fn read_call(rule: &CallRule, json: &str, fields: &[LoggedMember<'_>]) -> Option
     if !rule.filter.all_hold(json, fields) {
         return None;
     }
+
     let values = |paths: &List| -> Vec<String> {
         let found = paths.iter().filter_map(|path| match path.as_str() {
             "." => Some(json.into()),
@@ -390,6 +408,7 @@ fn read_call(rule: &CallRule, json: &str, fields: &[LoggedMember<'_>]) -> Option
             .map(Cow::into_owned)
             .collect()
     };
+
     let tool = values(&rule.name).into_iter().next();
     if tool.is_none() && rule.skip.any_holds(json, fields) {
         return None;

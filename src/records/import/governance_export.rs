@@ -1,7 +1,8 @@
-//! Exports of the audit log of `pqc-ai-governance` 0.1.
+//! Checks exports of the audit log of `pqc-ai-governance` 0.1.
 //!
-//! They hold neither hashes nor signatures, so all that can be checked is whether the entries agree with each other. What does
-//! not is a finding and no refusal: that log has only what its user put in, and drops its oldest entries.
+//! An export has neither hashes nor signatures, so only the consistency of its entries can be checked. An inconsistency
+//! is reported as a finding and does not refuse the export, because that log has only what its user put in, and drops
+//! its oldest entries.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +24,7 @@ struct ExportedEntry {
     details: Value,
 }
 
-/// Returns what does not fit in the entries, with their numbers; `None` where none is an entry of such an export.
+/// Returns the inconsistencies, each with its entry's number; `None` if the entries are not from such an export.
 pub(crate) fn findings<'a>(entries: impl Iterator<Item = &'a str>) -> Option<Vec<String>> {
     let (mut history, mut found, mut is_export) = (ExportedHistory::default(), Vec::new(), false);
     for (entry, number) in entries.zip(1_u64..) {
@@ -39,6 +40,7 @@ pub(crate) fn findings<'a>(entries: impl Iterator<Item = &'a str>) -> Option<Vec
                 .filter_map(|it| Some((number, it.err()?))),
         );
     }
+
     let found = found
         .iter()
         .map(|(number, it)| format!("entry {number}: {it}"));
@@ -62,7 +64,7 @@ struct ExportedHistory {
 #[derive(Default)]
 struct ExportedProposal {
     kind_and_subject: [Option<String>; 2],
-    /// Each voter's decision, and its weight where the log says it.
+    /// Each voter's decision, and the voter's weight if the log has it.
     votes: BTreeMap<String, (String, Option<u64>)>,
     has_passed: Option<bool>,
 }
@@ -88,6 +90,7 @@ impl ExportedHistory {
             .proposals
             .get_mut(&id)
             .ok_or("its proposal is not in the log");
+
         match entry.operation.as_str() {
             "node_added" => {
                 let weight = entry.details["weight"]

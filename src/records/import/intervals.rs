@@ -17,22 +17,22 @@ use crate::rules::grants::CheckReason;
 use crate::values::scope::Context;
 use crate::values::time::Timestamp;
 
-/// How far the clocks of the world are ahead of UTC, and behind it.
+/// The largest time zone offsets east and west of UTC.
 const MAX_AHEAD: u64 = 14 * HOUR;
 const MAX_BEHIND: u64 = 12 * HOUR;
 
-/// A violation stays one if only its reason changes, so the reasons are not told apart.
+/// A verdict without its reason. A call that is denied throughout is a violation even if the reason changes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Permission {
     Allowed,
-    /// It depends on a value that the call lacks.
+    /// The verdict depends on a value that the call lacks.
     Open,
     Denied,
 }
 
 #[derive(Clone)]
 struct Stretch {
-    /// `None` while authorization is unavailable, which is no verdict.
+    /// `None` while authorization is unavailable, which does not count as a change of verdict.
     permission: Option<Permission>,
     period: Range<Timestamp>,
 }
@@ -43,7 +43,7 @@ pub(crate) struct Intervals<'a> {
     stretches: RecentAnswers<Question, Stretch>,
 }
 
-/// Returns the moments at which a call may have happened. None is after its recording.
+/// Returns the interval in which a call may have happened, cut off at `now` unless it starts later.
 pub(crate) fn interval_of(row: &Row<'_>, now: Timestamp) -> RangeInclusive<Timestamp> {
     let start = row.time.unwrap_or(now);
     start..=later(start, row.precision.width - 1, now)
@@ -102,6 +102,7 @@ impl<'a> Intervals<'a> {
             if permission.is_some_and(|permission| *first.get_or_insert(permission) != permission) {
                 return true;
             }
+
             if period.end > end || period.end == Timestamp::MAX {
                 *quiet = period;
                 return false;

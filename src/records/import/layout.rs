@@ -36,7 +36,7 @@ pub(crate) struct Hit {
     pub(crate) path: String,
     pub(crate) field: usize,
     pub(crate) is_nested: bool,
-    /// Another entry drops, hashes or takes the value.
+    /// Another entry of the mapping drops, hashes or extracts the value.
     pub(crate) is_claimed: bool,
 }
 
@@ -57,7 +57,7 @@ impl Hit {
     }
 }
 
-/// The paths that may have a value in rows with certain fields, each list in the mapping's order.
+/// For one list of field names, the mapping's paths that may have a value. Each list is in the mapping's order.
 pub(crate) struct Shape {
     names: Vec<String>,
     pub(crate) may_be_preset: bool,
@@ -143,6 +143,7 @@ impl Layout {
             ];
             is_suspect(name, self.kind) && !mapped.iter().any(|paths| is_named(name, paths))
         };
+
         Shape {
             suspects: (0..fields.len()).filter(is_suspect).collect(),
             names: fields.iter().map(|field| field.name.to_string()).collect(),

@@ -1,4 +1,4 @@
-//! Logs as people have them: what their lines are about, and which members mean what.
+//! The description of a log: which model or agent its lines are about, and what their fields mean.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -9,20 +9,20 @@ use crate::values::digest::Digest;
 use crate::values::id::Subject;
 use crate::values::scope::Context;
 
-/// The members of a log's line that become members of the record.
+/// A role that a field of a log's line can have in the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LogMember {
     /// The request that a follow-up is about.
     About,
-    /// The input, of which the hash is kept.
+    /// The input, which is stored only as a hash.
     Input,
-    /// The model or agent, as its own log calls it.
+    /// The model or agent, by its name in the log.
     Model,
-    /// The person, of whom a pseudonym is kept.
+    /// The person, who is stored only as a pseudonym.
     Person,
-    /// The request.
+    /// The request id.
     Request,
-    /// The time at which it happened.
+    /// The time of the call.
     Time,
     /// The tool that an agent used.
     Tool,
@@ -30,23 +30,24 @@ pub enum LogMember {
     Version,
 }
 
-/// The way to read a log.
+/// How to read the lines of a log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogForm {
     /// The kind of its records.
     pub kind: RecordKind,
-    /// The model or agent, as the group calls it.
+    /// The model or agent, by its subject in the ledger.
     pub subject: Option<Subject>,
-    /// The subjects of names in the log, where it is about several.
+    /// The subject for each name in the log, if the log is about several.
     pub subjects: BTreeMap<String, Subject>,
-    /// The circumstances of all of it.
+    /// The context of every call in the log.
     pub context: Context,
-    /// The names of members that are not called as usual. `patient.id` is the member `id` of the object `patient`.
+    /// The paths of the fields that don't have their default names. `patient.id` is the field `id` of the object
+    /// `patient`.
     pub members: BTreeMap<LogMember, String>,
 }
 
 impl LogForm {
-    /// A log about one model or agent, whose members are called as usual.
+    /// A log about one model or agent, whose fields have the default names.
     #[must_use]
     pub fn new(kind: RecordKind, subject: Option<Subject>) -> Self {
         Self {
@@ -58,14 +59,14 @@ impl LogForm {
         }
     }
 
-    /// Shows how the first line of a text would be read: each thing that is taken out by its name, then the `output`.
+    /// Shows how the first line of a text would be read: each extracted field by name, then the `output`.
     #[must_use]
     pub fn preview(&self, text: &[u8]) -> Vec<(&'static str, Option<String>)> {
         LogOptions::new(self.clone()).preview(text, system_time())
     }
 }
 
-/// A name or id. A long one is named by its hash.
+/// Returns a name or id unchanged, or its hash if it is longer than 1 KiB.
 pub(crate) fn short(text: Cow<'_, str>) -> Cow<'_, str> {
     if text.len() <= 1_024 {
         return text;

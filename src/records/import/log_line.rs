@@ -1,4 +1,5 @@
-//! Lines of logs as people have them.
+//! Splits a log into lines, and a line into its JSON fields. Values stay raw text, so that a record keeps them as
+//! logged.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -6,8 +7,8 @@ use std::fmt;
 use serde::de::{Deserializer as _, MapAccess, Visitor};
 use serde_json::value::RawValue;
 
-/// The lines of a log that are not empty, without white space or a byte order mark around them. Bytes that are not UTF-8 are
-/// read as Latin-1; only a line with such bytes is owned.
+/// The non-empty lines of a log, without surrounding white space or a byte order mark. Bytes that are not UTF-8 are
+/// read as Latin-1; only a line with such bytes is `Cow::Owned`.
 pub(crate) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     let mut start = 0;
     let ends = memchr::memchr_iter(b'\n', log).chain([log.len()]);
@@ -17,6 +18,7 @@ pub(crate) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
             .strip_prefix("\u{feff}".as_bytes())
             .unwrap_or(line)
             .trim_ascii();
+
         let latin1 = |_| {
             let chunks = line
                 .utf8_chunks()
@@ -29,7 +31,8 @@ pub(crate) fn lines_of(log: &[u8]) -> impl Iterator<Item = Cow<'_, str>> {
     })
 }
 
-/// Says why a log that begins like this has no line for each record. Names in it would be recorded in clear.
+/// Explains why a log that begins with `start` does not have one record per line, or returns `None` if it may. The
+/// fields of such a log would not be found, so names in it would be recorded unprotected.
 #[must_use]
 pub fn wrong_form(start: &[u8]) -> Option<&'static str> {
     if matches!(start, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) {
@@ -44,12 +47,13 @@ pub fn wrong_form(start: &[u8]) -> Option<&'static str> {
 
 pub(crate) struct LoggedMember<'a> {
     pub(crate) name: Cow<'a, str>,
-    /// The name and the value as they stand in the line.
+    /// The name and the value as raw JSON from the line.
     pub(crate) quoted: &'a str,
     pub(crate) value: &'a str,
 }
 
-/// Reads the members of `plain`, and returns what stands in the same places of `text`.
+/// Parses the fields of `plain`, and returns the slices at the same offsets of `text`. `plain` is `text`, or a copy of
+/// the same length with `NaN` and `Infinity` replaced.
 struct MembersOf<'a, 'p> {
     text: &'a str,
     plain: &'p str,
@@ -77,7 +81,7 @@ impl<'a, 'p> Visitor<'p> for MembersOf<'a, 'p> {
     }
 }
 
-/// The part of `text` that stands where `part` does in `plain`.
+/// The slice of `text` at the offsets that `part`, a slice of `plain`, has in `plain`.
 pub(crate) fn original<'a>(part: &str, plain: &str, text: &'a str) -> &'a str {
     let start = part.as_ptr().addr() - plain.as_ptr().addr();
     text.get(start..start + part.len()).unwrap_or_default()
@@ -103,6 +107,7 @@ pub(crate) fn is_nested_deeper(json: &str, limit: usize) -> bool {
     {
         return false;
     }
+
     let (mut bytes, mut depth, mut is_string) = (json.bytes(), 0, false);
     while let Some(byte) = bytes.next().filter(|_| depth <= limit) {
         match byte {
@@ -116,7 +121,7 @@ pub(crate) fn is_nested_deeper(json: &str, limit: usize) -> bool {
     depth > limit
 }
 
-/// The text of a JSON string; any other value as it stands.
+/// Decodes a JSON string, and returns any other JSON value unchanged.
 pub(crate) fn unquoted(value: &str) -> Cow<'_, str> {
     match value.strip_prefix('"').and_then(|it| it.strip_suffix('"')) {
         Some(plain) if !plain.as_bytes().contains(&b'\\') => plain.into(),
@@ -125,13 +130,13 @@ pub(crate) fn unquoted(value: &str) -> Cow<'_, str> {
     }
 }
 
-/// The deepest objects that are taken apart.
+/// The deepest level of objects that [`flat`] flattens.
 const MAX_DEPTH: usize = 8;
 
-/// The longest name of an object that becomes columns, in bytes: each of them repeats it.
+/// The longest name of an object that is flattened, in bytes. The limit exists because each column repeats that name.
 const LONGEST_PREFIX: usize = 256;
 
-/// The values of a text by their names. Those of objects have names such as `output.scores.refund`.
+/// Flattens JSON into named values, for use as columns. Nested fields get names such as `output.scores.refund`.
 #[must_use]
 pub fn flat(name: &str, text: &str) -> Vec<(String, String)> {
     let (mut values, mut objects) = (Vec::new(), vec![(name.to_owned(), text, 0)]);
@@ -155,6 +160,7 @@ pub(crate) fn with_plain_numbers(text: &str) -> Cow<'_, str> {
     if !UNUSUAL.iter().any(|(name, _)| text.contains(name)) {
         return Cow::Borrowed(text);
     }
+
     let mut plain = String::with_capacity(text.len());
     let (mut rest, mut is_string) = (text, false);
     while let Some(next) = rest.chars().next() {
@@ -202,6 +208,7 @@ mod tests {
             (r#"{"m":1,"#, "m", None, r#"{"m":1,"#),
             ("no JSON at all", "m", None, "no JSON at all"),
         ];
+
         for (text, path, taken, rest) in cases {
             let mut form = LogForm::new(RecordKind::Prediction, None);
             form.members.insert(LogMember::Model, path.into());

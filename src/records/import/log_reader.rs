@@ -34,7 +34,7 @@ use crate::values::id::Subject;
 use crate::values::scope::ScopeKey;
 use crate::values::time::Timestamp;
 
-/// The most bytes of the records of one submission. With a batch that is nearly full they still fit into one write.
+/// The most bytes of records in one submission. Added to a nearly full batch, they still fit into one write.
 const MAX_SUBMISSION_BYTES: usize = 56 << 20;
 
 /// Everything in a record that follows from its model, version, tool, context and marks.
@@ -81,6 +81,7 @@ impl<'a> Judge<'a> {
         let Some(cause) = self.answers.get(index).unavailable.clone() else {
             return self.answers.get(index);
         };
+
         let now = self.authorizer.now();
         // An outage of today says nothing about a call of last week.
         if row.time.is_some_and(|time| is_late(time, now)) {
@@ -100,6 +101,7 @@ impl<'a> Judge<'a> {
                 )
             });
         }
+
         let index = self.answer(row, question);
         self.answers.get(index)
     }
@@ -113,6 +115,7 @@ impl<'a> Judge<'a> {
             row.kind,
             row.doubt.as_ref().map(|(doubt, _)| *doubt),
         );
+
         self.answers.index_of(
             |(known_actor, known_values, known_facts)| {
                 *known_facts == facts
@@ -140,7 +143,7 @@ impl<'a> Judge<'a> {
         )
     }
 
-    /// Says what would become of a call, and why.
+    /// Returns the verdict that a call would get and the reason for it, for a dry run.
     pub(crate) fn explain(
         &mut self,
         kind: RecordKind,
@@ -151,6 +154,7 @@ impl<'a> Judge<'a> {
         let (keys, given) = (&question.keys, &self.options.form.context);
         let at = row.time.unwrap_or(self.authorizer.now());
         let judged = self.judge(row, question, report);
+
         let (reason, why) = match (judged.reason, &row.doubt) {
             (None, _) => (
                 "denied-attempt",
@@ -184,6 +188,7 @@ impl<'a> Judge<'a> {
             }
             (Some(reason), _) => (reason.name(), String::new()),
         };
+
         let logged = || name(row.get(Model).unwrap_or_default()).into_owned();
         CallGroup {
             kind,
@@ -214,7 +219,7 @@ pub(crate) struct LogReader<'a> {
     /// The last record on disk when the lock was taken.
     written: u64,
     requests: &'a mut RequestIndex,
-    /// What the submissions that skip duplicates are compared with. It outlasts the turn.
+    /// The index of recent records for submissions that skip duplicates. It is kept when the write lock is released.
     pub(crate) recent: &'a mut Option<Box<Repeats>>,
     sealer: Sealer,
     output: String,
@@ -242,7 +247,7 @@ impl<'a> LogReader<'a> {
         })
     }
 
-    /// Adds a draft for each call, or none at all. The drafts will follow the record `tip`.
+    /// Adds a draft for each call in `log`, or no drafts if it fails. The drafts will follow the record `tip`.
     pub(crate) fn read(
         &mut self,
         options: &LogOptions,
@@ -280,6 +285,7 @@ impl<'a> LogReader<'a> {
         if let Some(repeats) = &mut repeats {
             repeats.catch_up(tip + count as u64, self.written, &self.persons)?;
         }
+
         let (now, mut report) = (authorizer.now(), LogReport::default());
         let text = options.mapping_text();
         report.mapping = text
@@ -291,6 +297,7 @@ impl<'a> LogReader<'a> {
             contexts: ContextReader::judging(options, authorizer),
             judge: Judge::new(options, authorizer, report.mapping.clone()),
         };
+
         let calls = CallReader::new(options, now);
         let read = lines_of(log).try_for_each(|line| {
             report.counts.latin1 += u64::from(matches!(line, Cow::Owned(_)));
@@ -303,6 +310,7 @@ impl<'a> LogReader<'a> {
             Ok(())
         });
         read.inspect_err(|_| self.drafts.truncate(count))?;
+
         if let Some(repeats) = &mut repeats {
             repeats.add_own(report.counts.recorded);
         }
@@ -352,6 +360,7 @@ impl<'a> LogReader<'a> {
             row.time.unwrap_or(now),
             submission.judge.judge(row, &question, report),
         );
+
         let (about, request) = (row.get(About).map(name), row.get(Request).map(name));
         let mut draft = RecordDraft {
             kind: row.kind,
@@ -363,6 +372,7 @@ impl<'a> LogReader<'a> {
             shared: &judged.fields,
             output: row.output(&mut self.output),
         };
+
         let mut is_kept = true;
         if let Some(key) = &key {
             is_kept = self
@@ -421,8 +431,9 @@ impl<'a> LogReader<'a> {
         let person = row.get(Person).map(unquoted);
         let inherited = owner.map(|slot| self.persons.key_in(slot)).transpose()?;
         let is_about_erased = matches!(inherited, Some(None));
-        // A row without a reliable time may be an old one, unless a running program reports it.
-        // A time in the future is usually a local one that was taken for UTC.
+
+        // Decide whether an erasure covers this row. A row without a reliable time may be old, unless a running program
+        // reports it. A time in the future is usually a local time that was read as UTC.
         let is_doubtful = row.marks.has(RecordMark::DoubtfulTime)
             || row.time.is_some_and(|time| is_late(now, time));
         let time = match row.time {
@@ -437,6 +448,7 @@ impl<'a> LogReader<'a> {
             (None, Some(hidden)) => is_about_erased || is_erased(&unquoted(hidden)),
             (None, None) => is_about_erased,
         };
+
         let (pseudonym, key) = match person {
             _ if is_forgotten => {
                 let lost = owner.filter(|_| person.is_none() && is_about_erased);
@@ -466,6 +478,7 @@ impl<'a> LogReader<'a> {
             }
             None => (None, inherited.flatten()),
         };
+
         if key.is_some() && !self.settings.has_erasable {
             let settings = Settings {
                 has_erasable: true,
@@ -491,12 +504,14 @@ fn judge(
         true => Default::default(),
         false => keys.merge(&form.context, values, row.marks.has(RecordMark::Erasable)),
     };
+
     let at = row.time.unwrap_or(authorizer.now());
     let asked = subject.filter(|_| row.kind.is_judged());
     let ruling = Judgement::authorize(authorizer, row.kind, asked, &context, at, row.marks);
     let doubt = row.doubt.as_ref().filter(|_| row.kind.is_judged());
     let ruling = ruling.with_doubt(doubt.map(|(doubt, _)| *doubt));
     let judgement = row.kind.is_judged().then_some(ruling.judgement);
+
     let judged = Judged {
         fields: SharedMembers {
             context: ruling.marks.encode_with(&context, mapping),

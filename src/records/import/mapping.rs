@@ -73,7 +73,8 @@ impl Mapping {
         }
     }
 
-    /// As [`parse`](Self::parse), but leaves out the entries that still have a placeholder, and also returns the error for them.
+    /// As [`parse`](Self::parse), but leaves out the entries that still have a placeholder, and also returns the error
+    /// for them.
     #[doc(hidden)]
     pub fn parse_draft(
         text: &str,
@@ -83,6 +84,7 @@ impl Mapping {
             let message = "a mapping may have at most 1 MiB; is this the log itself?";
             return Err(MappingError::at(text, 0, message));
         }
+
         let locate = |error: toml::de::Error| {
             let offset = error.span().map_or(0, |span| span.start);
             MappingError::at(text, offset, error.message())
@@ -93,8 +95,10 @@ impl Mapping {
             return Err(MappingError::at(text, 0, message));
         }
         check_placement(text, &rules)?;
+
         let choices: Choices = toml::from_str(text).map_err(locate)?;
         let placeholder = choices.remove_open(&mut rules, text);
+
         let zone = rules.timezone.as_ref().map(|name| {
             let message = "expected a time zone such as Europe/Berlin, UTC or +02:00";
             find_zone(name.get_ref())
@@ -104,6 +108,7 @@ impl Mapping {
             Pattern::new(pattern.get_ref())
                 .map_err(|message| MappingError::at(text, pattern.span().start, &message))
         });
+
         let mapping = Self {
             text: text.into(),
             zone: zone.transpose()?,
@@ -114,11 +119,13 @@ impl Mapping {
     }
 }
 
-/// Refuses an entry that was added at the end of a file, where TOML makes it a name or a constant.
+/// Refuses a top-level entry below `[names]` or `[constants]`, where TOML would make it a part of that table. That
+/// happens when a user appends the entry to the file.
 fn check_placement(text: &str, rules: &Rules) -> Result<(), MappingError> {
     let mut keys = vec!["erasable"];
     keys.extend(rules.lists().map(|(key, _)| key));
     keys.extend(rules.settings().map(|(key, _)| key));
+
     let mut offset = 0;
     let mut is_in_table = false;
     for line in text.split_inclusive('\n') {

@@ -1,6 +1,6 @@
-//! Finds a value that keeps a mapped path from being followed, such as a saved event stream where an object is expected.
+//! Detects a value of the wrong shape along a mapped path, such as a saved event stream where an object is expected.
 //!
-//! What lies behind such a value is unknown, so the call can't be granted.
+//! The contents of such a value are unknown, so the call can't count as granted.
 
 use super::log_line::{LoggedMember, unquoted};
 use super::paths::{children, select, step};
@@ -24,7 +24,7 @@ pub(crate) fn is_damaged(line: &str) -> bool {
     line.contains("{\"") || line.ends_with('}')
 }
 
-/// Returns whether a value on the way to a path has the wrong shape. `counts` decides that for text.
+/// Returns whether a value along a path has the wrong shape. For a string that is not JSON, `counts` decides.
 pub(crate) fn is_blocked(
     fields: &[LoggedMember<'_>],
     path: &str,
@@ -44,6 +44,7 @@ pub(crate) fn is_blocked_in(json: &str, path: &str, counts: &dyn Fn(Text<'_>) ->
         let is_text = json.starts_with('"') && !text.is_empty();
         return is_text && counts(Text { text, rest: path });
     };
+
     let is_list = text.starts_with('[');
     let expects_list = path.starts_with(|letter: char| letter == '*' || letter.is_ascii_digit());
     if is_list && !expects_list {
@@ -55,7 +56,9 @@ pub(crate) fn is_blocked_in(json: &str, path: &str, counts: &dyn Fn(Text<'_>) ->
             }
         });
     }
-    // One item may stand in place of its list. JSON inside a string may just as well be a model's answer.
+
+    // A single object in place of a list is the wrong shape, unless it is inside a string, where it may just be a
+    // model's answer.
     if json.starts_with('{')
         && let Some(rest) = path.strip_prefix("*.")
         && !select(&fields, rest).is_empty()

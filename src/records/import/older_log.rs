@@ -1,4 +1,4 @@
-//! Logs that were kept before, and what can be checked of them.
+//! Records the hash of a log that another program kept, after checking whatever its format allows.
 
 use std::io::{self, BufRead, Read as _};
 use std::path::Path;
@@ -16,23 +16,25 @@ use crate::storage::LockTimeout;
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
-/// The most bytes that are looked at together: a line, or a JSON list. Longer lines count as several, longer lists as text.
+/// The most bytes that are parsed at once, as a line or a JSON list. A longer line counts as several, and a longer list
+/// as text.
 const MAX_BYTES: usize = 128 << 20;
 
 /// The deepest values whose keys are sorted.
 const MAX_DEPTH: usize = 32;
 
-/// The most findings that are told one by one.
+/// The most findings that are listed individually.
 const MOST_FINDINGS: usize = 20;
 
-/// A log that somebody else wrote. Its entries are not made to look like ours: its hash is recorded, and what was found.
+/// A summary of a log that another program wrote. Its entries don't become records; only its hash and the findings do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct OlderLog {
     /// The number of its entries.
     pub entries: u64,
-    /// The entries of an export that don't agree with the others, in words.
+    /// A description of each entry of an export that is inconsistent with the others.
     pub findings: Vec<String>,
-    /// `hash-chain`, of which every link was checked; `pqc-ai-governance`, whose entries were compared; `json-list`; or `text`.
+    /// The detected format: `hash-chain`, of which every link was checked; `pqc-ai-governance`, whose entries were
+    /// compared; `json-list`; or `text`.
     pub format: &'static str,
     /// The hash of the last entry of a hash chain.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -68,8 +70,8 @@ impl OlderLog {
         book.write_note(RecordKind::OlderLog, Some((name, self.sha256)), self, now)
     }
 
-    /// Looks at a log, and follows its hashes if it has some: each over the entry's JSON with sorted keys, compact or spaced as by Python, and
-    /// without `entry_hash`.
+    /// Reads a log, and verifies its hash chain if it has one. Each `entry_hash` must be the SHA-256 of the entry's
+    /// other fields as JSON with sorted keys, either compact or with Python's spacing.
     ///
     /// # Errors
     /// [`OlderLogError`].
@@ -81,6 +83,7 @@ impl OlderLog {
             last_hash: None,
             sha256: Digest::ZERO,
         };
+
         let (mut hash, mut bytes, mut list) = (Sha256::new(), Vec::new(), Some(String::new()));
         while (&mut log)
             .take(MAX_BYTES as u64)
@@ -98,6 +101,7 @@ impl OlderLog {
             bytes.clear();
         }
         found.sha256 = Digest::from_bytes(hash.finalize().into());
+
         if let Some(Ok(entries)) = list.as_deref().map(serde_json::from_str::<Vec<_>>) {
             found.compare(&entries);
         }

@@ -50,9 +50,9 @@ pub struct LogOptions {
     pub(crate) takes_all_calls: bool,
     /// The rows come from a file or a pipe, so one without a time may be of any age.
     pub(crate) is_imported: bool,
-    /// The rows come from a table or a document, which no program writes about its own call.
+    /// The rows come from a table or a document, so they are not a program's report of its own call.
     pub(crate) is_export: bool,
-    /// What one file or stream is compared with.
+    /// The index that recognizes the already recorded calls of one file or stream.
     pub(crate) repeats: Option<Arc<Mutex<Repeats>>>,
     pub(crate) skips_duplicates: bool,
 }
@@ -66,7 +66,7 @@ impl fmt::Debug for LogOptions {
 }
 
 impl LogOptions {
-    /// A program that states its tool reports one call, whatever that returned.
+    /// Returns whether the context for the whole log names a tool.
     pub(crate) fn is_tool_given(&self) -> bool {
         self.form.context.keys().any(|key| key.as_str() == "tool")
     }
@@ -206,6 +206,7 @@ impl LogOptions {
                 .chain(tools);
             lists.any(|paths| paths.iter().any(starts_at)) || rules.filter.0.keys().any(starts_at)
         });
+
         is_own
             || [
                 &usual.time,
@@ -293,7 +294,7 @@ impl LogOptions {
         row.check_privacy(self.is_erasable(), is_encrypted, report);
     }
 
-    /// Shows each call in some JSON Lines. `see` returns `None` for one that it leaves out.
+    /// Calls `see` with each call in some JSON Lines. `see` returns `None` for a call that it leaves out.
     pub(crate) fn each_call(
         &self,
         lines: &[u8],
@@ -375,7 +376,7 @@ impl LogOptions {
         self.mapping.is_some()
     }
 
-    /// Describes the filters; empty without any. Saved positions depend on this form.
+    /// Describes the filters, or returns an empty string without any. Saved read positions depend on this exact format.
     #[must_use]
     pub fn selection(&self) -> String {
         let own = self.mapping.iter().flat_map(|file| &file.rules.filter.0);
@@ -393,7 +394,8 @@ impl LogOptions {
     }
 
     /// Returns options for the rest of one file or stream, which skip the calls that are already on the chain.
-    /// `recorded` are the file's last rows before `next`; their records excuse no further call.
+    /// `recorded` are the file's last rows before `next`. Their records are matched first, so that an equal call later
+    /// in the file is not mistaken for a duplicate.
     pub fn without_repeats(
         &self,
         ledger: &Ledger,
@@ -410,6 +412,7 @@ impl LogOptions {
         let authorizer = ledger.authorizer_or_last();
         let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;
         let now = authorizer.now();
+
         let (mut contexts, mut result) = (ContextReader::judging(self, &authorizer), Ok(()));
         self.each_call(recorded, now, |row, report| {
             let question = contexts.read(row, report)?;
@@ -420,13 +423,15 @@ impl LogOptions {
             }
             Some(())
         });
-        // Reading the chain now keeps the write lock free meanwhile.
+
+        // Load the records now, so that the writer does not read them while it holds the write lock.
         self.each_call(next, now, |row, _| {
             if result.is_ok() {
                 result = repeats.prepare(row, &persons, now);
             }
             Some(())
         });
+
         result.map(|()| Self {
             repeats: Some(Arc::new(Mutex::new(repeats))),
             ..self.clone()

@@ -79,7 +79,7 @@ pub(crate) fn first<'a>(fields: &[LoggedMember<'a>], path: &str) -> Option<Cow<'
         .find(|value| value != "null")
 }
 
-/// Returns whether a field has exactly this name. It then hides similar ones, as `id` does `_id`.
+/// Returns whether a field's name is exactly `path`. That field then hides loose matches, as `id` hides `_id`.
 fn has_exact(fields: &[LoggedMember<'_>], path: &str) -> bool {
     fields.iter().any(|field| field.name == path)
 }
@@ -128,6 +128,7 @@ pub(crate) fn split(json: &str, path: &str, budget: &mut usize) -> Option<Vec<St
             None | Some("") => continue,
             Some(rest) => split(field.value, rest, budget)?,
         };
+
         let kept = if path.starts_with('*') {
             index..index + 1
         } else {
@@ -212,6 +213,7 @@ impl<'p> Filter<'p> {
                 .collect()
         };
         let (remove, keep) = (classify(&self.remove), classify(&self.keep));
+
         let left = fields.iter().map(|field| {
             let below = |paths: &[(&'p str, bool)]| {
                 let paths = paths
@@ -249,6 +251,7 @@ impl<'p> Filter<'p> {
         let Some(fields) = children(text.trim()) else {
             return self.keep.is_empty().then_some(value.into());
         };
+
         let (left, mut json) = (self.apply(&fields, depth), String::new());
         if !self.keep.is_empty() && left.iter().all(Option::is_none) {
             return None;
@@ -267,6 +270,7 @@ impl<'p> Filter<'p> {
                 &mut json,
             );
         }
+
         if value.starts_with('"') {
             json = serde_json::Value::String(json).to_string();
         }
@@ -302,6 +306,7 @@ pub(crate) fn search(
     if json.starts_with('[') {
         fields.truncate(1);
     }
+
     let found = fields.iter().find(|field| {
         let name: String = field
             .name

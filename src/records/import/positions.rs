@@ -121,7 +121,7 @@ fn read(path: &Path) -> Result<Option<String>, RecordsError> {
     let log = LedgerFiles::of_dir(files::parent_of(files::parent_of(path)));
     let is_written = match log.find(seq).map_err(failed(path))? {
         Some((_, line)) => StoredRecord::read(&line)?.line.entry_hash == hash,
-        // Pruned records must not be imported again.
+        // A missing record that was pruned did commit the value. Its rows must not be imported again.
         None => log
             .segments()
             .map_err(failed(path))?

@@ -51,7 +51,7 @@ pub(crate) const DISTINCT: [Preset; 7] = [
 pub(crate) const CALL: &str = "althing.call";
 /// Present if a tool call has no agent and one of its ancestors is not in the log.
 pub(crate) const ORPHAN: &str = "althing.orphan";
-/// The second field of a span for which another copy counts.
+/// The second field of a span that the log repeats. Such a span is skipped, because its other copy is counted.
 pub(crate) const REPEAT: &str = "althing.repeat";
 pub(crate) const SPAN_FIELDS: [&str; 10] = [
     CALL,
@@ -102,13 +102,14 @@ impl Preset {
         &RULES[self.index()]
     }
 
-    /// Returns whether a field of this name starts a signature, as a quick first test.
+    /// Returns whether a preset's `detect` signature starts with this field name. It is a quick test before
+    /// [`Self::detect`].
     pub(crate) fn is_trigger(name: &str) -> bool {
         let mut signatures = RULES.iter().flat_map(|rules| &rules.detect);
         signatures.any(|paths| paths.first().is_some_and(|first| first == name))
     }
 
-    /// Returns the preset whose signature a row has.
+    /// Returns the first preset whose `detect` paths the row has.
     pub(crate) fn detect(fields: &[LoggedMember<'_>]) -> Self {
         let is_there = |path: &String| !select(fields, path).is_empty();
         let found = DISTINCT.into_iter().find(|preset| {

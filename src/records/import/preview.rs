@@ -30,7 +30,7 @@ pub struct Survey {
     fields: IndexMap<String, Field>,
     /// The number of rows that each preset would read.
     presets: [u64; DISTINCT.len()],
-    /// The number of rows that are JSON objects, and of those that have one after other text.
+    /// The number of rows that are JSON objects, and the number that have a JSON object after other text.
     objects: u64,
     prefixed: u64,
 }
@@ -77,7 +77,7 @@ fn is_text(json: &str) -> bool {
     !text.is_ascii() || words.take(2).count() == 2
 }
 
-/// Returns the form in which paths that reach the same fields are equal.
+/// Normalizes a path, so that paths that reach the same fields are equal.
 fn normal(path: &str) -> String {
     let folded: Vec<u8> = path.bytes().filter_map(fold).collect();
     for_all_elements(&String::from_utf8_lossy(&folded))
@@ -89,7 +89,7 @@ fn is_within(path: &str, outer: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
 
-/// Returns a path that starts at a call as one that starts at the row.
+/// Converts a path that is relative to the call at `at` into a path from the row.
 fn joined(at: &str, path: &str) -> String {
     match (at, path) {
         ("", _) => path.to_owned(),
@@ -99,7 +99,7 @@ fn joined(at: &str, path: &str) -> String {
 }
 
 impl Survey {
-    /// Takes note of the paths in some JSON Lines.
+    /// Adds the paths in some JSON Lines to the survey.
     pub fn add(&mut self, lines: &[u8], options: &LogOptions) {
         for line in lines_of(lines) {
             let Some(line) = options.row_of(&line) else {
@@ -128,6 +128,7 @@ impl Survey {
             if self.fields.len() >= MAX_PATHS && !self.fields.contains_key(&key) {
                 continue;
             }
+
             let text = unquoted(field.value);
             let inner = children(text.trim());
             let seen = self.fields.entry(key).or_insert_with_key(|key| Field {

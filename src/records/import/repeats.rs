@@ -1,7 +1,8 @@
 //! Recognizes calls that the log already has, when files overlap or a sender retries (REC-11).
 //!
-//! The chain is the only source, so there is no stored index to keep consistent with it. Each record excuses one call
-//! of an input, and none of the input that it came from: a file may hold two calls with the same time and request id.
+//! The chain is the only source, so there is no stored index to keep consistent with it. Each record can match only one
+//! call of an input, and never a call of the input that wrote it, because a file may hold two calls with the same time
+//! and request id.
 
 #![allow(
     clippy::disallowed_types,
@@ -30,7 +31,7 @@ use identity::{Identity, NO_CONTENT};
 use index::Index;
 use table::Known;
 
-/// How far a call's time may be ahead of its first recording: with a wrong zone, and with only a fast clock.
+/// How much later than its own record a call may be dated: with a wrong time zone, and with only a fast clock.
 const ZONE_SLACK: u64 = 48 * HOUR;
 const CLOCK_SLACK: u64 = 300 * SECOND;
 
@@ -44,18 +45,19 @@ pub enum Route {
     RewrittenFile,
     /// Through one pipe.
     Stream,
-    /// In submissions that are each an input of their own.
+    /// In separate submissions, each of which is an input of its own.
     Requests,
 }
 
 impl Route {
-    /// Two exports may have different columns for one call. A retry is identical, so live input that differs is another call.
+    /// Returns whether calls arrive as they happen. A live retry is identical, so any difference means another call,
+    /// whereas two exported files may have different columns for the same call.
     const fn is_live(self) -> bool {
         matches!(self, Self::Stream | Self::Requests)
     }
 }
 
-/// What the chain has of a call.
+/// Whether a call is already recorded.
 pub(crate) enum Match {
     None,
     Same,
@@ -63,7 +65,7 @@ pub(crate) enum Match {
     Lookalike,
 }
 
-/// A record of the current request. It enters the index once the whole request is accepted.
+/// A record of the current submission. It enters the index once the whole submission is accepted.
 struct Drafted {
     known: Known,
     context: String,
@@ -73,7 +75,7 @@ struct Drafted {
 pub(crate) struct Repeats {
     route: Route,
     index: Index,
-    /// The call of a request that was looked up last, if it can be compared.
+    /// On [`Route::Requests`], the call that was looked up last, if it can be compared.
     current: Option<Identity>,
     drafted: Vec<Drafted>,
 }
@@ -167,7 +169,7 @@ impl Repeats {
         self.index.cover(micros.saturating_sub(slack), keys)
     }
 
-    /// Looks for a record of this call that has not excused another one.
+    /// Looks for a record of this call that has not matched another call yet, and marks it as used.
     pub(crate) fn take(
         &mut self,
         row: &Row<'_>,

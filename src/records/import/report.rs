@@ -19,7 +19,7 @@ pub(crate) enum Problem {
     /// A mapped path leads into a value that it can't enter.
     Shape,
     MissingField,
-    /// Like a missing field, but normal unless every row lacks it.
+    /// Like a missing field, but reported only if every row lacks the field.
     UnusedOption,
     Time,
     Conflict,
@@ -164,7 +164,7 @@ impl LogReport {
         &self.counts
     }
 
-    /// Returns the number of rows that were left out: they are no calls of this kind, or fail a filter.
+    /// Returns the number of rows that were left out, because they are not calls of this kind or fail a filter.
     #[must_use]
     pub const fn skipped(&self) -> u64 {
         self.skipped
@@ -188,7 +188,8 @@ impl LogReport {
         self.first_record
     }
 
-    /// Returns the number of calls that could not be judged. [`counts`](Self::counts) has them as recorded, but not as denied.
+    /// Returns the number of calls that could not be judged. [`counts`](Self::counts) has them as recorded, but not as
+    /// denied.
     #[must_use]
     pub const fn unjudged(&self) -> u64 {
         self.unjudged
@@ -236,8 +237,9 @@ impl LogReport {
         self.mapping.as_deref()
     }
 
-    /// Returns the number of calls for each kind, subject and verdict of a [`dry_run`](crate::records::LogOptions::dry_run).
-    /// A call without a subject is listed under its name in the log. Only [`totals`](Self::totals) has the calls without a verdict.
+    /// Returns the number of calls for each kind, subject and verdict of a
+    /// [`dry_run`](crate::records::LogOptions::dry_run). A call without a subject is listed under its name in the log.
+    /// Only [`totals`](Self::totals) has the calls without a verdict.
     pub fn verdicts(&self) -> impl Iterator<Item = (RecordKind, &str, CheckReason, u64)> {
         let mut verdicts = BTreeMap::new();
         for (group, count) in self.totals() {
@@ -304,6 +306,7 @@ impl LogReport {
             | Problem::RepeatedSpan
             | Problem::OtherKind => false,
         });
+
         let first = found.min_by_key(|(problem, warning)| (*problem, warning.first_row));
         first.map(|(_, warning)| warning)
     }
@@ -321,6 +324,7 @@ impl LogReport {
                 }
             }
         }
+
         self.counts.add(&next.counts);
         self.rows += next.rows;
         self.skipped += next.skipped;

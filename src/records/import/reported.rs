@@ -117,6 +117,7 @@ impl Batch {
             Some(person) if self.settings.erasable => Some(self.persons.key(person)?),
             _ => None,
         };
+
         // The context stays readable: it is exactly what the verdict was asked for.
         let shared = SharedMembers {
             context: marks
@@ -127,6 +128,7 @@ impl Batch {
             version: Some(json!(prediction.version).to_string()),
             ..SharedMembers::default()
         };
+
         let mut sealer = Sealer::default();
         let mut draft = RecordDraft {
             kind: RecordKind::Prediction,
@@ -144,6 +146,7 @@ impl Batch {
         if let Some(key) = &key {
             sealer.seal(&mut draft, None, key)?;
         }
+
         self.drafts.push(&draft);
         Ok(())
     }
@@ -155,7 +158,7 @@ impl Batch {
     }
 }
 
-/// What became of a prediction.
+/// The outcome of recording a prediction.
 #[derive(Debug, Clone, Copy)]
 #[non_exhaustive]
 pub struct RecordedPrediction {
@@ -268,6 +271,7 @@ impl PredictionLog {
             .map_err(|error| RecordsError::Ledger(error.into()))?;
         let mut batch = Batch::begin(&self.dir)?;
         let (now, mut results) = (authorizer.now(), Vec::new());
+
         for prediction in predictions {
             let Prediction {
                 subject,
@@ -290,6 +294,7 @@ impl PredictionLog {
                 });
                 continue;
             }
+
             let ruling = Judgement::authorize(
                 &authorizer,
                 RecordKind::Prediction,
@@ -308,6 +313,7 @@ impl PredictionLog {
                 is_conflict: false,
             });
         }
+
         batch.write(&mut self.book, now)?;
         Ok(results)
     }
@@ -324,6 +330,7 @@ impl PredictionLog {
         if first > last {
             return Ok(());
         }
+
         let persons = PersonKeys::open(&self.dir, false)?;
         for line in files.range(first, last).map_err(AppendError::Io)? {
             let line = line.map_err(AppendError::Io)?;
@@ -345,6 +352,7 @@ impl PredictionLog {
         let (Some(request), RecordKind::Prediction) = (request, record.kind) else {
             return;
         };
+
         let known = RecordedPrediction {
             number: record.line.seq,
             grant: record
@@ -358,6 +366,7 @@ impl PredictionLog {
         self.requests
             .insert(request.to_owned(), (known, fingerprint(json!(fields))));
         self.oldest_first.push_back(request.to_owned());
+
         if self.oldest_first.len() > RECENT
             && let Some(oldest) = self.oldest_first.pop_front()
         {
@@ -375,8 +384,8 @@ impl PredictionLog {
     }
 }
 
-/// Whether a record was imported with a grant of an earlier ledger, which this one knows nothing about. No other record
-/// names a grant as of the founding.
+/// Returns whether a record was imported with a grant of an earlier ledger, which this ledger does not know. Only such
+/// records name a grant as of entry 1, the founding.
 pub(crate) fn has_earlier_grant(record: &StoredRecord<'_>) -> bool {
     record
         .line

@@ -33,6 +33,7 @@ pub(crate) fn is_id(value: &str) -> bool {
     else {
         return !value.starts_with(['{', '[']);
     };
+
     let is_token = |text: &str| {
         !text.starts_with('/')
             && (text.bytes())
@@ -65,14 +66,15 @@ fn person_in(value: Cow<'_, str>) -> Cow<'_, str> {
     id.map_or(value, Cow::Owned)
 }
 
-/// How far a doubt reaches. A verdict that it does not reach stands, and any other makes the call unjudged.
+/// What is uncertain about a call, from the least to the most. A call is unjudged if the doubt could change its
+/// verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Doubt {
-    /// The call may not be granted.
+    /// The call may not really be within its grant. This affects only a verdict of `granted`.
     Grant,
-    /// A value that the grant's scope needs is missing, so the call may also be within it.
+    /// A value that the grant's scope needs is missing. This also affects `out-of-scope`.
     Scope,
-    /// The subject is not known.
+    /// The subject or the time is uncertain. This affects every verdict.
     Subject,
 }
 
@@ -94,7 +96,7 @@ pub(crate) struct Row<'a> {
     pub(crate) text: &'a str,
     pub(crate) kind: RecordKind,
     pub(crate) fields: &'a [LoggedMember<'a>],
-    /// By role. That of the model is the first name of the model or agent.
+    /// The extracted values, indexed by [`LogMember`]. `Model` holds the first name of the model or agent.
     values: [Option<Cow<'a, str>>; 8],
     pub(crate) other_names: Vec<Cow<'a, str>>,
     pub(crate) aliases: Vec<Cow<'a, str>>,
@@ -189,6 +191,7 @@ impl<'a> Row<'a> {
     /// Takes the values at the mapped paths, and notes any problems.
     pub(crate) fn read(&mut self, is_object: bool, report: &mut LogReport) {
         self.check_syntax(is_object, report);
+
         let shape = &*self.row_type.shape;
         self.readable =
             (shape.readable.iter().copied()).rfind(|index| self.fields[*index].value != "null");
@@ -204,6 +207,7 @@ impl<'a> Row<'a> {
         if let Some(tool) = &self.call.tool {
             self.values[Tool as usize] = Some(tool.into());
         }
+
         self.hash_inputs();
         self.filter
             .remove
@@ -211,6 +215,7 @@ impl<'a> Row<'a> {
         self.filter
             .keep
             .extend(self.rules().keep.iter().map(String::as_str));
+
         self.check_options(report);
         if self.row_type.is_span {
             self.filter.remove.extend(SPAN_FIELDS);
@@ -222,6 +227,7 @@ impl<'a> Row<'a> {
             let advice = "add the path of its name to [[calls]] in a mapping";
             self.doubt(Doubt::Grant, Problem::Conflict, &why, advice, report);
         }
+
         self.settle_time(report);
         if self.time.is_none() && self.values.iter().all(Option::is_none) {
             let preset = self.row_type.layout.preset;
@@ -255,6 +261,7 @@ impl<'a> Row<'a> {
                 report.note(Problem::Malformed, why, || format!("{why}; {advice}"));
             }
         }
+
         if self.text.starts_with(['{', '[']) && is_nested_deeper(self.text, MAX_NESTING) {
             report.note(Problem::TooDeep, "", || {
                 format!("values are nested more than {MAX_NESTING} levels deep")
@@ -278,7 +285,7 @@ impl<'a> Row<'a> {
         }
     }
 
-    /// Keeps the call from being granted, and reports why.
+    /// Notes a doubt, which keeps the call from being granted, and reports the reason.
     pub(crate) fn doubt(
         &mut self,
         doubt: Doubt,
@@ -366,6 +373,7 @@ impl<'a> Row<'a> {
             RecordKind::Action => (&shape.agent, &shape.agent_aliases),
             _ => (&shape.model, &shape.model_aliases),
         };
+
         for (hits, is_alias) in [(names, false), (aliases, true)] {
             for hit in hits {
                 // The items of another list are other calls.
@@ -387,8 +395,10 @@ impl<'a> Row<'a> {
         }
     }
 
+    /// Returns whether a value of the wrong shape along the hit's path may hide a name.
     fn is_name_hidden(&self, hit: &Hit) -> bool {
-        // A preset only tries its paths, and in many logs `response` is the text of the answer. So may any span's output be.
+        // A preset's paths are only guesses: in many logs `response` is the text of the answer, and any span's output
+        // may be text too. So plain text is suspect only at a path that the user has given.
         let is_expected =
             self.options.mapping.is_some() && !self.is_span() || self.is_option(Model);
         let counts = |found: Text<'_>| {
@@ -431,7 +441,8 @@ impl<'a> Row<'a> {
     fn note_name(&mut self, name: Cow<'a, str>, is_alias: bool) {
         match self.get(Model) {
             _ if name == "\"\"" => {}
-            // Without a mapping file, an alias stands in for a missing name. Those of a span are any chains above it.
+            // Without a mapping file, an alias stands in for a missing name. A span's aliases don't, because they may
+            // name any chain above it.
             None if !is_alias || self.options.mapping.is_none() && !self.is_span() => {
                 self.values[Model as usize] = Some(name);
                 self.is_name_an_alias = is_alias;
@@ -455,6 +466,7 @@ impl<'a> Row<'a> {
                 }
                 continue;
             }
+
             let is_usable = match role {
                 Time | Person if matches!(&*value, "\"\"" | "NaN") => false,
                 // A number under `time` may be a duration.
@@ -468,6 +480,7 @@ impl<'a> Row<'a> {
                 }
                 _ => true,
             };
+
             if is_usable {
                 self.values[role as usize] = Some(if role == Person {
                     person_in(value)
@@ -540,6 +553,7 @@ impl<'a> Row<'a> {
                 });
             }
         }
+
         for path in flags.input.iter() {
             self.require(path, Problem::MissingField, report);
         }
@@ -571,6 +585,7 @@ impl<'a> Row<'a> {
             self.marks = self
                 .marks
                 .with(RecordMark::MissingField, problem == Problem::MissingField);
+
             report.note(problem, path, || {
                 let names: Vec<_> = self
                     .fields
@@ -600,6 +615,7 @@ impl<'a> Row<'a> {
         if is_untouched && self.filter.keep.is_empty() {
             return self.text;
         }
+
         let filtered = (!self.filter.is_empty()).then(|| self.filter.apply(self.fields, 0));
         let fields = self
             .fields
@@ -610,6 +626,7 @@ impl<'a> Row<'a> {
             Some(filtered) => Some((field.quoted, filtered[index].as_deref()?)),
             None => Some((field.quoted, field.value)),
         });
+
         buffer.clear();
         let mut rest = left.clone();
         match rest.next() {

@@ -21,17 +21,17 @@ use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::values::time::Timestamp;
 
-/// A name in the log, and what follows from it for every call.
+/// A name in the log, resolved once for all calls that have it.
 struct Name {
     text: String,
     standing: Standing,
-    /// Those of the subject that it is listed for, or of which it is a snapshot.
+    /// The context keys of the subject that the name resolves to.
     keys: Rc<SubjectKeys>,
 }
 
-/// What is remembered for one kind of call.
+/// The resolved names of one kind of call.
 struct Known {
-    /// By their JSON.
+    /// By the name's raw JSON.
     names: IndexMap<String, Rc<Name>>,
     default: Rc<SubjectKeys>,
     nobody: Rc<SubjectKeys>,
@@ -58,10 +58,10 @@ pub(crate) struct ContextReader<'a> {
     options: &'a LogOptions,
     state: &'a State,
     now: Timestamp,
-    /// `None` if the rows are only checked.
+    /// `None` if the rows are only inspected, and not judged.
     authorizer: Option<&'a Authorizer>,
     intervals: Option<Intervals<'a>>,
-    /// Of models, and of agents.
+    /// For models at index 0, and for agents at index 1.
     known: [Option<Known>; 2],
 }
 
@@ -115,6 +115,7 @@ impl<'a> ContextReader<'a> {
         if let Some(name) = last.map(|(_, name)| name).or_else(|| names.get(json)) {
             return Rc::clone(name);
         }
+
         let text = unquoted(json).into_owned();
         let standing = Standing::of(&self.names(row), &text);
         let subject = match &standing {
@@ -128,6 +129,7 @@ impl<'a> ContextReader<'a> {
             standing,
             keys,
         });
+
         self.known(row)
             .names
             .insert(json.to_owned(), Rc::clone(&name));
@@ -147,8 +149,8 @@ impl<'a> ContextReader<'a> {
         Some(question)
     }
 
-    /// Warns of names that are not judged. Without a mapping file, nobody has said that they don't count,
-    /// so one that could make the verdict worse leaves the call unjudged.
+    /// Warns of names in unmapped fields. Without a mapping file, the user has not said that those fields don't count,
+    /// so a name that could make the verdict worse leaves the call unjudged.
     fn check_unmapped(
         &mut self,
         row: &mut Row<'_>,
@@ -164,6 +166,7 @@ impl<'a> ContextReader<'a> {
                  to judge each row by its own name, give a mapping a `pattern`".to_owned()
             });
         }
+
         for found in unmapped {
             let name = self.name(row, &found.json);
             let other = match &name.standing {
@@ -176,6 +179,7 @@ impl<'a> ContextReader<'a> {
             if other.is_some() && other == judged.subject.as_ref() {
                 continue;
             }
+
             let path = &found.path;
             let may_run = name.keys.has_grant_at(row.time.unwrap_or(self.now));
             if let Some(other) = other
@@ -208,6 +212,7 @@ impl<'a> ContextReader<'a> {
         {
             return None;
         }
+
         let default = Rc::clone(&self.known(row).default);
         let is_denied = row.kind.is_judged() && row.rules().denied.any_holds(row.text, row.fields);
         if is_denied || !row.kind.is_judged() {
@@ -222,6 +227,7 @@ impl<'a> ContextReader<'a> {
             }
             return Some(self.ask(row, keys, report));
         }
+
         let Some(first) = first else {
             if default.subject.is_none()
                 && row
@@ -245,6 +251,7 @@ impl<'a> ContextReader<'a> {
             }
             return Some(self.ask(row, default, report));
         };
+
         if others.is_empty() {
             let keys = self.subject_for(row, &first, true, false, report);
             return Some(self.ask(row, keys.unwrap_or(default), report));
@@ -253,18 +260,20 @@ impl<'a> ContextReader<'a> {
         self.worst(row, &others, report)
     }
 
-    /// Returns a call's further names. An alias counts if it is listed, and then replaces a first name that is only an alias.
+    /// Returns a call's further names. An alias counts if it is listed, and then replaces a first name that is only an
+    /// alias.
     fn other_names(&mut self, row: &mut Row<'_>, first: &mut Option<Rc<Name>>) -> Vec<Rc<Name>> {
         let mut names: Vec<_> = row
             .other_names
             .iter()
             .map(|json| self.name(row, json))
             .collect();
+
         for alias in std::mem::take(&mut row.aliases) {
             let name = self.name(row, &alias);
             let counts = match &name.standing {
                 Standing::Listed(_) | Standing::Mistyped(_) => true,
-                // No list says that this is not the subject that it resembles.
+                // Without a mapping file, nothing rules out that this is the subject that it resembles.
                 Standing::Snapshot(subject) | Standing::Similar(subject) => {
                     let own = first.as_ref().and_then(|first| first.keys.subject.as_ref());
                     self.options.mapping.is_none() && own != Some(subject)
@@ -283,7 +292,8 @@ impl<'a> ContextReader<'a> {
         names
     }
 
-    /// A trace holds calls of both kinds. Without a mapping file, guessing the other kind's subject would record false violations.
+    /// Returns whether to record a call of the other kind, since a trace holds both model calls and tool calls. Without
+    /// a mapping file, guessing the other kind's subject would record false violations.
     fn takes_other_kind(
         &mut self,
         row: &Row<'_>,
@@ -298,6 +308,7 @@ impl<'a> ContextReader<'a> {
         {
             return true;
         }
+
         report.note(Problem::OtherKind, "", || {
             let (calls, actor, command) = match row.kind {
                 RecordKind::Action => ("tool calls", "agent", "`althing record action`"),
@@ -323,7 +334,8 @@ impl<'a> ContextReader<'a> {
         }
     }
 
-    /// Judges a call under each of its names, such as the requested model and a fallback that answered. The worst verdict counts.
+    /// Judges a call under each of its names, such as the requested model and a fallback that answered. The worst
+    /// verdict counts.
     fn worst(
         &mut self,
         row: &mut Row<'_>,
@@ -349,6 +361,7 @@ impl<'a> ContextReader<'a> {
                 ));
             }
         }
+
         let (_, question, name, marks, doubt) =
             answers.into_iter().min_by_key(|(rank, ..)| *rank)?;
         row.marks = marks;
@@ -377,7 +390,7 @@ impl<'a> ContextReader<'a> {
         }
     }
 
-    /// Returns the subject that one of a call's names is judged as, or `None` if its other names speak for it.
+    /// Returns the subject that one of a call's names is judged as, or `None` if only the call's other names count.
     #[inline]
     fn subject_for(
         &mut self,
@@ -401,6 +414,7 @@ impl<'a> ContextReader<'a> {
                 )
             });
         };
+
         match (&name.standing, given) {
             (Standing::Listed(subject), _) => {
                 if let (Some(own), Some(given)) = (subject, given)
@@ -434,6 +448,7 @@ impl<'a> ContextReader<'a> {
             }
             _ => {}
         }
+
         let problem = match (is_closed, has_listed) {
             (true, _) => Problem::Unjudged,
             (false, true) => Problem::Name,
@@ -480,6 +495,7 @@ fn doubt_name(
         }
         _ => format!("the name {shown} is not listed"),
     };
+
     let advice = if is_closed {
         format!("under [names], give it a subject, or write {shown} = \"{UNAPPROVED}\"")
     } else {

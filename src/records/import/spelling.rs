@@ -1,4 +1,4 @@
-//! Different spellings of the same name.
+//! Normalizes spellings, so that a person's key is found, and a search matches, however a log wrote the name.
 
 use std::borrow::Cow;
 
@@ -55,6 +55,7 @@ pub(crate) fn contains(output: &str, text: &str) -> bool {
     if output.contains(text) {
         return true;
     }
+
     let mut output = Cow::Borrowed(output);
     // Spaces around a search text are deliberate, and `1.0` is a score rather than an id.
     let text = if text.trim() == text && text.len() > 4 && !text.ends_with("00") {
@@ -62,6 +63,7 @@ pub(crate) fn contains(output: &str, text: &str) -> bool {
     } else {
         text.nfc().collect()
     };
+
     // JSON inside a string is escaped once more at each level.
     for _ in 0..4 {
         if !output.is_ascii() {

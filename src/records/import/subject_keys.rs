@@ -23,7 +23,7 @@ use crate::values::id::Subject;
 use crate::values::scope::{Context, ScopeKey};
 use crate::values::time::Timestamp;
 
-/// Replaces a value that is missing or that a context cannot hold. Leaving it out would satisfy every limit.
+/// Replaces a value that can't be read or that a context can't hold. Leaving it out would satisfy every limit.
 pub(crate) const INVALID: &str = "(invalid)";
 
 /// The values that a row adds to the log's context, or replaces in it.
@@ -38,7 +38,8 @@ pub(crate) struct SubjectKeys {
     sources: BTreeMap<ScopeKey, Source>,
     /// The times at which one of its grants begins, pauses or ends.
     changes: Vec<Timestamp>,
-    /// A period in which no verdict about it is known to change.
+    /// A cached period in which the verdict about the subject does not change, which lets most calls skip the interval
+    /// check.
     pub(crate) quiet_period: RefCell<Range<Timestamp>>,
 }
 
@@ -72,7 +73,8 @@ pub(crate) fn paths_for<'a>(table: &'a ContextPaths, key: &ScopeKey) -> Option<&
 }
 
 impl Source {
-    /// Returns the JSON of every value at the key's paths. `is_closed` leaves a tool's arguments to `[tools]`.
+    /// Returns the JSON of every value at the key's paths. `is_closed` means that there is a mapping file, whose
+    /// `[tools]` then says which arguments hold an amount.
     fn find(&self, row: &mut Row<'_>, is_closed: bool, report: &mut LogReport) -> Vec<String> {
         let mut values = Vec::new();
         for path in self.paths.iter() {
@@ -83,13 +85,14 @@ impl Source {
             };
             values.extend(found.into_iter().map(Cow::into_owned));
         }
+
         // For a limit the named paths add to the usual ones, or one amount would hide another.
         if self.paths.is_empty() || self.is_limit {
             match self.role.and_then(|role| row.get(role)) {
                 Some(value) => values.push(value.to_owned()),
                 None => self.find_by_name(row, is_closed, &mut values),
             }
-            // The context is readable, so it must not give away whom the pseudonym stands for.
+            // The context is stored unencrypted, so it must not reveal the person's name.
             values.retain(|value| self.is_limit || row.get(LogMember::Person) != Some(value));
         }
         values.retain(|value| value != "null" && value != "\"\"");
@@ -126,6 +129,7 @@ impl Source {
             return read_amount(key, values, options, row, report);
         }
         let value = unquoted(values.first()?).into_owned();
+
         if options.mapping.is_some() && values.iter().any(|json| json.starts_with(['[', '{'])) {
             let why = format!("the {key} is a list or an object");
             let advice = "give the path of one value under `context`";
@@ -185,6 +189,7 @@ fn read_amount(
         );
         doubt = Some((why, "log them whole, and hide them with --input".to_owned()));
     }
+
     let mut largest: Option<(f64, String)> = None;
     for value in &values {
         let Some(amount) = amounts::read(value) else {
@@ -195,7 +200,7 @@ fn read_amount(
             doubt = Some((format!("the {name} cannot be read with certainty"), advice));
             continue;
         };
-        // No limit admits a negative amount.
+        // No limit admits a negative amount, so rank it above all others.
         let size = amount
             .parse()
             .ok()
@@ -205,6 +210,7 @@ fn read_amount(
             largest = Some((size, amount.into_owned()));
         }
     }
+
     let largest = largest.map(|(_, amount)| amount);
     if let Some((why, advice)) = doubt {
         row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
@@ -227,6 +233,7 @@ fn is_amount_hidden(key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool
         let mut arguments = row.call.arguments.iter();
         path != "." && arguments.any(|json| is_blocked_in(json, path, &counts))
     };
+
     let rules = row.rules();
     if let Some(paths) = paths_for(&rules.context, key)
         && paths
@@ -235,6 +242,7 @@ fn is_amount_hidden(key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool
     {
         return true;
     }
+
     if !is_closed {
         return is_in_arguments(name);
     }
@@ -264,7 +272,8 @@ fn has_item_without(json: &str, path: &str) -> bool {
         .any(|item| select_in(item, rest).iter().all(is_empty))
 }
 
-/// Adds the amounts that a mapping file gives for a call's tool. An error says what the file leaves open, and how to settle it.
+/// Adds the amounts that a mapping file gives for a call's tool. An error holds what the file leaves open, and advice
+/// on how to fix that.
 fn add_tool_amounts(
     key: &ScopeKey,
     row: &Row<'_>,
@@ -303,6 +312,7 @@ fn add_tool_amounts(
             }
         }
     }
+
     if !is_mapped
         && !rules
             .tools
@@ -335,6 +345,7 @@ impl SubjectKeys {
                 .filter_map(|id| state.grants.get(*id))
                 .cloned(),
         );
+
         let mut granted = BTreeMap::new();
         for grant in &grants {
             for (key, _) in grant.terms.scope.dimensions() {
@@ -342,6 +353,7 @@ impl SubjectKeys {
                 *since = grant.granted_at.min(*since);
             }
         }
+
         let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
         for key in granted.keys().filter(|_| row.kind.is_judged()) {
             let name = bare_name(key);
@@ -359,6 +371,7 @@ impl SubjectKeys {
             source.is_limit |= key.is_limit();
             source.is_required |= !key.is_limit() && !is_given;
         }
+
         for (name, role) in [("version", LogMember::Version), ("tool", LogMember::Tool)] {
             if let Ok(key) = name.parse() {
                 sources.entry(key).or_default().role = Some(role);
@@ -371,12 +384,14 @@ impl SubjectKeys {
             let source = sources.entry(key).or_default();
             source.paths = source.paths.and(paths);
         }
+
         let mut changes = Vec::new();
         if let Some(subject) = &subject {
             for kind in grant_kinds(row.kind) {
                 changes.extend(state.grants.changes(*kind, subject));
             }
         }
+
         Self {
             changes,
             quiet_period: RefCell::new(Timestamp::EARLIEST..Timestamp::EARLIEST),
@@ -412,6 +427,7 @@ impl SubjectKeys {
                 continue;
             };
             is_incomplete |= value == INVALID;
+
             match options.form.context.get(key) {
                 Some(given) if source.agrees(key, given, &value) => continue,
                 Some(given) => {
@@ -429,6 +445,7 @@ impl SubjectKeys {
             }
             values.push((key.clone(), value));
         }
+
         if is_incomplete {
             self.check_scope(options, row, &values, now, report);
         }
@@ -446,7 +463,8 @@ impl SubjectKeys {
         values
     }
 
-    /// Returns one of some unknown amounts if every grant that would allow a call limits one of them.
+    /// Returns the name of an unknown amount that the verdict depends on. Returns `None` if no grant allows the call,
+    /// or if one allows it without limiting any of the `unknown` amounts.
     fn needed_amount(&self, unknown: &[&str], context: &Context, at: Timestamp) -> Option<&str> {
         let mut needed = None;
         for grant in self.grants.iter().filter(|grant| is_live(grant, at)) {
@@ -459,7 +477,7 @@ impl SubjectKeys {
         needed
     }
 
-    /// Returns the fewest missing or unreadable values that alone keep a context outside a grant.
+    /// Returns the fewest keys whose missing or unreadable values are all that keeps a context outside a grant's scope.
     pub(crate) fn open_keys<'a>(
         &'a self,
         context: &'a Context,
@@ -488,6 +506,7 @@ impl SubjectKeys {
         let Some(open) = self.open_keys(&context, row.time.unwrap_or(now)) else {
             return;
         };
+
         let is_from_a_log = options.is_imported || options.mapping.is_some() || row.is_span();
         match open.iter().find(|key| !key.is_limit()) {
             // A program that reports its own call states the whole context, as in a check.
@@ -537,7 +556,8 @@ impl SubjectKeys {
         self.grants.iter().any(|grant| is_live(grant, at))
     }
 
-    /// Returns whether a record written at `at` must have the row's value for a key, because a grant named the key by then.
+    /// Returns whether a record written at `at` must have the row's value for a key, because a grant named the key by
+    /// then.
     pub(crate) fn was_read(&self, key: &ScopeKey, at: Timestamp) -> bool {
         (self.granted.iter()).any(|(granted, since)| granted.covers(key) && *since <= at)
     }
@@ -557,6 +577,7 @@ impl SubjectKeys {
             // An artifact counts even where no grant names one.
             let counts = key.as_str() == "artifact"
                 || self.granted.keys().any(|granted| granted.covers(key));
+
             let context = if is_encrypted && !counts {
                 &mut hidden
             } else {

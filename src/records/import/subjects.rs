@@ -1,4 +1,4 @@
-//! What a name in a log stands for.
+//! Resolves a name in a log to one of the group's subjects, and says how certain the match is.
 
 use std::cmp::Reverse;
 
@@ -51,6 +51,7 @@ impl Standing {
         } else {
             name.trim()
         };
+
         match names.rules.names.get(name) {
             Some(Target(Some(target))) => {
                 let subject = subject_of(target, names.kind);
@@ -68,6 +69,7 @@ impl Standing {
             }
             None => {}
         }
+
         if let Some(subject) = names.listed(name) {
             return Self::Listed(Some(subject));
         }
@@ -188,6 +190,7 @@ fn stems(name: &str) -> Vec<&str> {
     });
     let in_path = name.match_indices('/').map(|(at, _)| &name[at + 1..]);
     let in_path = in_path.take(2 * MAX_CUTS).chain(name.rsplit('/').next());
+
     let mut stems = Vec::new();
     for name in unprefixed.take(MAX_CUTS).chain(in_path) {
         let separators = name.match_indices(['-', '_', '.', ' ']);
@@ -196,6 +199,7 @@ fn stems(name: &str) -> Vec<&str> {
             .rsplit('.')
             .next()
             .is_some_and(|end| WEIGHT_FILES.contains(&end));
+
         let version = name
             .rmatch_indices(['v', 'V'])
             .take(1)
@@ -210,6 +214,7 @@ fn stems(name: &str) -> Vec<&str> {
         let cuts = cuts.chain(releases.take(MAX_CUTS)).chain(endings);
         stems.extend(cuts.map(|(at, _)| &name[..at]).chain([name]));
     }
+
     stems.retain(|stem| !stem.is_empty());
     stems.sort_by_key(|stem| Reverse(stem.len()));
     stems

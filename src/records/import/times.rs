@@ -60,10 +60,10 @@ pub(crate) enum Doubt {
     ClockChange(Reading),
 }
 
-/// What a written time leaves open. The more precise of two is the lesser.
+/// How precise a logged time is. A more precise time sorts first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Precision {
-    /// The microseconds that it covers: a whole day for a bare date.
+    /// The length of the interval in microseconds: a whole day for a bare date.
     pub(crate) width: u64,
     /// Neither the log nor the options give a zone, so it was read as UTC.
     pub(crate) is_zone_assumed: bool,
@@ -108,13 +108,14 @@ impl Written {
     }
 }
 
-/// Returns the microseconds in the last place of a fraction of `unit`. Text after the digits is ignored.
+/// Returns the microseconds that the last digit of a fraction of `unit` stands for. Text after the digits is ignored.
 fn last_place(unit: u64, fraction: &str) -> u64 {
     let digits = fraction.bytes().take_while(u8::is_ascii_digit);
     digits.fold(unit, |width, _| width / 10).max(1)
 }
 
-/// Returns the possible UTC offsets of a local time.
+/// A time zone, as a function from a local time in seconds since 1970 to its UTC offset in seconds. The two results
+/// differ only at a clock change.
 pub type Offsets = Arc<dyn Fn(i64) -> [i32; 2] + Send + Sync>;
 
 #[derive(Clone, Default)]
@@ -219,6 +220,7 @@ impl TimeReader {
             Some("month-first") => Some(false),
             Some(pattern) => return by_pattern(text, pattern).ok_or(Doubt::Unreadable),
         };
+
         if let Ok(time) = DateTime::parse_from_rfc3339(text) {
             let fraction = text
                 .get("2026-03-04T10:15:30".len()..)
@@ -226,6 +228,7 @@ impl TimeReader {
             let width = last_place(SECOND, fraction.unwrap_or_default());
             return Ok(Written::instant(time.timestamp_micros(), width));
         }
+
         // .NET writes /Date(milliseconds+offset)/, where the offset is only informative.
         let dotnet = text
             .strip_prefix("/Date(")
@@ -233,6 +236,7 @@ impl TimeReader {
         if let Some(time) = by_number(dotnet.unwrap_or(text), allows_serial, now) {
             return Ok(time);
         }
+
         let parts = Parts::scan(text).ok_or(Doubt::Unreadable)?;
         let offset = parts.offset.or(parts.named_offset);
         if parts.has_unknown_zone && offset.is_none() && self.zone.is_none() {
@@ -255,6 +259,7 @@ fn by_pattern(text: &str, pattern: &str) -> Option<Written> {
     );
     chrono::format::parse(&mut parsed, text, StrftimeItems::new(&pattern)).ok()?;
     let width = parsed_width(&parsed, text);
+
     if parsed.timestamp().is_some() {
         return Some(Written::new(
             parsed.to_naive_datetime_with_offset(0).ok()?,
@@ -262,12 +267,14 @@ fn by_pattern(text: &str, pattern: &str) -> Option<Written> {
             width,
         ));
     }
+
     if parsed.hour_mod_12().is_none() {
         parsed.set_hour(0).ok()?;
     }
     if parsed.minute().is_none() {
         parsed.set_minute(0).ok()?;
     }
+
     // chrono skips zone names, and a literal Z means nothing to it.
     let is_utc = text.ends_with('Z') || text.contains("UTC") || text.contains("GMT");
     let offset = parsed.offset().or(is_utc.then_some(0));
@@ -309,6 +316,7 @@ fn by_number(text: &str, allows_serial: bool, now: Timestamp) -> Option<Written>
             .filter(|_| text.contains('e') || mantissa.len() > 8)?;
         return by_number(&number.to_string(), false, now);
     }
+
     let (whole, fraction) = text.split_once(['.', ',']).unwrap_or((text, ""));
     if !whole
         .bytes()
@@ -317,10 +325,12 @@ fn by_number(text: &str, allows_serial: bool, now: Timestamp) -> Option<Written>
     {
         return None;
     }
+
     let number: i64 = whole.parse().ok()?;
     let (micros, unit) = match whole.len() {
         5 if allows_serial => {
             let seconds = (scaled(fraction, 9) * 86_400 + 500_000_000) / 1_000_000_000;
+            // Day 25,569 of a spreadsheet is 1 January 1970.
             let time = DateTime::from_timestamp((number - 25_569) * 86_400 + seconds, 0)?;
             let width = if scaled(fraction, 9) == 0 {
                 DAY
@@ -407,6 +417,7 @@ impl<'a> Parts<'a> {
             self.numbers = vec![&digits[..4], &digits[4..6], &digits[6..8]];
             digits = &digits[8..];
         }
+
         let has_date = self.numbers.len() + usize::from(self.month.is_some()) == 3;
         let clock = match digits.len() {
             0 => return Some(()),
@@ -514,6 +525,7 @@ impl<'a> Parts<'a> {
             }
             _ => return Err(Doubt::Unreadable),
         };
+
         let century = if year.len() == 2 { 2000 } else { 0 };
         let date = year
             .parse::<i32>()
@@ -531,7 +543,8 @@ fn or_zero(digits: &str) -> Option<u32> {
     }
 }
 
-/// Returns the offset of an abbreviation. CST, IST and BST each name several zones.
+/// Returns the UTC offset of an abbreviation, in hours. CST, IST and BST are left out, because each names several
+/// zones.
 fn zone_hours(name: &str) -> Option<i32> {
     Some(match name {
         "z" | "ut" | "utc" | "gmt" => 0,

@@ -11,20 +11,21 @@ use crate::records::RecordKind;
 const MAX_DEPTH: usize = 4;
 const MAX_NAME_BYTES: usize = 256;
 
-/// What a router or an evaluator returns may name any model, and the LiteLLM callback has checked its `other_models`.
+/// The fields that are not searched. What a router or an evaluator returns may name any model, and the LiteLLM callback
+/// has already checked its `other_models`.
 const RESULTS: [&str; 3] = ["output", "result", "other_models"];
 
-/// How exports call a column that has no name of its own.
+/// The names that exports give to a column without a name.
 const UNNAMED: [&str; 5] = ["", "index", "level", "column", "unnamed"];
 
 pub(crate) struct UnmappedName {
     pub(crate) path: String,
     pub(crate) json: String,
-    /// The field is called like `served_model`, so even a name that the group does not know is probably one.
+    /// The field has a name like `served_model`, so its value is probably a model even if the group does not know it.
     pub(crate) is_likely: bool,
 }
 
-/// Returns the words that the names of fields with a call's subject contain.
+/// Returns the words that suggest, in a field's name, that the field holds a call's subject.
 pub(crate) const fn words_for(kind: RecordKind) -> &'static [&'static str] {
     match kind {
         RecordKind::Action => &["agent"],

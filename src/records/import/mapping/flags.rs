@@ -23,11 +23,13 @@ impl Rules {
         } else {
             rules.default_model = subject;
         }
+
         for (name, subject) in &form.subjects {
             rules
                 .names
                 .insert(name.clone(), Target(name_of(subject, form.kind)));
         }
+
         for (role, path) in &form.members {
             let paths = List::of(path);
             match role {
@@ -63,6 +65,7 @@ impl Rules {
                 own.clone_from(flag);
             }
         }
+
         rules.default_model = flags.default_model.clone().or(rules.default_model);
         rules.default_agent = flags.default_agent.clone().or(rules.default_agent);
         rules.time_format = flags.time_format.clone().or(rules.time_format);
@@ -72,6 +75,7 @@ impl Rules {
         rules.filter.extend_with_literals(&flags.filter);
         rules.context.extend(flags.context.clone());
         rules.names.extend(flags.names.clone());
+
         if !flags.model.is_empty() {
             rules.model_aliases = List::default();
         }

@@ -9,14 +9,14 @@ use serde_json::Value;
 use crate::records::import::log_line::{fields_of, unquoted};
 use crate::records::import::row::time::WRAPPER_TIME;
 
-/// The time for each byte of a line grows with the size of the compiled pattern.
+/// Limits the compiled pattern, because the matching time per byte grows with its size.
 const MAX_COMPILED_BYTES: usize = 2 << 20;
 
 #[derive(Clone)]
 pub(crate) struct Pattern(Regex);
 
 impl Pattern {
-    /// An error says what is wrong with the pattern.
+    /// Compiles a pattern, or returns a message that says what is wrong with it.
     pub(super) fn new(text: &str) -> Result<Self, String> {
         let built = RegexBuilder::new(text)
             .size_limit(MAX_COMPILED_BYTES)
@@ -30,6 +30,7 @@ impl Pattern {
                 cause.trim_start_matches("error: ")
             )
         })?;
+
         if regex.capture_names().flatten().next().is_none() {
             return Err(
                 r"the pattern needs a named group for each field, such as (?<model>\S+)".to_owned(),

@@ -1,7 +1,8 @@
 //! The placeholders of a draft.
 //!
-//! A name or value from the ledger is one that a grant allows, so a draft that offered it would get calls
-//! recorded as granted because a user accepted a suggestion. Only the user knows what was really called, and where.
+//! A draft never fills in a name or value from the ledger. Any such value is one that a grant allows, so a user who
+//! simply accepted the suggestion would get calls recorded as granted. Only the user knows what was really called, and
+//! where.
 
 use std::collections::BTreeMap;
 
@@ -49,6 +50,7 @@ impl Choices {
                 open.insert(offset, advice);
             }
         }
+
         for (entry, placeholder, advice) in [
             (
                 &mut rules.timezone,
@@ -65,6 +67,7 @@ impl Choices {
                 open.insert(choice.span().start, advice.to_owned());
             }
         }
+
         for (key, choice) in &self.constants {
             if let Some(offset) = placeholder_at(choice) {
                 rules.constants.remove(key);
@@ -74,6 +77,7 @@ impl Choices {
                 open.insert(offset, advice);
             }
         }
+
         for (name, choice) in &self.names {
             if let Some(offset) = placeholder_at(choice) {
                 rules.names.remove(name);
@@ -84,6 +88,7 @@ impl Choices {
                 open.insert(offset, advice);
             }
         }
+
         let (offset, advice) = open.pop_first()?;
         let message = format!("replace the placeholder with {advice}");
         Some(MappingError::at(text, offset, &message))

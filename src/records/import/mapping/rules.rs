@@ -24,7 +24,7 @@ pub(in crate::records) struct Rules {
     pub pattern: Option<Spanned<String>>,
     pub time: List,
     pub model: List,
-    /// Names at these paths count only if they are listed.
+    /// Names at these paths count only if they are known: subjects in the ledger, or listed under `[names]`.
     pub model_aliases: List,
     pub agent: List,
     pub agent_aliases: List,
@@ -66,12 +66,12 @@ pub(in crate::records) struct CallRule {
     pub id: List,
     #[serde(rename = "where")]
     pub filter: Conditions,
-    /// What has no name and meets one of these is not a call.
+    /// An item that has no name and meets one of these conditions is not a call.
     pub skip: Conditions,
 }
 
 impl CallRule {
-    /// Returns the paths of the calls. That of the row itself is empty.
+    /// Returns the paths at which the calls are. The empty path stands for the row itself.
     pub fn places(&self) -> Vec<&str> {
         if self.at.is_empty() {
             return vec![""];

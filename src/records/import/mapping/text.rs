@@ -17,6 +17,7 @@ impl Rules {
             Some(note) => text += &format!("{key} = {value}  # {note}\n"),
             None => text += &format!("{key} = {value}\n"),
         };
+
         for (key, paths) in self.lists() {
             if !paths.is_empty() {
                 write(key, paths.to_string());
@@ -38,6 +39,7 @@ impl Rules {
         if !self.context.is_empty() {
             write("context", inline(&self.context));
         }
+
         for rule in self.calls.iter() {
             text += &rule.to_toml();
         }

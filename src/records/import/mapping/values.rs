@@ -16,10 +16,11 @@ use crate::values::scope::Context;
 /// In `[names]`, this stands for a model or agent that the group has never approved.
 pub(in crate::records) const UNAPPROVED: &str = "unapproved";
 
-/// Each path costs time for every row.
+/// The most items in a list. Each path is looked up in every row, so long lists slow an import down.
 const MAX_LIST: usize = 256;
 
-/// Returns a TOML string. JSON's escapes are valid there, but it leaves one control character bare.
+/// Returns `text` as a TOML string. JSON's escapes are valid in TOML, but JSON leaves DEL unescaped and TOML forbids
+/// that.
 pub(in crate::records) fn quoted(text: &str) -> String {
     serde_json::json!(text)
         .to_string()
@@ -143,7 +144,7 @@ impl Conditions {
         }
     }
 
-    /// Takes the text of a row or a call, and its fields.
+    /// Returns whether every condition holds for a row or a call, given as its text and its fields.
     pub fn all_hold(&self, text: &str, fields: &[LoggedMember<'_>]) -> bool {
         self.may_all_hold(text, fields, |_| false)
     }
@@ -189,6 +190,7 @@ fn matches(pattern: &str, json: &str) -> bool {
     if !pattern.contains('*') {
         return text == pattern || whole_number(&text) == Some(pattern);
     }
+
     let parts = fixed_parts(pattern);
     let [start, middle @ .., end] = parts.as_slice() else {
         return parts.iter().all(|whole| text == whole.as_str());
@@ -202,6 +204,7 @@ fn matches(pattern: &str, json: &str) -> bool {
     let Some(mut rest) = between else {
         return false;
     };
+
     // The first occurrence of each part leaves the most room for the others, so no backtracking is needed.
     for part in middle {
         match rest.split_once(part.as_str()) {

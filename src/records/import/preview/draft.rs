@@ -23,12 +23,13 @@ const MAX_LISTED: usize = 1_000;
 
 const HEADING: &str = "# A draft. Check each line that says \"guess\" or \"decide\".";
 
-/// A mapping in the making. A [`Survey`] gives it its paths; a second pass over the log gives it its names and tools.
+/// A mapping file that is being drafted. A [`Survey`] supplies its paths, and a second pass over the log supplies its
+/// names and tools.
 pub struct MappingDraft<'a> {
     survey: &'a Survey,
     state: &'a State,
     now: Timestamp,
-    /// They read the log at the draft's paths.
+    /// The options with which the second pass reads the log, using the draft's paths.
     options: LogOptions,
     rules: Rules,
     notes: Notes,
@@ -59,6 +60,7 @@ impl<'a> MappingDraft<'a> {
             tools: BTreeMap::new(),
             needs_zone: false,
         };
+
         draft.choose_paths(layout.preset);
         draft.options.mapping = Some(Mapping {
             text: "".into(),
@@ -69,7 +71,7 @@ impl<'a> MappingDraft<'a> {
         draft
     }
 
-    /// Takes note of the names and tools in some JSON Lines.
+    /// Collects the names and tools in some JSON Lines.
     pub fn add(&mut self, lines: &[u8]) {
         self.options.each_call(lines, self.now, |row, _| {
             self.needs_zone |= row.precision.is_zone_assumed;
@@ -80,6 +82,7 @@ impl<'a> MappingDraft<'a> {
                     *self.names.entry(key).or_default() += 1;
                 }
             }
+
             if row.kind == RecordKind::Action
                 && let Some(tool) = row.get(LogMember::Tool).map(unquoted)
                 && (self.tools.len() < MAX_LISTED || self.tools.contains_key(&*tool))
@@ -105,13 +108,14 @@ impl<'a> MappingDraft<'a> {
         }
         let questions = self.questions();
         let scopes = self.list_scopes(&names.subjects);
+
         let given = &self.options.form.context;
         let mut constants = Vec::new();
         for key in given.keys() {
             constants.push(entry(key, quoted(given.get(key).unwrap_or_default())));
         }
         constants.extend(scopes.constants);
-        // They are among the lines of `names`.
+        // `names.lines` already has these entries, so `to_toml` must not write them too.
         self.rules.names.clear();
 
         let mut text = format!("{HEADING}\n");

@@ -1,4 +1,5 @@
-//! Guesses what the unmapped paths of a log hold, by their names and values. The lists of words are in normal form.
+//! Guesses what the unmapped paths of a log hold, from their names and values. The word lists are normalized like
+//! paths.
 
 use super::{Field, Survey, is_within, joined, normal};
 use crate::records::RecordKind;
@@ -21,10 +22,10 @@ const TOOL_NAMES: &str = "name tool toolname functionname function action recipi
 const MORE_ARGUMENTS: [&str; 4] = ["toolinput", "toolargs", "actioninput", "kwargs"];
 const AMOUNTS: [&str; 5] = ["total", "sum", "price", "value", "cost"];
 
-/// What a call returned may have any name or amount.
+/// The fields with a call's result. A number in there is not an amount that the call requested.
 const RESULTS: [&str; 4] = ["output", "result", "response", "toolresponse"];
 
-/// These hold a conversation's earlier turns.
+/// The fields that hold a conversation's earlier turns.
 const HISTORIES: [&str; 6] = [
     "messages", "history", "contents", "request", "input", "inputs",
 ];
@@ -51,7 +52,7 @@ fn leaves<'a>(survey: &'a Survey, rules: &Rules) -> Vec<&'a Field> {
     leaves
 }
 
-/// Returns the path outside any list that has the earliest of some names, which spaces separate.
+/// Returns the path outside any list whose field has one of the space-separated `names`. Earlier names are preferred.
 pub(super) fn named(survey: &Survey, rules: &Rules, names: &str) -> Option<String> {
     let mut leaves = leaves(survey, rules);
     leaves.retain(|field| !field.is_in_list());
@@ -75,7 +76,9 @@ pub(super) fn time(
         let is_time = |value: &String| times.may_be_time(field.name(), value, now);
         !field.key.contains("birth") && field.values.first().is_some_and(is_time)
     });
-    // A call is dated by its start, so a fraction of a second does not make up for a worse name.
+
+    // Among times of at least second precision, the name decides before the precision, because a call is dated by its
+    // start.
     let best = candidates.into_iter().min_by_key(|field| {
         let precision = precision(field, times, now).unwrap_or(Precision::EXACT);
         (
@@ -140,6 +143,7 @@ pub(super) fn names(
     let mapped: Vec<&Field> = mapped.iter().filter_map(|path| survey.get(path)).collect();
     let is_new = |value: &String| !mapped.iter().any(|other| other.values.contains(value));
     let is_subject = |value: &String| Standing::of(&known, &unquoted(value)) != Standing::Unknown;
+
     let mut found = Vec::new();
     for field in leaves(survey, rules) {
         let is_text = field
@@ -157,6 +161,7 @@ pub(super) fn names(
             found.push((!has_subject, !is_named, field.path.clone()));
         }
     }
+
     found.sort_by_key(|(lacks_subject, is_unnamed, _)| (*lacks_subject, *is_unnamed));
     found.into_iter().map(|(.., path)| path).collect()
 }
@@ -209,6 +214,7 @@ fn call_at(survey: &Survey, at: &str) -> Option<CallRule> {
         .split(' ')
         .filter_map(child)
         .find(|field| field.is_leaf)?;
+
     let arguments = ARGUMENTS.into_iter().chain(MORE_ARGUMENTS).find_map(child);
     let is_definition = has_step(&key, &["tools", "functions"])
         && (child("description").is_some() || child("parameters").is_some());
@@ -217,6 +223,7 @@ fn call_at(survey: &Survey, at: &str) -> Option<CallRule> {
     if is_definition || !is_call {
         return None;
     }
+
     let relative = |field: &Field| {
         let rest = field.path.get(at.len()..).unwrap_or_default();
         List::of(rest.trim_start_matches('.'))

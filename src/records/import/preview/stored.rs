@@ -1,4 +1,4 @@
-//! Says what an import would store and a user may not expect: repeated calls, and readable text.
+//! Warns in a preview about what an import would store unexpectedly: repeated calls, and readable text.
 
 use std::collections::BTreeSet;
 
@@ -23,12 +23,12 @@ pub struct RecordSurvey {
     repeats: u64,
     /// The outputs that would not be encrypted.
     readable: Survey,
-    /// One of them is a single text, without any path.
+    /// True if an unencrypted output is plain text, which has no path to report.
     has_bare_text: bool,
 }
 
 impl RecordSurvey {
-    /// Takes note of the calls in some JSON Lines.
+    /// Adds the calls in some JSON Lines to the survey.
     pub fn add(&mut self, lines: &[u8], options: &LogOptions, now: Timestamp) {
         let mut buffer = String::new();
         options.each_call(lines, now, |row, _| {
@@ -40,6 +40,7 @@ impl RecordSurvey {
                 let is_new = self.identities.insert(identity);
                 self.repeats += u64::from(!is_new);
             }
+
             let is_encrypted =
                 options.is_erasable() && (row.get(Person).is_some() || row.is_span());
             if !is_encrypted && !row.rules().denied.any_holds(row.text, row.fields) {
@@ -62,6 +63,7 @@ impl RecordSurvey {
                 self.repeats
             ));
         }
+
         let mut paths = self.readable.outermost(|field| field.has_text);
         if self.has_bare_text {
             paths.insert(0, "output".to_owned());

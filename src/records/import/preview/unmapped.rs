@@ -1,4 +1,4 @@
-//! Says what a mapping leaves out of a log, and what it names in vain.
+//! Reports the parts of a log that a mapping does not read, and the mapping's paths that the log does not have.
 
 use super::{Survey, guesses, is_within, joined, normal};
 use crate::records::import::mapping::rules::{CallRule, Rules};
@@ -19,7 +19,7 @@ impl Survey {
         })
     }
 
-    /// Describes what looks as if the options should read it, or what a mapping file names in vain.
+    /// Returns hints about fields that should probably be mapped, and about mapped paths that no row has.
     #[must_use]
     pub fn hints(&self, options: &LogOptions, state: &State) -> Vec<String> {
         let rules = self.layout(options).rules;
@@ -40,6 +40,7 @@ impl Survey {
                 ));
             }
         }
+
         hints.extend(self.unjudged_tool_calls(&rules, kind));
         if let Some(path) = guesses::status(self, &rules) {
             hints.push(format!(
@@ -53,6 +54,7 @@ impl Survey {
         {
             hints.push(format!("{path} may name a person, who could then not be erased; see `person` and `erasable`"));
         }
+
         if options.mapping.is_some() {
             for (key, path) in row_paths(&rules) {
                 if !self.has(path) && !is_in_a_preset(path) {
@@ -76,6 +78,7 @@ impl Survey {
             }
             return hints;
         }
+
         let (found, advice) = match kind {
             _ if self.has_spans() => {
                 let mut found = guesses::calls(self, rules);
@@ -137,6 +140,7 @@ fn mapped_paths(rules: &Rules, state: &State) -> Vec<String> {
             _ => paths.push(path.clone()),
         }
     }
+
     for rule in rules.calls.iter() {
         let mut own: Vec<&String> = rule.name.iter().chain(rule.id.iter()).collect();
         own.extend(rule.filter.0.keys());
@@ -153,6 +157,7 @@ fn mapped_paths(rules: &Rules, state: &State) -> Vec<String> {
             paths.extend(own.iter().map(|path| joined(at, path)));
         }
     }
+
     paths.sort();
     paths.dedup();
     paths.iter().map(|path| normal(path)).collect()

@@ -16,7 +16,7 @@ use crate::values::digest::Digest;
 use crate::values::scope::{Context, ScopeKey};
 use crate::values::time::Timestamp;
 
-/// Whom a record is about. A pseudonym is kept by its start.
+/// The person whom a record is about. Only the first four bytes of a pseudonym are kept.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Owner {
     Nobody,
@@ -24,9 +24,10 @@ pub(super) enum Owner {
     Pseudonym(u32),
     /// The person still has this key.
     Remembered(u32),
-    /// The key is gone. If it was only lost, a second record makes up for that.
+    /// The key is gone. If it was lost rather than erased, the row is recorded again, which restores its content.
     Forgotten,
-    /// The key was destroyed without a tombstone, so only this record keeps the row from coming back.
+    /// The key was destroyed without a tombstone. The record matches any person, because nothing else keeps the erased
+    /// row from being imported again.
     Unknown,
 }
 
@@ -49,7 +50,7 @@ impl Owner {
         })
     }
 
-    /// Takes the slot of the key that has just encrypted the record, if any.
+    /// The owner of a new record. `slot` is that of the key that encrypted it, if any.
     pub(super) fn new(pseudonym: Option<Digest>, slot: Option<u64>) -> Self {
         match (slot, pseudonym.as_ref().map(start_of)) {
             (Some(PersonKey::NO_SLOT), _) => Self::Forgotten,
@@ -98,7 +99,8 @@ fn start_of(pseudonym: &Digest) -> u32 {
 /// Compares a record's context with a row's. One request may call a tool twice in a second.
 pub(super) struct Comparison<'a> {
     pub(super) recorded: &'a str,
-    /// Whether the record lacks a key only if its row did.
+    /// Returns whether a key was being extracted when the record was written, so that its absence means that the row
+    /// lacked it.
     pub(super) was_read: &'a dyn Fn(&ScopeKey) -> bool,
     /// An edit may have removed or masked a value.
     pub(super) is_rewritten: bool,
@@ -124,6 +126,7 @@ impl Comparison<'_> {
                 _ => recorded != logged,
             },
         };
+
         let is_lacking = |key: &ScopeKey| {
             (self.was_read)(key)
                 && given.get(key).is_none()
@@ -133,6 +136,7 @@ impl Comparison<'_> {
             given.get(key).is_some_and(|given| given != recorded)
                 && values.iter().all(|(logged, _)| logged != key)
         };
+
         values.iter().any(is_other)
             || self.is_strict && recorded.iter().any(was_given_otherwise)
             || !self.is_rewritten && recorded.keys().any(is_lacking)

@@ -24,7 +24,8 @@ pub(super) const NO_CONTENT: u64 = 0;
 pub(super) struct Identity {
     /// The hash under which the call is looked up.
     pub(super) key: u64,
-    /// The hash of its model or agent and its subject, which a span may only get from another batch.
+    /// The hash of the call's model or agent and its subject. It is not part of `key`, because a span may arrive
+    /// without the parent that names its agent.
     pub(super) actor: u64,
     pub(super) content: u64,
 }

@@ -28,7 +28,7 @@ const MAX_COMPARED: usize = 1_024;
 /// More records with one key than this are listed once, instead of for each call.
 const SMALL_GROUP: usize = 32;
 
-/// The numbers of records, at one bit each.
+/// A set of record numbers, stored as a sparse bitmap.
 #[derive(Default)]
 struct Numbers(BTreeMap<u64, u128>);
 
@@ -58,13 +58,13 @@ pub(super) struct Index {
     pub(super) identities: Identities,
     table: Table,
     groups: BTreeMap<u64, Group>,
-    /// The records that the current input has written, or that have excused one of its calls.
+    /// The records that the current input has written, or that have matched one of its calls.
     used: Numbers,
     /// The records from `first` to `seen` are in `table`, `used` or `unread`.
     first: u64,
     pub(super) seen: u64,
     unread: Vec<Range<u64>>,
-    /// The last record when the table was begun, and the number of later ones that it was given.
+    /// The last record when the table was created, and the number of records added since.
     base: u64,
     added: u64,
     /// Everything that was recorded after this time is covered. It is `None` until a call is looked up.
@@ -92,7 +92,7 @@ impl Index {
         }
     }
 
-    /// Takes note of the records that others have added up to `before`. Those up to `written` are on disk.
+    /// Catches up with the records that others have added, up to `before`. Those up to `written` are on disk.
     pub(super) fn catch_up(
         &mut self,
         before: u64,
@@ -103,7 +103,8 @@ impl Index {
             self.used = Numbers::default();
             self.groups.clear();
         }
-        // A table can be rebuilt only from the disk, so this waits until all of its records are there.
+
+        // A table can be rebuilt only from disk, so don't read or rebuild until all of its records are written.
         if self.seen <= written && !self.read_up_to(written, keys)? {
             *self = Self {
                 used: std::mem::take(&mut self.used),
@@ -122,7 +123,9 @@ impl Index {
         }
     }
 
-    /// Returns `false` if it is better to start over. That keeps a process that runs for months from filling the disk.
+    /// Loads the unread records. Returns `false` if the index should be rebuilt instead: it is unused, an erasure or
+    /// retraction has outdated it, or it has grown too much. The last keeps a long-running process from filling the
+    /// disk.
     fn read_up_to(&mut self, written: u64, keys: &PersonKeys) -> Result<bool, RecordsError> {
         self.postpone_up_to(written);
         if self.covered_since.is_none() || self.added > RECENT.max(self.base + 1 - self.first) {
@@ -169,7 +172,7 @@ impl Index {
         Ok((oldest, 0))
     }
 
-    /// Adds records from the disk. Returns whether one of them changes what earlier records stand for.
+    /// Adds records from disk. Returns whether they include an erasure or a retraction, which outdates earlier entries.
     fn load(&mut self, numbers: Range<u64>, keys: &PersonKeys) -> Result<bool, RecordsError> {
         let files = LedgerFiles::of_dir(&records_dir(&self.ledger));
         let segments = files.segments().map_err(ReadLineError::Io)?;
@@ -237,7 +240,7 @@ impl Index {
         self.seen += count;
     }
 
-    /// A quick test that every key in the table passes.
+    /// A quick test without false negatives: `false` means that the table lacks the key.
     pub(super) fn may_have(&self, key: u64) -> bool {
         self.table.last_place(key) > 0
     }
@@ -282,7 +285,8 @@ impl Index {
         let mut newest_first = Vec::new();
         let mut count = 0;
         let mut place = self.table.last_place(key);
-        // Every request lists the group anew, so a client that always sends one id would get ever slower.
+        // Each submission lists the group again, so without a limit a client that always sends one id would keep
+        // slowing down.
         while place > group.listed_up_to && (count < MAX_COMPARED || self.route != Route::Requests)
         {
             let Entry {
@@ -296,6 +300,7 @@ impl Index {
             }
             place = previous;
         }
+
         group.places.extend(newest_first.into_iter().rev());
         group.listed_up_to = self.table.last_place(key);
         Ok(count)

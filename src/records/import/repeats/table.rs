@@ -120,6 +120,7 @@ impl Table {
             person,
             recorded_at,
         ] = std::array::from_fn(|index| u64::from_ne_bytes(words[index]));
+
         let known = Known {
             number,
             identity: Identity {
@@ -178,7 +179,7 @@ const fn decode(word: u64) -> Owner {
     }
 }
 
-/// The file loses its name while it is still empty, so a crash leaves no data behind.
+/// Creates a temporary file and unlinks it while it is still empty, so that a crash leaves no data behind.
 #[allow(
     clippy::disallowed_methods,
     reason = "concurrent imports need distinct names"

@@ -19,6 +19,7 @@ impl Row<'_> {
         if self.is_event() {
             return;
         }
+
         if wants_erasable && self.is_span() && self.get(LogMember::Person).is_none() {
             report.note(Problem::NoPerson, "span", || {
                 "no person was found for this span, so its content is erased at once; to keep the content, set user.id on the span, or name the field with --person".into()
@@ -33,6 +34,7 @@ impl Row<'_> {
             }
             return;
         }
+
         if wants_erasable && self.options.form.kind == RecordKind::FollowUp {
             report.note(Problem::Readable, "", || {
                 "this follow-up names no person and no erasable request, so it cannot be erased"
@@ -41,6 +43,7 @@ impl Row<'_> {
         } else if wants_erasable {
             report.note(Problem::NoPerson, "", || "no person was found, so this row cannot be erased; name the field with --person".into());
         }
+
         let looks_structured = |text: &str| {
             !text.starts_with(['{', '[']) && text.contains("{\"")
                 || text.starts_with("20") && text.contains(':')
@@ -51,6 +54,7 @@ impl Row<'_> {
         {
             report.note(Problem::Readable, "", || "this is neither a JSON object nor a row under a header, so its time is not read and names in it stay readable; a mapping's `pattern` reads such lines".into());
         }
+
         let is_input = |name: &str, value: &str| {
             INPUT_NAMES.contains(&name) && value.starts_with(['"', '[', '{'])
         };

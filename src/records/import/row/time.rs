@@ -1,4 +1,4 @@
-//! Finds a row's time, and says why there is none that is certain.
+//! Finds a row's time, and reports why if it is missing or ambiguous.
 
 use std::borrow::Cow;
 
@@ -13,7 +13,7 @@ use crate::records::{LogReport, RecordMark};
 /// A field that a container's log wrapper adds. It dates rows that have no time of their own.
 pub(crate) const WRAPPER_TIME: &str = "althing.time";
 
-/// Columns with the time of day that belongs to a date. Without it, a row would be at midnight.
+/// Columns that hold the time of day for a separate date column. Without them, a row would be dated at midnight.
 const CLOCK_NAMES: [&str; 4] = ["time", "time_of_day", "uhrzeit", "zeit"];
 
 impl Row<'_> {
@@ -22,8 +22,8 @@ impl Row<'_> {
         self.precision = reading.precision;
     }
 
-    /// Returns whether an equal row is certainly the same call. Without an id, that takes a time finer than a
-    /// millisecond, because two workers often log equal rows within one.
+    /// Returns whether an equal row is certainly the same call. Without an id, that needs a time finer than a
+    /// millisecond, because two workers often log equal rows in the same millisecond.
     pub(crate) fn is_identified(&self) -> bool {
         let Some(time) = self.time else {
             return false;
@@ -33,12 +33,15 @@ impl Row<'_> {
         is_precise || self.get(Request).or(self.get(About)).is_some()
     }
 
+    /// Tries `value` as the row's time, and returns whether it is certain. Otherwise it notes the reason in
+    /// `time_doubt`.
     pub(super) fn accept_time(&mut self, value: &str, allows_serial: bool) -> bool {
         let times = &self.options.times;
         let (mut value, mut read) = (
             Cow::Borrowed(value),
             times.read(value, allows_serial, self.now),
         );
+
         // Spreadsheets often keep the date and the time of day in separate columns.
         if read == Err(Doubt::Unreadable)
             && value.contains(':')
@@ -58,6 +61,7 @@ impl Row<'_> {
                 (value, read) = (Cow::Owned(joined), whole);
             }
         }
+
         self.is_ambiguous = match read {
             Err(Doubt::Order | Doubt::Zone | Doubt::ClockChange(_)) => true,
             // A clock time in a field that can't be a duration, such as a date in another language.
@@ -94,6 +98,7 @@ impl Row<'_> {
             }
             self.filter.remove.push(WRAPPER_TIME);
         }
+
         let form = &self.options.form;
         if self.time.is_none()
             && self.time_doubt.is_none()
@@ -115,6 +120,7 @@ impl Row<'_> {
                 )
             });
         }
+
         let paths = &self.rules().time;
         let is_mapped = self.options.mapping.is_some() && !paths.is_empty();
         if is_mapped && self.time.is_none() && self.time_doubt.is_none() {
@@ -125,10 +131,11 @@ impl Row<'_> {
                 )
             });
         }
+
         self.marks = (self.marks.with(RecordMark::Undated, self.time.is_none()))
             .with(RecordMark::DoubtfulTime, self.time_doubt.is_some());
         if let Some(doubt) = self.time_doubt.take() {
-            // The row has a time, and any verdict depends on it.
+            // The row has a time that can't be read, and every verdict depends on the time.
             if self.options.mapping.is_some() && self.time.is_none() {
                 self.doubt = Some((super::Doubt::Subject, "the time can't be read".to_owned()));
             }

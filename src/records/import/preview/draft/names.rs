@@ -16,7 +16,7 @@ pub(super) struct NameList {
     pub(super) defaults: Vec<String>,
     /// The lines of `[names]`.
     pub(super) lines: Vec<String>,
-    /// The subjects that calls may be judged under, once the draft is settled.
+    /// The subjects that calls may be judged under, once the user has completed the draft.
     pub(super) subjects: BTreeSet<Subject>,
 }
 
@@ -37,6 +37,7 @@ impl MappingDraft<'_> {
                 subjects.extend(default);
                 continue;
             }
+
             let subject = match Standing::of(&names, name) {
                 Standing::Listed(subject) => {
                     subjects.extend(subject);
@@ -45,6 +46,7 @@ impl MappingDraft<'_> {
                 Standing::Snapshot(subject) | Standing::Similar(subject) => Some(subject),
                 Standing::Mistyped(_) | Standing::Unknown => default,
             };
+
             // One table serves both kinds of call.
             if listed.insert(name) {
                 lines.push(format!(
@@ -65,12 +67,14 @@ impl MappingDraft<'_> {
         }
     }
 
-    /// Asks for the subject of the rows without a name, and offers a filter in case they are no calls, as in an application's log.
+    /// Returns the lines that ask for the subject of rows without a name. They also offer a filter, in case those rows
+    /// are not calls, as in an application's log.
     fn choices_for_unnamed(&self, kind: RecordKind, count: u64) -> Vec<String> {
         let key = name_key(kind);
         let mut choices = vec![format!(
             "default_{key} = \"{NAME}\"  # decide: the {key} of the calls without a name; calls: {count}"
         )];
+
         let mut paths = self.rules.names_of(kind).iter();
         if !self.rules.filter.0.is_empty() {
             return choices;

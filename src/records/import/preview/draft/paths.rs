@@ -24,6 +24,7 @@ impl MappingDraft<'_> {
         let is_platform = preset != Preset::None;
         // A trace holds calls of both kinds.
         let is_trace = preset.index() == Preset::Otel.index();
+
         if !is_action && !is_trace {
             self.rules.agent = List::default();
             self.rules.agent_aliases = List::default();
@@ -34,6 +35,7 @@ impl MappingDraft<'_> {
             self.guess_fields();
             self.prefer_precise_time();
         }
+
         self.guess_names(is_platform);
         if is_action && !self.survey.has_spans() {
             self.guess_calls(is_platform);
@@ -57,6 +59,7 @@ impl MappingDraft<'_> {
         ] {
             paths.retain(|path| survey.has(path));
         }
+
         if self.options.flags.request.is_empty() {
             // In many logs, `request` is the prompt.
             rules.request.retain(|path| {
@@ -64,6 +67,7 @@ impl MappingDraft<'_> {
                 field.is_some_and(|field| field.values.iter().any(|value| is_id(value)))
             });
         }
+
         rules.context_objects = List::default();
         if self.options.form.kind == RecordKind::Action {
             rules.model = List::default();
@@ -86,6 +90,7 @@ impl MappingDraft<'_> {
             let is_inside = |name: &String| is_within(&normal(name), &normal(input));
             !rules.model.iter().any(is_inside)
         });
+
         for (key, paths, guessed) in [
             ("time", &mut rules.time, List::from_iter(time)),
             ("request", &mut rules.request, List::from_iter(request)),
@@ -97,6 +102,7 @@ impl MappingDraft<'_> {
                 self.notes.insert(key, "guess");
             }
         }
+
         if let Some(path) = guesses::status(survey, rules) {
             rules.denied = Conditions::of(&path, List::from_iter(["401", "403"]));
             let note = "guess: these calls were refused, and are not uses";
@@ -116,7 +122,8 @@ impl MappingDraft<'_> {
         };
 
         let mut paths = self.rules.time.to_vec();
-        // A field with an unusual name may be the time of something else, so it has to add more than a fraction.
+        // A field with an unusual name may be the time of something else, so consider it only if the current field is
+        // coarser than a second.
         if current.width > SECOND {
             paths.extend(guesses::time(self.survey, &self.rules, times, self.now));
         }
@@ -137,6 +144,7 @@ impl MappingDraft<'_> {
             RecordKind::Action => (&mut self.rules.agent, &mut self.rules.agent_aliases),
             _ => (&mut self.rules.model, &mut self.rules.model_aliases),
         };
+
         if !paths.iter().any(|path| survey.has(path)) {
             // A platform's aliases for an agent are its model or the chains above it.
             let may_promote = kind != RecordKind::Action || !is_platform;
@@ -149,6 +157,7 @@ impl MappingDraft<'_> {
                 self.notes.insert(key, "guess");
             }
         }
+
         for path in others.into_iter().take(MAX_OTHER_NAMES) {
             let normal = normal(&path);
             let is_answering =
@@ -185,6 +194,7 @@ impl MappingDraft<'_> {
                 ));
             }
         }
+
         if calls.is_empty() {
             calls.push(CallRule::default());
         }

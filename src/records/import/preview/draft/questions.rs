@@ -17,7 +17,7 @@ impl MappingDraft<'_> {
         self.survey.prefixed > self.survey.objects.max(rows / 20)
     }
 
-    /// Gives the entries that no option has set the paths that go with the example of a pattern.
+    /// Sets the paths that match the example pattern, except for the entries that an option has set.
     pub(super) fn assume_groups(&mut self) {
         let in_message = |field: &str| List::of(&format!("message.{field}"));
         let kind = self.options.form.kind;

@@ -31,6 +31,7 @@ impl MappingDraft<'_> {
             }
         }
         dimensions.retain(|key, _| self.options.form.context.about(key).is_none());
+
         let mut lines = ScopeLines::default();
         let mut amounts = BTreeMap::new();
         for (key, dimension) in dimensions {
@@ -39,6 +40,7 @@ impl MappingDraft<'_> {
                 ScopeDimension::Values(_) => lines.constants.extend(self.guess_value(key)),
             }
         }
+
         for (tool, arguments) in &self.tools {
             if let Some(amounts) = amounts.get(tool) {
                 lines.tools.push(tool_line(tool, amounts, arguments));
@@ -60,6 +62,7 @@ impl MappingDraft<'_> {
                 is_found = true;
             }
         }
+
         if !is_mapped && !is_found {
             // A row has many numbers that are not about its call, so only the key's own name counts.
             let ending = normal(name.as_str());
@@ -85,6 +88,7 @@ impl MappingDraft<'_> {
         if is_argument || has_own_entry || self.rules.context.contains_key(key) {
             return None;
         }
+
         let Some(path) = guesses::named(self.survey, &self.rules, &normal(key.as_str())) else {
             let entry = entry(key, quoted(VALUE));
             return Some(format!(
