@@ -23,7 +23,7 @@ pub struct Question<'a> {
     /// The context, which is trusted as the caller supplies it.
     pub context: &'a Context,
     /// True if an agent's delegations count too.
-    pub(super) is_shared: bool,
+    pub(super) includes_delegations: bool,
 }
 
 impl<'a> Question<'a> {
@@ -34,7 +34,7 @@ impl<'a> Question<'a> {
             kind,
             subject,
             context,
-            is_shared: false,
+            includes_delegations: false,
         }
     }
 
@@ -42,7 +42,7 @@ impl<'a> Question<'a> {
     /// group has since revoked the agent as a whole. Questions of other kinds are unchanged.
     #[must_use]
     pub const fn with_delegations(mut self) -> Self {
-        self.is_shared = matches!(self.kind, GrantKind::Agent);
+        self.includes_delegations = matches!(self.kind, GrantKind::Agent);
         self
     }
 }

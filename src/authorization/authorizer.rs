@@ -157,7 +157,7 @@ impl Authorizer {
 
     fn best_answer(&self, question: Question<'_>, at: Timestamp) -> Result<Answer, Unavailable> {
         let own = self.answer(question.kind, question, at);
-        if !question.is_shared || own.as_ref().is_ok_and(Answer::is_allowed) {
+        if !question.includes_delegations || own.as_ref().is_ok_and(Answer::is_allowed) {
             return own;
         }
         // Prefer an answer that allows, then one that is unavailable, and a denial last.
@@ -252,7 +252,7 @@ impl Authorizer {
     }
 
     fn unrecorded(&self, denial: LocalDenial) -> Vec<DroppedDecision> {
-        let all = self.dropped_in(self.interval(self.clock));
+        let all = self.unrecorded_stops_in(self.interval(self.clock));
         all.filter(|decision| decision.denial() == denial)
             .cloned()
             .collect()
@@ -276,7 +276,7 @@ impl Authorizer {
             .state
             .grants
             .of(GrantKind::Delegation, question.subject);
-        let may_be_delegated = question.is_shared && !delegations.is_empty();
+        let may_be_delegated = question.includes_delegations && !delegations.is_empty();
         let changes = (question.kinds())
             .flat_map(|kind| self.state.grants.changes(kind, question.subject))
             .chain(
@@ -294,9 +294,9 @@ impl Authorizer {
             )
             .chain(
                 local
-                    .dropped
+                    .unrecorded_stops
                     .iter()
-                    .flat_map(|dropped| [dropped.since, dropped.until])
+                    .flat_map(|stop| [stop.since, stop.until])
                     .flatten(),
             )
             .chain(
@@ -362,13 +362,17 @@ impl Authorizer {
         question: Question<'_>,
         time: Interval,
     ) -> (Verdict, Option<LocalDenial>) {
-        let is_delegated = question.is_shared && kind == GrantKind::Delegation;
+        let is_delegated = question.includes_delegations && kind == GrantKind::Delegation;
         verdict_unless(&self.state.grants, kind, question, time.latest, |id| {
             if is_delegated && self.revoked_agents().ends(id, &self.state, time.latest) {
                 return Some((CheckReason::Revoked, None));
             }
-            let (reason, denial) =
-                self.objection(id, question.is_shared, Some(question.context), time)?;
+            let (reason, denial) = self.objection(
+                id,
+                question.includes_delegations,
+                Some(question.context),
+                time,
+            )?;
             Some((reason, Some(denial)))
         })
     }
@@ -384,7 +388,7 @@ impl Authorizer {
     fn objection(
         &self,
         id: GrantId,
-        is_shared: bool,
+        includes_delegations: bool,
         context: Option<&Context>,
         time: Interval,
     ) -> Option<(CheckReason, LocalDenial)> {
@@ -393,7 +397,7 @@ impl Authorizer {
             if self.is_blocked(subject, time) || self.was_blocked(subject, time.latest) {
                 return Some((CheckReason::Frozen, LocalDenial::Blocked));
             }
-            if let Some(stop) = self.covering_stop(id, grant, is_shared, time) {
+            if let Some(stop) = self.covering_stop(id, grant, includes_delegations, time) {
                 return Some((stop.reason, stop.denial()));
             }
             Some((
@@ -408,11 +412,11 @@ impl Authorizer {
         &self,
         id: GrantId,
         grant: &Grant,
-        is_shared: bool,
+        includes_delegations: bool,
         time: Interval,
     ) -> Option<&DroppedDecision> {
-        self.dropped_in(time)
-            .find(|stop| stop.covers(id, grant, is_shared, &self.state))
+        self.unrecorded_stops_in(time)
+            .find(|stop| stop.covers(id, grant, includes_delegations, &self.state))
     }
 
     fn is_blocked(&self, subject: &Subject, time: Interval) -> bool {
@@ -431,10 +435,9 @@ impl Authorizer {
                 .is_some_and(|periods| periods.iter().any(|period| period.contains(&at)))
     }
 
-    fn dropped_in(&self, time: Interval) -> impl Iterator<Item = &DroppedDecision> {
-        self.local.dropped.iter().filter(move |dropped| {
-            time.has_reached(dropped.since)
-                && dropped.until.is_none_or(|until| time.earliest < until)
+    fn unrecorded_stops_in(&self, time: Interval) -> impl Iterator<Item = &DroppedDecision> {
+        self.local.unrecorded_stops.iter().filter(move |stop| {
+            time.has_reached(stop.since) && stop.until.is_none_or(|until| time.earliest < until)
         })
     }
 

@@ -112,7 +112,7 @@ pub(super) fn verdict_unless<T>(
 impl Question<'_> {
     /// The kinds of grant that can allow the subject. The question's own kind comes last, so that it wins a tie.
     pub(super) fn kinds(self) -> impl Iterator<Item = GrantKind> + Clone {
-        let delegation = self.is_shared.then_some(GrantKind::Delegation);
+        let delegation = self.includes_delegations.then_some(GrantKind::Delegation);
         delegation.into_iter().chain([self.kind])
     }
 
@@ -122,7 +122,7 @@ impl Question<'_> {
     pub fn in_history(self, state: &State, at: Timestamp) -> (GrantKind, Verdict) {
         let verdict = |kind| {
             let is_revoked = |id| {
-                self.is_shared
+                self.includes_delegations
                     && kind == GrantKind::Delegation
                     && RevokedAgents::of(state).ends(id, state, at)
             };

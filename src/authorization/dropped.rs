@@ -37,7 +37,7 @@ pub struct DroppedDecision {
 
 impl DroppedDecision {
     /// The dropped stop that a marker describes; `None` if `state` has decided it again, or has nothing for it to deny.
-    pub(super) fn pending(marker: Marker, note: &Note, state: &State) -> Option<Self> {
+    pub(super) fn in_force(marker: Marker, note: &Note, state: &State) -> Option<Self> {
         let (proposal, target, reason, until) = match marker {
             Marker::DroppedRevocation { by, grant } => {
                 let has_revoked_holder = || RevokedAgents::of(state).ending(grant, state).is_some();
@@ -113,13 +113,15 @@ impl DroppedDecision {
         &self,
         id: GrantId,
         grant: &Grant,
-        is_shared: bool,
+        includes_delegations: bool,
         state: &State,
     ) -> bool {
         let is_target = self.target.covers(&grant.terms.subject);
         match self.marker {
             Marker::DroppedRevocation { grant, .. } => grant == id,
-            Marker::Pending(stop) => is_target && stop.reaches(id, grant.kind, is_shared, state),
+            Marker::Pending(stop) => {
+                is_target && stop.reaches(id, grant.kind, includes_delegations, state)
+            }
             _ => is_target,
         }
     }

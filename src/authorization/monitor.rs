@@ -43,7 +43,7 @@ pub(crate) struct Snapshot {
     pub(super) blocks: Vec<Block>,
     /// The periods of the blocks that have ended, by the digest of their subject.
     pub(super) lifted_blocks: BTreeMap<Digest, Vec<std::ops::Range<Timestamp>>>,
-    pub(super) dropped: Vec<DroppedDecision>,
+    pub(super) unrecorded_stops: Vec<DroppedDecision>,
     pub(super) override_period: Option<std::ops::Range<Timestamp>>,
     pub(super) max_staleness: Option<Seconds>,
     /// Computed on the first question that involves a delegation.
@@ -67,7 +67,7 @@ impl Snapshot {
                 let periods = self.lifted_blocks.entry(subject).or_default();
                 periods.push(from..until);
             }
-            Marker::Pending(stop) => self.dropped.extend(stop.in_force(note, state)),
+            Marker::Pending(stop) => self.unrecorded_stops.extend(stop.in_force(note, state)),
             Marker::UnstoredStop => self.faults.push(ReportedFault {
                 fault: Fault::CannotStore,
                 term: state.term,
@@ -102,8 +102,8 @@ impl Snapshot {
                     Some(from..until.min(from.saturating_add(Installation::MAX_OVERRIDE)));
             }
             Marker::DroppedRevocation { .. } | Marker::DroppedFreeze { .. } => {
-                self.dropped
-                    .extend(DroppedDecision::pending(marker, note, state));
+                self.unrecorded_stops
+                    .extend(DroppedDecision::in_force(marker, note, state));
             }
             Marker::Export(entries) if self.role == Role::Host && state.entries <= entries => {
                 self.role = Role::Copy;
@@ -256,7 +256,7 @@ impl Monitor {
             rollback: known.verify_heads(view, files).err(),
             blocks: Vec::new(),
             lifted_blocks: BTreeMap::new(),
-            dropped: Vec::new(),
+            unrecorded_stops: Vec::new(),
             override_period: None,
             max_staleness: known.max_staleness,
             revoked_agents: OnceLock::new(),

@@ -37,12 +37,14 @@ impl PendingDenial {
                 _,
             ) => (
                 target.clone(),
-                Scope::Freeze,
+                StopScope::Freeze,
                 from.saturating_add(*duration_seconds),
             ),
             (_, Some((kind, terms))) => (
                 FreezeTarget::Subject(terms.subject.clone()),
-                terms.grant_id.map_or(Scope::Kind(kind), Scope::Grant),
+                terms
+                    .grant_id
+                    .map_or(StopScope::Kind(kind), StopScope::Grant),
                 Timestamp::MAX,
             ),
             _ => return None,
@@ -108,7 +110,7 @@ impl PendingDenial {
 pub(super) struct PendingMarker {
     pub(super) by: ProposalId,
     pub(super) target: Digest,
-    pub(super) scope: Scope,
+    pub(super) scope: StopScope,
     /// The date of the deciding ballot.
     pub(super) from: Timestamp,
     pub(super) until: Timestamp,
@@ -116,7 +118,7 @@ pub(super) struct PendingMarker {
 
 /// Which of the target's grants a stop is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Scope {
+pub(super) enum StopScope {
     Freeze,
     Kind(GrantKind),
     Grant(GrantId),
@@ -131,7 +133,7 @@ impl PendingMarker {
         }
         let target = target_with(self.target, note, state)?;
         let (reason, applies) = match self.scope {
-            Scope::Freeze => (CheckReason::Frozen, !self.is_lifted(&target, state)),
+            StopScope::Freeze => (CheckReason::Frozen, !self.is_lifted(&target, state)),
             _ => (CheckReason::Revoked, self.revokes_any(&target, state)),
         };
         applies.then(|| DroppedDecision {
@@ -151,7 +153,7 @@ impl PendingMarker {
         if vote.is_none_or(|vote| vote.status != ProposalStatus::Passed) {
             return false;
         }
-        let Scope::Grant(revoked) = self.scope else {
+        let StopScope::Grant(revoked) = self.scope else {
             return true;
         };
         let ended = state.grants.get(revoked).and_then(|grant| grant.ended);
@@ -181,21 +183,22 @@ impl PendingMarker {
         }
     }
 
-    /// Returns whether the stop denies this grant of its target. `is_shared` is true for a question that includes
-    /// delegations.
+    /// Returns whether the stop denies this grant of its target.
     pub(super) fn reaches(
         self,
         id: GrantId,
         kind: GrantKind,
-        is_shared: bool,
+        includes_delegations: bool,
         state: &State,
     ) -> bool {
         match self.scope {
-            Scope::Freeze => true,
-            Scope::Grant(revoked) => revoked == id || self.reaches_successor(id, revoked, state),
-            Scope::Kind(revoked) => {
-                let is_delegate =
-                    is_shared && (revoked, kind) == (GrantKind::Agent, GrantKind::Delegation);
+            StopScope::Freeze => true,
+            StopScope::Grant(revoked) => {
+                revoked == id || self.reaches_successor(id, revoked, state)
+            }
+            StopScope::Kind(revoked) => {
+                let is_delegate = includes_delegations
+                    && (revoked, kind) == (GrantKind::Agent, GrantKind::Delegation);
                 (revoked == kind || is_delegate) && self.earlier_grant(id, state).is_some()
             }
         }
@@ -234,15 +237,15 @@ impl fmt::Display for PendingMarker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}.{}.", self.by, self.target)?;
         match self.scope {
-            Scope::Freeze => f.write_str("freeze"),
-            Scope::Kind(kind) => write!(f, "{kind}"),
-            Scope::Grant(grant) => write!(f, "{grant}"),
+            StopScope::Freeze => f.write_str("freeze"),
+            StopScope::Kind(kind) => write!(f, "{kind}"),
+            StopScope::Grant(grant) => write!(f, "{grant}"),
         }?;
         write!(f, ".{}.{}", self.from.as_micros(), self.until.as_micros())
     }
 }
 
-impl FromStr for Scope {
+impl FromStr for StopScope {
     type Err = ();
 
     fn from_str(text: &str) -> Result<Self, ()> {

@@ -37,7 +37,7 @@ impl Authorizer {
             }
 
             let stops = self
-                .dropped_in(time)
+                .unrecorded_stops_in(time)
                 .filter(|stop| stop.covers(id, grant, true, state));
             causes.extend(stops.map(|stop| DenialCause {
                 local: Some(stop.denial()),

@@ -16,14 +16,14 @@ use crate::values::time::Timestamp;
 #[derive(Debug, Clone)]
 pub struct Standings<'a> {
     state: &'a State,
-    local: LocalFacts<'a>,
+    local: IncludedFacts<'a>,
     /// Computed on the first delegation.
     revoked_agents: OnceLock<RevokedAgents>,
 }
 
 /// Which of an installation's local facts are taken into account.
 #[derive(Debug, Clone, Copy)]
-enum LocalFacts<'a> {
+enum IncludedFacts<'a> {
     None,
     /// Only blocks and unrecorded stops. Forecasts use this, because today's health says nothing about the future.
     Denials(&'a Authorizer),
@@ -47,7 +47,7 @@ impl Authorizer {
     #[must_use]
     pub fn standings(&self) -> Standings<'_> {
         Standings {
-            local: LocalFacts::All(self),
+            local: IncludedFacts::All(self),
             ..Standings::of(self.state())
         }
     }
@@ -59,7 +59,7 @@ impl<'a> Standings<'a> {
     pub const fn of(state: &'a State) -> Self {
         Self {
             state,
-            local: LocalFacts::None,
+            local: IncludedFacts::None,
             revoked_agents: OnceLock::new(),
         }
     }
@@ -69,7 +69,7 @@ impl<'a> Standings<'a> {
     pub fn with_denials(mut self, authorizer: impl Into<Option<&'a Authorizer>>) -> Self {
         self.local = authorizer
             .into()
-            .map_or(LocalFacts::None, LocalFacts::Denials);
+            .map_or(IncludedFacts::None, IncludedFacts::Denials);
         self
     }
 
@@ -100,8 +100,8 @@ impl<'a> Standings<'a> {
         }
 
         let local_denials = match self.local {
-            LocalFacts::None => Vec::new(),
-            LocalFacts::Denials(authorizer) | LocalFacts::All(authorizer) => {
+            IncludedFacts::None => Vec::new(),
+            IncludedFacts::Denials(authorizer) | IncludedFacts::All(authorizer) => {
                 authorizer.stops_of(self.state, id, asked)
             }
         };
@@ -119,7 +119,7 @@ impl<'a> Standings<'a> {
             unavailable: None,
             ended_by: ending.map(|(by, _)| by),
         };
-        if is_allowed && let LocalFacts::All(authorizer) = self.local {
+        if is_allowed && let IncludedFacts::All(authorizer) = self.local {
             authorizer.add_doubts(&mut standing, grant, asked);
         }
         Some(standing)
@@ -211,8 +211,8 @@ impl<'a> Standings<'a> {
 
     fn judged_at(&self, asked: Timestamp) -> Timestamp {
         match self.local {
-            LocalFacts::All(authorizer) => authorizer.judged_at(asked),
-            LocalFacts::None | LocalFacts::Denials(_) => asked,
+            IncludedFacts::All(authorizer) => authorizer.judged_at(asked),
+            IncludedFacts::None | IncludedFacts::Denials(_) => asked,
         }
     }
 
@@ -232,11 +232,11 @@ impl<'a> Standings<'a> {
             }
         }
 
-        if let LocalFacts::Denials(authorizer) | LocalFacts::All(authorizer) = self.local {
+        if let IncludedFacts::Denials(authorizer) | IncludedFacts::All(authorizer) = self.local {
             instants.extend(
                 authorizer
                     .local
-                    .dropped
+                    .unrecorded_stops
                     .iter()
                     .filter_map(|stop| stop.until),
             );
