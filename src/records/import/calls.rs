@@ -5,10 +5,10 @@ use std::cell::OnceCell;
 use std::rc::Rc;
 
 use super::layout::{Layout, Shape};
-use super::log_line::{LoggedMember, fields_of, unquoted};
+use super::log_line::{LoggedField, fields_of, unquoted};
 use super::mapping::rules::CallRule;
 use super::mapping::values::List;
-use super::obstacles::{Text, is_blocked, is_damaged, is_serialized};
+use super::obstacles::{Text, has_wrong_shape, is_damaged, is_serialized};
 use super::paths::{children, first, list_of, select, split};
 use super::presets::{CALL, DISTINCT, REPEAT};
 use super::report::Problem;
@@ -130,7 +130,7 @@ impl<'a> CallReader<'a> {
             let text = call.copy.as_deref().unwrap_or(line);
             let is_unreadable = |path: &str| {
                 self.options.mapping.is_some()
-                    && is_blocked(fields, path, &|found| is_serialized(found.text))
+                    && has_wrong_shape(fields, path, &|found| is_serialized(found.text))
             };
             let is_wanted = rules.filter.may_all_hold(text, fields, is_unreadable)
                 && !rules.skip.any_holds(text, fields);
@@ -178,7 +178,7 @@ impl<'a> CallReader<'a> {
         self.layouts[preset.index()].get_or_init(|| Box::new(Layout::new(self.options, preset)))
     }
 
-    pub(crate) fn type_of(&self, fields: &[LoggedMember<'_>]) -> RowType<'_> {
+    pub(crate) fn type_of(&self, fields: &[LoggedField<'_>]) -> RowType<'_> {
         let options = self.options;
         let stated = fields.first().filter(|field| field.name == CALL);
         let preset = match options.preset {
@@ -210,7 +210,7 @@ impl<'a> CallReader<'a> {
     fn model_calls(
         &self,
         line: &str,
-        fields: &[LoggedMember<'_>],
+        fields: &[LoggedField<'_>],
         row_type: &RowType<'_>,
     ) -> Result<Option<Vec<Call>>, TooMany> {
         let (mut calls, mut budget) = (Vec::<Call>::new(), MAX_SPLIT_BYTES);
@@ -255,7 +255,7 @@ impl<'a> CallReader<'a> {
     fn tool_calls(
         &self,
         line: &str,
-        fields: &[LoggedMember<'_>],
+        fields: &[LoggedField<'_>],
         row_type: &RowType<'_>,
     ) -> Result<Option<Vec<Call>>, TooMany> {
         let (mut calls, mut budget) = (Vec::<Call>::new(), MAX_SPLIT_BYTES);
@@ -323,7 +323,7 @@ impl<'a> CallReader<'a> {
     }
 
     /// Returns whether a value on the way to the names of a list's calls has the wrong shape.
-    fn are_calls_hidden(&self, rule: &CallRule, list: &str, fields: &[LoggedMember<'_>]) -> bool {
+    fn are_calls_hidden(&self, rule: &CallRule, list: &str, fields: &[LoggedField<'_>]) -> bool {
         let is_expected = self.options.mapping.is_some() || !self.options.flags.calls.is_empty();
         // A list with other items than calls, such as a message's content, may also be plain text.
         let is_mixed = !rule.filter.0.is_empty();
@@ -351,8 +351,8 @@ impl<'a> CallReader<'a> {
             Vec::from_iter(rule.name.iter())
         };
         paths.into_iter().any(|path| match path.as_str() {
-            "." => is_blocked(fields, list, &counts),
-            _ => is_blocked(fields, &format!("{list}.{path}"), &counts),
+            "." => has_wrong_shape(fields, list, &counts),
+            _ => has_wrong_shape(fields, &format!("{list}.{path}"), &counts),
         })
     }
 }
@@ -362,7 +362,7 @@ fn listed_calls(
     rule: &CallRule,
     list: &str,
     line: &str,
-    fields: &[LoggedMember<'_>],
+    fields: &[LoggedField<'_>],
     budget: &mut usize,
 ) -> Result<Vec<Call>, TooMany> {
     let read = |item: &str| {
@@ -393,7 +393,7 @@ fn listed_calls(
 }
 
 /// Reads a row or an item as a call, unless the rule's conditions exclude it.
-fn read_call(rule: &CallRule, json: &str, fields: &[LoggedMember<'_>]) -> Option<Call> {
+fn read_call(rule: &CallRule, json: &str, fields: &[LoggedField<'_>]) -> Option<Call> {
     if !rule.filter.all_hold(json, fields) {
         return None;
     }

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use super::report::Problem;
 use super::row::{Doubt, Row};
-use super::row_context::Question;
+use super::row_context::CallQuestion;
 use super::times::HOUR;
 use crate::authorization::Authorizer;
 use crate::records::usage::judgement::{self, RecentAnswers};
@@ -23,7 +23,7 @@ const MAX_BEHIND: u64 = 12 * HOUR;
 
 /// A verdict without its reason. A call that is denied throughout is a violation even if the reason changes.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Permission {
+enum CoarseVerdict {
     Allowed,
     /// The verdict depends on a value that the call lacks.
     Open,
@@ -33,14 +33,14 @@ enum Permission {
 #[derive(Clone)]
 struct Stretch {
     /// `None` while authorization is unavailable, which does not count as a change of verdict.
-    permission: Option<Permission>,
+    permission: Option<CoarseVerdict>,
     period: Range<Timestamp>,
 }
 
 pub(crate) struct Intervals<'a> {
     authorizer: &'a Authorizer,
     given: &'a Context,
-    stretches: RecentAnswers<Question, Stretch>,
+    stretches: RecentAnswers<CallQuestion, Stretch>,
 }
 
 /// Returns the interval in which a call may have happened, cut off at `now` unless it starts later.
@@ -64,7 +64,12 @@ impl<'a> Intervals<'a> {
     }
 
     /// Leaves a call unjudged if its verdict changes within its interval, and notes whether an assumed zone matters.
-    pub(crate) fn check(&mut self, row: &mut Row<'_>, question: &Question, report: &mut LogReport) {
+    pub(crate) fn check(
+        &mut self,
+        row: &mut Row<'_>,
+        question: &CallQuestion,
+        report: &mut LogReport,
+    ) {
         let now = self.authorizer.now();
         let (start, end) = interval_of(row, now).into_inner();
         if self.changes(row.kind, question, start, end) {
@@ -85,7 +90,7 @@ impl<'a> Intervals<'a> {
     fn changes(
         &mut self,
         kind: RecordKind,
-        question: &Question,
+        question: &CallQuestion,
         start: Timestamp,
         end: Timestamp,
     ) -> bool {
@@ -111,26 +116,27 @@ impl<'a> Intervals<'a> {
         }
     }
 
-    fn stretch(&mut self, kind: RecordKind, question: &Question, at: Timestamp) -> Stretch {
-        let Question { keys, values } = question;
+    fn stretch(&mut self, kind: RecordKind, question: &CallQuestion, at: Timestamp) -> Stretch {
+        let CallQuestion { keys, values } = question;
         let Some(subject) = &keys.subject else {
             return Stretch {
-                permission: Some(Permission::Denied),
+                permission: Some(CoarseVerdict::Denied),
                 period: Timestamp::EARLIEST..Timestamp::MAX,
             };
         };
 
-        let is_same = |known: &Question| Rc::ptr_eq(&known.keys, keys) && known.values == *values;
+        let is_same =
+            |known: &CallQuestion| Rc::ptr_eq(&known.keys, keys) && known.values == *values;
         let ask = || {
             let (context, _) = keys.merge(self.given, values, false);
             let asked = judgement::question(kind, subject, &context);
             let answer = self.authorizer.authorize_at(asked, at).ok();
             let permission = answer.map(|answer| match answer.verdict().reason {
-                CheckReason::Granted => Permission::Allowed,
+                CheckReason::Granted => CoarseVerdict::Allowed,
                 CheckReason::OutOfScope if keys.open_keys(&context, at).is_some() => {
-                    Permission::Open
+                    CoarseVerdict::Open
                 }
-                _ => Permission::Denied,
+                _ => CoarseVerdict::Denied,
             });
             let period = self.authorizer.stable_period(asked, at);
             let stretch = Stretch {

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use super::log_line::LoggedMember;
+use super::log_line::LoggedField;
 use super::mapping::rules::Rules;
 use super::mapping::values::List;
 use super::paths::{is_named, select, step};
@@ -45,7 +45,7 @@ impl Hit {
     #[inline]
     pub(crate) fn values<'a>(
         &self,
-        fields: &[LoggedMember<'a>],
+        fields: &[LoggedField<'a>],
     ) -> impl Iterator<Item = Cow<'a, str>> + use<'a> {
         let (own, nested) = match self.is_nested {
             true => (None, select(&fields[self.field..=self.field], &self.path)),
@@ -109,7 +109,7 @@ impl Layout {
     }
 
     #[inline]
-    pub(crate) fn shape(&self, fields: &[LoggedMember<'_>]) -> Rc<Shape> {
+    pub(crate) fn shape(&self, fields: &[LoggedField<'_>]) -> Rc<Shape> {
         let mut shapes = self.shapes.borrow_mut();
         let is_same = |shape: &&Rc<Shape>| {
             shape.names.len() == fields.len()
@@ -126,7 +126,7 @@ impl Layout {
         shape
     }
 
-    fn new_shape(&self, fields: &[LoggedMember<'_>]) -> Shape {
+    fn new_shape(&self, fields: &[LoggedField<'_>]) -> Shape {
         let rules = &self.rules;
         let hits = |paths: &List| self.hits(fields, paths);
         let own_tools = rules.calls.iter().filter(|rule| rule.is_for_every_row());
@@ -169,7 +169,7 @@ impl Layout {
         (self.rules.drop.iter().chain(self.rules.input.iter())).chain(&self.named)
     }
 
-    fn hits(&self, fields: &[LoggedMember<'_>], paths: &List) -> Vec<Hit> {
+    fn hits(&self, fields: &[LoggedField<'_>], paths: &List) -> Vec<Hit> {
         let mut hits = Vec::new();
         for path in paths.iter() {
             // As in `select`, a field with exactly this name hides similar ones.

@@ -45,7 +45,7 @@ pub fn wrong_form(start: &[u8]) -> Option<&'static str> {
     only_opens.then_some("expected one JSON value a line, found one over several lines: `jq -c .` converts objects, `jq -c '.[]'` a list")
 }
 
-pub(crate) struct LoggedMember<'a> {
+pub(crate) struct LoggedField<'a> {
     pub(crate) name: Cow<'a, str>,
     /// The name and the value as raw JSON from the line.
     pub(crate) quoted: &'a str,
@@ -54,13 +54,13 @@ pub(crate) struct LoggedMember<'a> {
 
 /// Parses the fields of `plain`, and returns the slices at the same offsets of `text`. `plain` is `text`, or a copy of
 /// the same length with `NaN` and `Infinity` replaced.
-struct MembersOf<'a, 'p> {
+struct FieldsOf<'a, 'p> {
     text: &'a str,
     plain: &'p str,
 }
 
-impl<'a, 'p> Visitor<'p> for MembersOf<'a, 'p> {
-    type Value = Vec<LoggedMember<'a>>;
+impl<'a, 'p> Visitor<'p> for FieldsOf<'a, 'p> {
+    type Value = Vec<LoggedField<'a>>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("an object")
@@ -71,7 +71,7 @@ impl<'a, 'p> Visitor<'p> for MembersOf<'a, 'p> {
         while let Some((name, value)) = map.next_entry()? {
             let [quoted, value] =
                 [name, value].map(|it: &RawValue| original(it.get(), self.plain, self.text));
-            members.push(LoggedMember {
+            members.push(LoggedField {
                 name: unquoted(quoted),
                 quoted,
                 value,
@@ -88,10 +88,10 @@ pub(crate) fn original<'a>(part: &str, plain: &str, text: &'a str) -> &'a str {
 }
 
 /// Returns the fields of a JSON object in order, with duplicates. Python's `NaN` and `Infinity` count as numbers.
-pub(crate) fn fields_of(text: &str) -> Option<Vec<LoggedMember<'_>>> {
+pub(crate) fn fields_of(text: &str) -> Option<Vec<LoggedField<'_>>> {
     let read = |plain: &str| {
         let mut json = serde_json::Deserializer::from_str(plain);
-        let members = json.deserialize_map(MembersOf { text, plain }).ok()?;
+        let members = json.deserialize_map(FieldsOf { text, plain }).ok()?;
         json.end().is_ok().then_some(members)
     };
     text.starts_with('{')
@@ -194,7 +194,7 @@ mod tests {
     use crate::records::{LogForm, LogMember, RecordKind};
 
     #[test]
-    fn members_are_taken_out_and_the_rest_stays_as_it_was() {
+    fn extracting_a_field_leaves_the_rest_of_the_line_unchanged() {
         #[rustfmt::skip]
         let cases = [
             (r#"{"r":NaN,"a\"b":[1.50,-Infinity],"\u006d":"q\u0065"}"#, "m", Some("qe"), r#"{"r":NaN,"a\"b":[1.50,-Infinity]}"#),

@@ -14,14 +14,14 @@ use super::mapping;
 use super::repeats::{Match, Repeats, Route};
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
-use super::row_context::{ContextReader, Question};
+use super::row_context::{CallQuestion, ContextReader};
 use super::subject_keys::RowValues;
 use crate::authorization::{Authorizer, Unavailable};
 use crate::records::LogMember::{About, Input, Model, Person, Request, Tool, Version};
 use crate::records::privacy::follow_ups::RequestIndex;
 use crate::records::privacy::persons::{PersonKey, PersonKeys};
 use crate::records::privacy::sealing::Sealer;
-use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedMembers};
+use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::records::store::marks::Marks;
 use crate::records::store::settings::Settings;
 use crate::records::usage::judgement::{Judgement, RecentAnswers};
@@ -39,7 +39,7 @@ const MAX_SUBMISSION_BYTES: usize = 56 << 20;
 
 /// Everything in a record that follows from its model, version, tool, context and marks.
 pub(crate) struct Judged {
-    fields: SharedMembers,
+    fields: SharedFields,
     hidden_context: Option<String>,
     reason: Option<CheckReason>,
     is_unjudged: bool,
@@ -76,7 +76,12 @@ impl<'a> Judge<'a> {
         }
     }
 
-    fn judge(&mut self, row: &mut Row<'_>, question: &Question, report: &mut LogReport) -> &Judged {
+    fn judge(
+        &mut self,
+        row: &mut Row<'_>,
+        question: &CallQuestion,
+        report: &mut LogReport,
+    ) -> &Judged {
         let index = self.answer(row, question);
         let Some(cause) = self.answers.get(index).unavailable.clone() else {
             return self.answers.get(index);
@@ -107,7 +112,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Returns the index of a call's verdict among the recent answers.
-    fn answer(&mut self, row: &Row<'_>, question: &Question) -> usize {
+    fn answer(&mut self, row: &Row<'_>, question: &CallQuestion) -> usize {
         let subject = question.keys.subject.as_ref().map(Subject::as_str);
         let actor = [row.get(Model), row.get(Version), row.get(Tool), subject];
         let facts = (
@@ -148,7 +153,7 @@ impl<'a> Judge<'a> {
         &mut self,
         kind: RecordKind,
         row: &mut Row<'_>,
-        question: &Question,
+        question: &CallQuestion,
         report: &mut LogReport,
     ) -> CallGroup {
         let (keys, given) = (&question.keys, &self.options.form.context);
@@ -203,7 +208,7 @@ impl<'a> Judge<'a> {
 }
 
 /// The state of one submission.
-struct Submission<'a> {
+struct SubmissionState<'a> {
     options: &'a LogOptions,
     now: Timestamp,
     contexts: ContextReader<'a>,
@@ -291,7 +296,7 @@ impl<'a> LogReader<'a> {
         report.mapping = text
             .map(|text| mapping::save(self.ledger, &text))
             .transpose()?;
-        let mut submission = Submission {
+        let mut submission = SubmissionState {
             options,
             now,
             contexts: ContextReader::judging(options, authorizer),
@@ -321,7 +326,7 @@ impl<'a> LogReader<'a> {
     fn add(
         &mut self,
         row: &mut Row<'_>,
-        submission: &mut Submission<'_>,
+        submission: &mut SubmissionState<'_>,
         mut repeats: Option<&mut Repeats>,
         report: &mut LogReport,
     ) -> Result<bool, RecordsError> {
@@ -494,7 +499,7 @@ impl<'a> LogReader<'a> {
 
 fn judge(
     row: &Row<'_>,
-    Question { keys, values }: &Question,
+    CallQuestion { keys, values }: &CallQuestion,
     options: &LogOptions,
     authorizer: &Authorizer,
     mapping: Option<&str>,
@@ -513,7 +518,7 @@ fn judge(
     let judgement = row.kind.is_judged().then_some(ruling.judgement);
 
     let judged = Judged {
-        fields: SharedMembers {
+        fields: SharedFields {
             context: ruling.marks.encode_with(&context, mapping),
             judgement: json(judgement),
             model: json(row.get(Model).map(name)),

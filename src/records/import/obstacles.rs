@@ -2,7 +2,7 @@
 //!
 //! The contents of such a value are unknown, so the call can't count as granted.
 
-use super::log_line::{LoggedMember, unquoted};
+use super::log_line::{LoggedField, unquoted};
 use super::paths::{children, select, step};
 
 /// Text that a path would have to enter, but that is not JSON.
@@ -25,19 +25,23 @@ pub(crate) fn is_damaged(line: &str) -> bool {
 }
 
 /// Returns whether a value along a path has the wrong shape. For a string that is not JSON, `counts` decides.
-pub(crate) fn is_blocked(
-    fields: &[LoggedMember<'_>],
+pub(crate) fn has_wrong_shape(
+    fields: &[LoggedField<'_>],
     path: &str,
     counts: &dyn Fn(Text<'_>) -> bool,
 ) -> bool {
     fields.iter().any(|field| match step(path, &field.name) {
         None | Some("") => false,
-        Some(rest) => is_blocked_in(field.value, rest, counts),
+        Some(rest) => has_wrong_shape_in(field.value, rest, counts),
     })
 }
 
-/// As [`is_blocked`], for a path that starts inside a JSON value.
-pub(crate) fn is_blocked_in(json: &str, path: &str, counts: &dyn Fn(Text<'_>) -> bool) -> bool {
+/// As [`has_wrong_shape`], for a path that starts inside a JSON value.
+pub(crate) fn has_wrong_shape_in(
+    json: &str,
+    path: &str,
+    counts: &dyn Fn(Text<'_>) -> bool,
+) -> bool {
     let text = unquoted(json);
     let text = text.trim();
     let Some(fields) = children(text) else {
@@ -52,7 +56,7 @@ pub(crate) fn is_blocked_in(json: &str, path: &str, counts: &dyn Fn(Text<'_>) ->
             let item_text = unquoted(item.value);
             match children(item_text.trim()) {
                 Some(inner) => !select(&inner, path).is_empty(),
-                None => is_blocked_in(item.value, path, counts),
+                None => has_wrong_shape_in(item.value, path, counts),
             }
         });
     }
@@ -65,5 +69,5 @@ pub(crate) fn is_blocked_in(json: &str, path: &str, counts: &dyn Fn(Text<'_>) ->
     {
         return true;
     }
-    is_blocked(&fields, path, counts)
+    has_wrong_shape(&fields, path, counts)
 }

@@ -8,7 +8,7 @@ use serde_json::value::RawValue;
 use sha2::{Digest as _, Sha256};
 
 use super::governance_export;
-use super::log_line::{LoggedMember, fields_of, lines_of, unquoted};
+use super::log_line::{LoggedField, fields_of, lines_of, unquoted};
 use super::paths::children;
 use crate::records::store::book::RecordBook;
 use crate::records::{RecordKind, RecordsError};
@@ -154,7 +154,7 @@ fn hashes(line: &str) -> Option<(String, String, bool)> {
     Some((previous.into(), own.into(), is_intact))
 }
 
-fn sorted_object(fields: &mut [LoggedMember<'_>], space: &str, depth: usize) -> String {
+fn sorted_object(fields: &mut [LoggedField<'_>], space: &str, depth: usize) -> String {
     fields.sort_by(|one, other| one.name.cmp(&other.name));
     let pairs = fields.iter().map(|field| {
         format!(

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 
 use serde_json::value::RawValue;
 
-use super::log_line::{LoggedMember, fields_of, original, unquoted, with_plain_numbers};
+use super::log_line::{LoggedField, fields_of, original, unquoted, with_plain_numbers};
 
 /// The deepest level that a path reaches.
 const MAX_DEPTH: usize = 32;
@@ -51,13 +51,13 @@ fn compare<'p>(path: &'p str, name: &str) -> Option<&'p str> {
 }
 
 /// Returns the fields of an object, or the elements of an array named by their indexes.
-pub(crate) fn children(value: &str) -> Option<Vec<LoggedMember<'_>>> {
+pub(crate) fn children(value: &str) -> Option<Vec<LoggedField<'_>>> {
     if !value.starts_with('[') {
         return fields_of(value);
     }
     let plain = with_plain_numbers(value);
     let items: Vec<&RawValue> = serde_json::from_str(&plain).ok()?;
-    let items = items.iter().enumerate().map(|(index, item)| LoggedMember {
+    let items = items.iter().enumerate().map(|(index, item)| LoggedField {
         name: index.to_string().into(),
         quoted: "",
         value: original(item.get(), &plain, value),
@@ -66,26 +66,26 @@ pub(crate) fn children(value: &str) -> Option<Vec<LoggedMember<'_>>> {
 }
 
 /// Returns the JSON text of every value at a path, including nulls.
-pub(crate) fn select<'a>(fields: &[LoggedMember<'a>], path: &str) -> Vec<Cow<'a, str>> {
+pub(crate) fn select<'a>(fields: &[LoggedField<'a>], path: &str) -> Vec<Cow<'a, str>> {
     let mut found = Vec::new();
     select_into(fields, path, 0, &mut found);
     found
 }
 
 /// Returns the first value at a path that is not null.
-pub(crate) fn first<'a>(fields: &[LoggedMember<'a>], path: &str) -> Option<Cow<'a, str>> {
+pub(crate) fn first<'a>(fields: &[LoggedField<'a>], path: &str) -> Option<Cow<'a, str>> {
     select(fields, path)
         .into_iter()
         .find(|value| value != "null")
 }
 
 /// Returns whether a field's name is exactly `path`. That field then hides loose matches, as `id` hides `_id`.
-fn has_exact(fields: &[LoggedMember<'_>], path: &str) -> bool {
+fn has_exact(fields: &[LoggedField<'_>], path: &str) -> bool {
     fields.iter().any(|field| field.name == path)
 }
 
 fn select_into<'a>(
-    fields: &[LoggedMember<'a>],
+    fields: &[LoggedField<'a>],
     path: &str,
     depth: usize,
     found: &mut Vec<Cow<'a, str>>,
@@ -136,7 +136,7 @@ pub(crate) fn split(json: &str, path: &str, budget: &mut usize) -> Option<Vec<St
         };
         for value in &values {
             let pairs = kept.clone().map(|place| {
-                let LoggedMember {
+                let LoggedField {
                     quoted, value: own, ..
                 } = fields[place];
                 (quoted, if place == index { value.as_str() } else { own })
@@ -203,7 +203,7 @@ impl<'p> Filter<'p> {
     /// Returns what is left of each field.
     pub(crate) fn apply<'a>(
         &self,
-        fields: &[LoggedMember<'a>],
+        fields: &[LoggedField<'a>],
         depth: usize,
     ) -> Vec<Option<Cow<'a, str>>> {
         let classify = |paths: &[&'p str]| -> Vec<_> {

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use super::log_line::LoggedMember;
+use super::log_line::LoggedField;
 use super::mapping::rules::Rules;
 use super::paths::select;
 use crate::values::text::named_enum;
@@ -110,7 +110,7 @@ impl Preset {
     }
 
     /// Returns the first preset whose `detect` paths the row has.
-    pub(crate) fn detect(fields: &[LoggedMember<'_>]) -> Self {
+    pub(crate) fn detect(fields: &[LoggedField<'_>]) -> Self {
         let is_there = |path: &String| !select(fields, path).is_empty();
         let found = DISTINCT.into_iter().find(|preset| {
             let mut signatures = preset.rules().detect.iter();

@@ -8,7 +8,7 @@ mod unmapped;
 use indexmap::IndexMap;
 
 use super::layout::Layout;
-use super::log_line::{LoggedMember, fields_of, lines_of, unquoted};
+use super::log_line::{LoggedField, fields_of, lines_of, unquoted};
 use super::paths::{children, fold, for_all_elements};
 use super::presets::{CALL, DISTINCT};
 use crate::records::{LogOptions, Preset};
@@ -27,7 +27,7 @@ const MAX_VALUE_BYTES: usize = 200;
 #[derive(Default)]
 pub struct Survey {
     /// By their keys, in the order of their first appearance.
-    fields: IndexMap<String, Field>,
+    fields: IndexMap<String, SurveyField>,
     /// The number of rows that each preset would read.
     presets: [u64; DISTINCT.len()],
     /// The number of rows that are JSON objects, and the number that have a JSON object after other text.
@@ -35,7 +35,7 @@ pub struct Survey {
     prefixed: u64,
 }
 
-struct Field {
+struct SurveyField {
     /// As the log spells it, with `*` for the items of a list.
     path: String,
     /// The [`normal`] form of the path.
@@ -48,7 +48,7 @@ struct Field {
     values: Vec<String>,
 }
 
-impl Field {
+impl SurveyField {
     /// Returns the last step of the key that is not `*`.
     fn name(&self) -> &str {
         let mut steps = self.key.rsplit('.');
@@ -117,7 +117,7 @@ impl Survey {
         }
     }
 
-    fn add_fields(&mut self, parent: &str, fields: &[LoggedMember<'_>], depth: usize) {
+    fn add_fields(&mut self, parent: &str, fields: &[LoggedField<'_>], depth: usize) {
         for field in fields {
             if matches!(field.value, "null" | "\"\"") {
                 continue;
@@ -131,14 +131,17 @@ impl Survey {
 
             let text = unquoted(field.value);
             let inner = children(text.trim());
-            let seen = self.fields.entry(key).or_insert_with_key(|key| Field {
-                path: path.clone(),
-                key: key.clone(),
-                count: 0,
-                is_leaf: inner.is_none(),
-                has_text: false,
-                values: Vec::new(),
-            });
+            let seen = self
+                .fields
+                .entry(key)
+                .or_insert_with_key(|key| SurveyField {
+                    path: path.clone(),
+                    key: key.clone(),
+                    count: 0,
+                    is_leaf: inner.is_none(),
+                    has_text: false,
+                    values: Vec::new(),
+                });
             seen.count += 1;
             match inner {
                 None => seen.add_value(field.value),
@@ -148,7 +151,7 @@ impl Survey {
         }
     }
 
-    fn get(&self, path: &str) -> Option<&Field> {
+    fn get(&self, path: &str) -> Option<&SurveyField> {
         self.fields.get(&normal(path))
     }
 
@@ -162,8 +165,8 @@ impl Survey {
     }
 
     /// Returns the paths of the fields that pass a test and are not inside another one that does.
-    fn outermost(&self, test: impl Fn(&Field) -> bool) -> Vec<String> {
-        let mut found: Vec<&Field> = Vec::new();
+    fn outermost(&self, test: impl Fn(&SurveyField) -> bool) -> Vec<String> {
+        let mut found: Vec<&SurveyField> = Vec::new();
         for field in self.fields.values().filter(|field| test(field)) {
             if !found.iter().any(|outer| is_within(&field.key, &outer.key)) {
                 found.push(field);

@@ -17,7 +17,7 @@ mod table;
 use std::path::Path;
 
 use super::row::Row;
-use super::row_context::Question;
+use super::row_context::CallQuestion;
 use super::times::{HOUR, SECOND};
 use crate::chain::lines::ReadLineError;
 use crate::records::LogMember::{About, Request};
@@ -173,7 +173,7 @@ impl Repeats {
     pub(crate) fn take(
         &mut self,
         row: &Row<'_>,
-        question: &Question,
+        question: &CallQuestion,
         given: &Context,
         keys: &mut PersonKeys,
         now: Timestamp,
@@ -210,7 +210,7 @@ impl Repeats {
         &mut self,
         identity: Identity,
         row: &Row<'_>,
-        question: &Question,
+        question: &CallQuestion,
         given: &Context,
         keys: &mut PersonKeys,
     ) -> Result<bool, RecordsError> {

@@ -9,7 +9,7 @@ use crate::ledger::Ledger;
 use crate::records::privacy::persons::{PersonKey, PersonKeys};
 use crate::records::privacy::sealing::{OpenedRecord, Sealer};
 use crate::records::store::book::{RecordBook, records_dir};
-use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedMembers};
+use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::records::store::marks::Marks;
 use crate::records::store::settings::Settings;
 use crate::records::usage::judgement::Judgement;
@@ -83,13 +83,13 @@ impl Prediction {
 }
 
 /// The records of one write.
-struct Batch {
+struct PredictionBatch {
     persons: PersonKeys,
     settings: Settings,
     drafts: RecordDrafts,
 }
 
-impl Batch {
+impl PredictionBatch {
     fn begin(dir: &Path) -> Result<Self, RecordsError> {
         let mut settings = Settings::load(dir)?;
         if settings.erasable && !std::mem::replace(&mut settings.has_erasable, true) {
@@ -119,14 +119,14 @@ impl Batch {
         };
 
         // The context stays readable: it is exactly what the verdict was asked for.
-        let shared = SharedMembers {
+        let shared = SharedFields {
             context: marks
                 .with(RecordMark::Erasable, key.is_some())
                 .encode(&prediction.context),
             judgement: Some(judgement.to_string()),
             subject: Some(json!(prediction.subject).to_string()),
             version: Some(json!(prediction.version).to_string()),
-            ..SharedMembers::default()
+            ..SharedFields::default()
         };
 
         let mut sealer = Sealer::default();
@@ -244,7 +244,7 @@ impl PredictionLog {
         now: Timestamp,
     ) -> Result<(), RecordsError> {
         self.locked(|log| {
-            let mut batch = Batch::begin(&log.dir)?;
+            let mut batch = PredictionBatch::begin(&log.dir)?;
             for prediction in predictions {
                 let (at, grant) = prediction.earlier.unwrap_or((now, None));
                 // Entry 1 is the founding, which names the earlier ledger's head.
@@ -269,7 +269,7 @@ impl PredictionLog {
         let authorizer = ledger
             .authorizer()
             .map_err(|error| RecordsError::Ledger(error.into()))?;
-        let mut batch = Batch::begin(&self.dir)?;
+        let mut batch = PredictionBatch::begin(&self.dir)?;
         let (now, mut results) = (authorizer.now(), Vec::new());
 
         for prediction in predictions {
@@ -378,7 +378,7 @@ impl PredictionLog {
         &mut self,
         work: impl FnOnce(&mut Self) -> Result<T, RecordsError>,
     ) -> Result<T, RecordsError> {
-        let result = self.book.take_turn().and_then(|()| work(self));
+        let result = self.book.lock().and_then(|()| work(self));
         self.book.release();
         result
     }

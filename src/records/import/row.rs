@@ -7,9 +7,9 @@ use std::borrow::Cow;
 
 use super::calls::{Call, RowType};
 use super::layout::{Hit, Shape};
-use super::log_line::{LoggedMember, is_nested_deeper};
+use super::log_line::{LoggedField, is_nested_deeper};
 use super::mapping::rules::Rules;
-use super::obstacles::{Text, is_blocked, is_damaged, is_serialized};
+use super::obstacles::{Text, has_wrong_shape, is_damaged, is_serialized};
 use super::paths::{self, Filter, first, is_named, list_of, select, write_object};
 use super::presets::{ORPHAN, SPAN_FIELDS};
 use super::report::{Problem, excerpt};
@@ -95,7 +95,7 @@ pub(crate) struct Row<'a> {
     pub(crate) call: &'a Call,
     pub(crate) text: &'a str,
     pub(crate) kind: RecordKind,
-    pub(crate) fields: &'a [LoggedMember<'a>],
+    pub(crate) fields: &'a [LoggedField<'a>],
     /// The extracted values, indexed by [`LogMember`]. `Model` holds the first name of the model or agent.
     values: [Option<Cow<'a, str>>; 8],
     pub(crate) other_names: Vec<Cow<'a, str>>,
@@ -132,7 +132,7 @@ impl<'a> Row<'a> {
         row_type: &'a RowType<'a>,
         call: &'a Call,
         text: &'a str,
-        fields: &'a [LoggedMember<'a>],
+        fields: &'a [LoggedField<'a>],
         now: Timestamp,
     ) -> Self {
         Self {
@@ -405,7 +405,7 @@ impl<'a> Row<'a> {
             let name = found.rest.rsplit('.').next().unwrap_or_default();
             is_expected || is_serialized(found.text) && found.text.contains(name)
         };
-        is_blocked(&self.fields[hit.field..=hit.field], &hit.path, &counts)
+        has_wrong_shape(&self.fields[hit.field..=hit.field], &hit.path, &counts)
     }
 
     /// Keeps the call from being granted, because a mapped path can't be followed.

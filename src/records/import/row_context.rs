@@ -11,7 +11,7 @@ use super::mapping::values::UNAPPROVED;
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use super::subject_keys::{RowValues, SubjectKeys};
-use super::subjects::{Names, Standing};
+use super::subjects::{KnownNames, NameStanding};
 use super::times::Precision;
 use super::unmapped_names::{self, UnmappedName};
 use crate::authorization::Authorizer;
@@ -24,7 +24,7 @@ use crate::values::time::Timestamp;
 /// A name in the log, resolved once for all calls that have it.
 struct Name {
     text: String,
-    standing: Standing,
+    standing: NameStanding,
     /// The context keys of the subject that the name resolves to.
     keys: Rc<SubjectKeys>,
 }
@@ -39,7 +39,7 @@ struct Known {
 
 /// The subject that a call is judged under, and the values that matter for it.
 #[derive(Clone)]
-pub(crate) struct Question {
+pub(crate) struct CallQuestion {
     pub(crate) keys: Rc<SubjectKeys>,
     pub(crate) values: RowValues,
 }
@@ -85,15 +85,15 @@ impl<'a> ContextReader<'a> {
         }
     }
 
-    fn names<'r>(&self, row: &Row<'r>) -> Names<'r>
+    fn names<'r>(&self, row: &Row<'r>) -> KnownNames<'r>
     where
         'a: 'r,
     {
-        Names {
+        KnownNames {
             rules: row.rules(),
             state: self.state,
             kind: row.kind,
-            is_closed: self.options.mapping.is_some(),
+            has_mapping: self.options.mapping.is_some(),
         }
     }
 
@@ -117,10 +117,10 @@ impl<'a> ContextReader<'a> {
         }
 
         let text = unquoted(json).into_owned();
-        let standing = Standing::of(&self.names(row), &text);
+        let standing = NameStanding::of(&self.names(row), &text);
         let subject = match &standing {
-            Standing::Listed(subject) => subject.clone(),
-            Standing::Snapshot(subject) => Some(subject.clone()),
+            NameStanding::Listed(subject) => subject.clone(),
+            NameStanding::Snapshot(subject) => Some(subject.clone()),
             _ => text.parse().ok(),
         };
         let keys = Rc::new(SubjectKeys::new(self.options, row, self.state, subject));
@@ -137,7 +137,11 @@ impl<'a> ContextReader<'a> {
     }
 
     /// Returns the question that a call is judged by, or `None` if this import leaves the call out.
-    pub(crate) fn read(&mut self, row: &mut Row<'_>, report: &mut LogReport) -> Option<Question> {
+    pub(crate) fn read(
+        &mut self,
+        row: &mut Row<'_>,
+        report: &mut LogReport,
+    ) -> Option<CallQuestion> {
         if !row.may_have_unmapped_names() {
             return self.question(row, report);
         }
@@ -170,11 +174,11 @@ impl<'a> ContextReader<'a> {
         for found in unmapped {
             let name = self.name(row, &found.json);
             let other = match &name.standing {
-                Standing::Listed(subject) => subject.as_ref(),
-                Standing::Snapshot(subject)
-                | Standing::Similar(subject)
-                | Standing::Mistyped(subject) => Some(subject),
-                Standing::Unknown => None,
+                NameStanding::Listed(subject) => subject.as_ref(),
+                NameStanding::Snapshot(subject)
+                | NameStanding::Similar(subject)
+                | NameStanding::Mistyped(subject) => Some(subject),
+                NameStanding::Unknown => None,
             };
             if other.is_some() && other == judged.subject.as_ref() {
                 continue;
@@ -201,7 +205,7 @@ impl<'a> ContextReader<'a> {
         }
     }
 
-    fn question(&mut self, row: &mut Row<'_>, report: &mut LogReport) -> Option<Question> {
+    fn question(&mut self, row: &mut Row<'_>, report: &mut LogReport) -> Option<CallQuestion> {
         let mut first = row.get(LogMember::Model).map(|json| self.name(row, json));
         let mut others = Vec::new();
         if !row.other_names.is_empty() || !row.aliases.is_empty() {
@@ -272,16 +276,16 @@ impl<'a> ContextReader<'a> {
         for alias in std::mem::take(&mut row.aliases) {
             let name = self.name(row, &alias);
             let counts = match &name.standing {
-                Standing::Listed(_) | Standing::Mistyped(_) => true,
+                NameStanding::Listed(_) | NameStanding::Mistyped(_) => true,
                 // Without a mapping file, nothing rules out that this is the subject that it resembles.
-                Standing::Snapshot(subject) | Standing::Similar(subject) => {
+                NameStanding::Snapshot(subject) | NameStanding::Similar(subject) => {
                     let own = first.as_ref().and_then(|first| first.keys.subject.as_ref());
                     self.options.mapping.is_none() && own != Some(subject)
                 }
-                Standing::Unknown => false,
+                NameStanding::Unknown => false,
             };
             let is_open =
-                |first: &Rc<Name>| row.is_name_an_alias && first.standing == Standing::Unknown;
+                |first: &Rc<Name>| row.is_name_an_alias && first.standing == NameStanding::Unknown;
             if counts && first.as_ref().is_none_or(is_open) {
                 row.rename(alias);
                 *first = Some(name);
@@ -300,7 +304,7 @@ impl<'a> ContextReader<'a> {
         name: Option<&Name>,
         report: &mut LogReport,
     ) -> bool {
-        let is_listed = name.is_some_and(|name| matches!(name.standing, Standing::Listed(_)));
+        let is_listed = name.is_some_and(|name| matches!(name.standing, NameStanding::Listed(_)));
         let options = self.options;
         if options.takes_all_calls
             || options.mapping.is_some()
@@ -322,13 +326,13 @@ impl<'a> ContextReader<'a> {
         false
     }
 
-    fn denied_attempt(&self, row: &mut Row<'_>, keys: Rc<SubjectKeys>) -> Question {
+    fn denied_attempt(&self, row: &mut Row<'_>, keys: Rc<SubjectKeys>) -> CallQuestion {
         let mut event = RecordEvent::new(EventKind::Denied, row.time.unwrap_or(self.now));
         if let Some(subject) = &keys.subject {
             event = event.with_subject(subject.clone());
         }
         row.replace_with(&event);
-        Question {
+        CallQuestion {
             keys,
             values: Vec::new(),
         }
@@ -341,10 +345,10 @@ impl<'a> ContextReader<'a> {
         row: &mut Row<'_>,
         names: &[Rc<Name>],
         report: &mut LogReport,
-    ) -> Option<Question> {
+    ) -> Option<CallQuestion> {
         let has_listed = names
             .iter()
-            .any(|name| matches!(name.standing, Standing::Listed(_)));
+            .any(|name| matches!(name.standing, NameStanding::Listed(_)));
         let (marks, doubt) = (row.marks, row.doubt.take());
         let mut answers = Vec::new();
         for (index, name) in names.iter().enumerate() {
@@ -372,7 +376,7 @@ impl<'a> ContextReader<'a> {
         Some(question)
     }
 
-    fn severity(&self, row: &Row<'_>, Question { keys, values }: &Question) -> Severity {
+    fn severity(&self, row: &Row<'_>, CallQuestion { keys, values }: &CallQuestion) -> Severity {
         let (context, _) = keys.merge(&self.options.form.context, values, false);
         let mut reason = CheckReason::NoGrant;
         if let (Some(authorizer), Some(subject)) = (self.authorizer, &keys.subject) {
@@ -400,11 +404,11 @@ impl<'a> ContextReader<'a> {
         has_listed: bool,
         report: &mut LogReport,
     ) -> Option<Rc<SubjectKeys>> {
-        let is_closed = self.options.mapping.is_some();
+        let has_mapping = self.options.mapping.is_some();
         let Known {
             default, nobody, ..
         } = self.known(row);
-        let given = default.subject.as_ref().filter(|_| !is_closed);
+        let given = default.subject.as_ref().filter(|_| !has_mapping);
         let mut warn = |outcome: &dyn Fn() -> String| {
             report.note(Problem::Name, &name.text, || {
                 format!(
@@ -416,7 +420,7 @@ impl<'a> ContextReader<'a> {
         };
 
         match (&name.standing, given) {
-            (Standing::Listed(subject), _) => {
+            (NameStanding::Listed(subject), _) => {
                 if let (Some(own), Some(given)) = (subject, given)
                     && own != given
                 {
@@ -430,31 +434,33 @@ impl<'a> ContextReader<'a> {
                 return Some(Rc::clone(&name.keys));
             }
             // The remaining cases keep the commands of earlier releases working.
-            _ if is_closed => {}
-            (Standing::Snapshot(own) | Standing::Similar(own), Some(given)) if own == given => {
+            _ if has_mapping => {}
+            (NameStanding::Snapshot(own) | NameStanding::Similar(own), Some(given))
+                if own == given =>
+            {
                 return Some(Rc::clone(default));
             }
-            (Standing::Snapshot(own), _) if has_listed => {
+            (NameStanding::Snapshot(own), _) if has_listed => {
                 warn(&|| format!("it is judged as {own}"));
                 return Some(Rc::clone(&name.keys));
             }
-            (Standing::Unknown, Some(given)) if is_first || !has_listed => {
+            (NameStanding::Unknown, Some(given)) if is_first || !has_listed => {
                 warn(&|| format!("{given} stands for it"));
                 return (!has_listed).then(|| Rc::clone(default));
             }
-            (Standing::Unknown, None) if is_first || !has_listed => {
+            (NameStanding::Unknown, None) if is_first || !has_listed => {
                 warn(&|| "its calls count as unauthorized".to_owned());
                 return Some(Rc::clone(&name.keys));
             }
             _ => {}
         }
 
-        let problem = match (is_closed, has_listed) {
+        let problem = match (has_mapping, has_listed) {
             (true, _) => Problem::Unjudged,
             (false, true) => Problem::Name,
             (false, false) => Problem::Conflict,
         };
-        doubt_name(row, name, problem, is_closed, report);
+        doubt_name(row, name, problem, has_mapping, report);
         Some(Rc::clone(nobody))
     }
 
@@ -464,9 +470,9 @@ impl<'a> ContextReader<'a> {
         row: &mut Row<'_>,
         keys: Rc<SubjectKeys>,
         report: &mut LogReport,
-    ) -> Question {
+    ) -> CallQuestion {
         let values = keys.values(self.options, row, self.now, report);
-        let question = Question { keys, values };
+        let question = CallQuestion { keys, values };
         if row.precision != Precision::EXACT
             && row.kind.is_judged()
             && let Some(intervals) = &mut self.intervals
@@ -482,21 +488,21 @@ fn doubt_name(
     row: &mut Row<'_>,
     name: &Name,
     problem: Problem,
-    is_closed: bool,
+    has_mapping: bool,
     report: &mut LogReport,
 ) {
     let shown = excerpt(&name.text);
     let why = match &name.standing {
-        Standing::Snapshot(subject) | Standing::Similar(subject) => {
+        NameStanding::Snapshot(subject) | NameStanding::Similar(subject) => {
             format!("the name {shown} is not listed, and may mean {subject}")
         }
-        Standing::Mistyped(subject) => {
+        NameStanding::Mistyped(subject) => {
             format!("the name {shown} is mapped to {subject}, which the group does not know")
         }
         _ => format!("the name {shown} is not listed"),
     };
 
-    let advice = if is_closed {
+    let advice = if has_mapping {
         format!("under [names], give it a subject, or write {shown} = \"{UNAPPROVED}\"")
     } else {
         "map it with --subjects, or draft a mapping with --mapping FILE --dry-run".to_owned()

@@ -11,7 +11,7 @@ use super::log_line::unquoted;
 use super::mapping::rules::ContextPaths;
 use super::mapping::values::List;
 use super::missing_amounts;
-use super::obstacles::{Text, is_blocked, is_blocked_in, is_serialized};
+use super::obstacles::{Text, has_wrong_shape, has_wrong_shape_in, is_serialized};
 use super::paths::{list_of, select, select_in};
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
@@ -73,12 +73,12 @@ pub(crate) fn paths_for<'a>(table: &'a ContextPaths, key: &ScopeKey) -> Option<&
 }
 
 impl Source {
-    /// Returns the JSON of every value at the key's paths. `is_closed` means that there is a mapping file, whose
-    /// `[tools]` then says which arguments hold an amount.
-    fn find(&self, row: &mut Row<'_>, is_closed: bool, report: &mut LogReport) -> Vec<String> {
+    /// Returns the JSON of every value at the key's paths. With a mapping file, only its `[tools]` says which arguments
+    /// hold an amount.
+    fn find(&self, row: &mut Row<'_>, has_mapping: bool, report: &mut LogReport) -> Vec<String> {
         let mut values = Vec::new();
         for path in self.paths.iter() {
-            let found = if is_closed {
+            let found = if has_mapping {
                 select(row.fields, path)
             } else {
                 row.require(path, Problem::MissingField, report)
@@ -90,7 +90,7 @@ impl Source {
         if self.paths.is_empty() || self.is_limit {
             match self.role.and_then(|role| row.get(role)) {
                 Some(value) => values.push(value.to_owned()),
-                None => self.find_by_name(row, is_closed, &mut values),
+                None => self.find_by_name(row, has_mapping, &mut values),
             }
             // The context is stored unencrypted, so it must not reveal the person's name.
             values.retain(|value| self.is_limit || row.get(LogMember::Person) != Some(value));
@@ -99,9 +99,9 @@ impl Source {
         values
     }
 
-    fn find_by_name(&self, row: &Row<'_>, is_closed: bool, values: &mut Vec<String>) {
+    fn find_by_name(&self, row: &Row<'_>, has_mapping: bool, values: &mut Vec<String>) {
         for name in &self.names {
-            if !(is_closed && self.is_limit) {
+            if !(has_mapping && self.is_limit) {
                 for json in &row.call.arguments {
                     values.extend(select_in(json, name));
                 }
@@ -222,28 +222,28 @@ fn read_amount(
 
 /// Returns whether a value on the way to a limited key has the wrong shape.
 fn is_amount_hidden(key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool {
-    let is_closed = options.mapping.is_some();
+    let has_mapping = options.mapping.is_some();
     let name = bare_name(key);
     let counts = |found: Text<'_>| {
-        is_closed
+        has_mapping
             || found.text.starts_with('{')
             || is_serialized(found.text) && found.text.contains(name)
     };
     let is_in_arguments = |path: &str| {
         let mut arguments = row.call.arguments.iter();
-        path != "." && arguments.any(|json| is_blocked_in(json, path, &counts))
+        path != "." && arguments.any(|json| has_wrong_shape_in(json, path, &counts))
     };
 
     let rules = row.rules();
     if let Some(paths) = paths_for(&rules.context, key)
         && paths
             .iter()
-            .any(|path| is_blocked(row.fields, path, &counts))
+            .any(|path| has_wrong_shape(row.fields, path, &counts))
     {
         return true;
     }
 
-    if !is_closed {
+    if !has_mapping {
         return is_in_arguments(name);
     }
     let tool = unquoted(row.get(LogMember::Tool).unwrap_or_default());

@@ -32,7 +32,7 @@ const WEIGHT_FILES: [&str; 12] = [
 
 /// How a name relates to the group's subjects. Only a listed name is certain.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum NameStanding {
     /// The name is a subject, is mapped to one, or is listed as unapproved.
     Listed(Option<Subject>),
     /// A listed name with a date or `:latest`, as in an API's response.
@@ -44,8 +44,8 @@ pub(crate) enum Standing {
     Unknown,
 }
 
-impl Standing {
-    pub(crate) fn of(names: &Names<'_>, name: &str) -> Self {
+impl NameStanding {
+    pub(crate) fn of(names: &KnownNames<'_>, name: &str) -> Self {
         let name = if names.rules.names.contains_key(name) {
             name
         } else {
@@ -57,7 +57,7 @@ impl Standing {
                 let subject = subject_of(target, names.kind);
                 let is_known = names.known(subject.as_str()).is_some();
                 return match is_known
-                    || !names.is_closed
+                    || !names.has_mapping
                     || names.default() == Some(subject.clone())
                 {
                     true => Self::Listed(Some(subject)),
@@ -81,22 +81,22 @@ impl Standing {
 }
 
 /// The names that the ledger and a mapping have for one kind of call.
-pub(crate) struct Names<'a> {
+pub(crate) struct KnownNames<'a> {
     pub(crate) rules: &'a Rules,
     pub(crate) state: &'a State,
     pub(crate) kind: RecordKind,
     /// The rules come from a mapping file.
-    pub(crate) is_closed: bool,
+    pub(crate) has_mapping: bool,
 }
 
-impl<'a> Names<'a> {
+impl<'a> KnownNames<'a> {
     /// Returns the names as a draft sees them: none is mistyped yet.
     pub(crate) const fn open(rules: &'a Rules, state: &'a State, kind: RecordKind) -> Self {
         Self {
             rules,
             state,
             kind,
-            is_closed: false,
+            has_mapping: false,
         }
     }
 

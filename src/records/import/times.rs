@@ -44,7 +44,7 @@ const WEEKDAYS: [&str; 7] = [
 
 /// Why a time cannot be relied on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Doubt {
+pub(crate) enum TimeDoubt {
     #[error("is not a known time format; pass --time-format, or name another field with --time")]
     Unreadable,
     #[error(
@@ -140,7 +140,7 @@ impl TimeReader {
             return false;
         }
         let read = self.read(json, name == "date", now);
-        !matches!(read, Err(Doubt::Unreadable | Doubt::Year))
+        !matches!(read, Err(TimeDoubt::Unreadable | TimeDoubt::Year))
     }
 
     /// Reads a JSON value. `allows_serial` accepts a spreadsheet's day number, which could
@@ -150,20 +150,20 @@ impl TimeReader {
         value: &str,
         allows_serial: bool,
         now: Timestamp,
-    ) -> Result<Reading, Doubt> {
+    ) -> Result<Reading, TimeDoubt> {
         if value.len() > MAX_BYTES {
-            return Err(Doubt::Unreadable);
+            return Err(TimeDoubt::Unreadable);
         }
         if let Some(fields) = fields_of(value) {
             // MongoDB's extended JSON, and protocol buffers.
             let inner = ["$date", "$numberLong", "seconds"]
                 .iter()
                 .find_map(|name| first(&fields, name));
-            let mut reading = self.read(&inner.ok_or(Doubt::Unreadable)?, false, now)?;
+            let mut reading = self.read(&inner.ok_or(TimeDoubt::Unreadable)?, false, now)?;
             if let Some(nanos) = first(&fields, "nanos").and_then(|nanos| nanos.parse::<u32>().ok())
             {
                 let micros = reading.start.as_micros() + u64::from(nanos / 1_000);
-                reading.start = Timestamp::from_micros(micros).ok_or(Doubt::Year)?;
+                reading.start = Timestamp::from_micros(micros).ok_or(TimeDoubt::Year)?;
                 reading.precision.width = 1;
             }
             return Ok(reading);
@@ -200,7 +200,9 @@ impl TimeReader {
             .ok()
             .filter(|micros| plausible.contains(micros));
         let reading = Reading {
-            start: micros.and_then(Timestamp::from_micros).ok_or(Doubt::Year)?,
+            start: micros
+                .and_then(Timestamp::from_micros)
+                .ok_or(TimeDoubt::Year)?,
             precision: Precision {
                 width,
                 is_zone_assumed: is_local && self.zone.is_none(),
@@ -209,16 +211,16 @@ impl TimeReader {
         if is_certain {
             Ok(reading)
         } else {
-            Err(Doubt::ClockChange(reading))
+            Err(TimeDoubt::ClockChange(reading))
         }
     }
 
-    fn parse(&self, text: &str, allows_serial: bool, now: Timestamp) -> Result<Written, Doubt> {
+    fn parse(&self, text: &str, allows_serial: bool, now: Timestamp) -> Result<Written, TimeDoubt> {
         let is_day_first = match self.format.as_deref() {
             None => None,
             Some("day-first") => Some(true),
             Some("month-first") => Some(false),
-            Some(pattern) => return by_pattern(text, pattern).ok_or(Doubt::Unreadable),
+            Some(pattern) => return by_pattern(text, pattern).ok_or(TimeDoubt::Unreadable),
         };
 
         if let Ok(time) = DateTime::parse_from_rfc3339(text) {
@@ -237,12 +239,12 @@ impl TimeReader {
             return Ok(time);
         }
 
-        let parts = Parts::scan(text).ok_or(Doubt::Unreadable)?;
+        let parts = Parts::scan(text).ok_or(TimeDoubt::Unreadable)?;
         let offset = parts.offset.or(parts.named_offset);
         if parts.has_unknown_zone && offset.is_none() && self.zone.is_none() {
-            return Err(Doubt::Zone);
+            return Err(TimeDoubt::Zone);
         }
-        let clock = parts.time_of_day().ok_or(Doubt::Unreadable)?;
+        let clock = parts.time_of_day().ok_or(TimeDoubt::Unreadable)?;
         Ok(Written::new(
             parts.date(is_day_first)?.and_time(clock),
             offset,
@@ -501,8 +503,8 @@ impl<'a> Parts<'a> {
         )
     }
 
-    fn date(&self, is_day_first: Option<bool>) -> Result<NaiveDate, Doubt> {
-        let number = |digits| or_zero(digits).ok_or(Doubt::Unreadable);
+    fn date(&self, is_day_first: Option<bool>) -> Result<NaiveDate, TimeDoubt> {
+        let number = |digits| or_zero(digits).ok_or(TimeDoubt::Unreadable);
         let (year, month, day) = match (self.numbers.as_slice(), self.month) {
             (&[year, day], Some(month)) if year.len() == 4 => (year, month, number(day)?),
             (&[day, year], Some(month)) => (year, month, number(day)?),
@@ -517,13 +519,13 @@ impl<'a> Parts<'a> {
                 } else {
                     starts_with_day.then_some(true)
                 };
-                if is_day_first.or(evident).ok_or(Doubt::Order)? {
+                if is_day_first.or(evident).ok_or(TimeDoubt::Order)? {
                     (year, other, one)
                 } else {
                     (year, one, other)
                 }
             }
-            _ => return Err(Doubt::Unreadable),
+            _ => return Err(TimeDoubt::Unreadable),
         };
 
         let century = if year.len() == 2 { 2000 } else { 0 };
@@ -531,7 +533,7 @@ impl<'a> Parts<'a> {
             .parse::<i32>()
             .ok()
             .and_then(|year| NaiveDate::from_ymd_opt(century + year, month, day));
-        date.ok_or(Doubt::Unreadable)
+        date.ok_or(TimeDoubt::Unreadable)
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Such a field may name what was called, or only a baseline, so it never makes a call a violation.
 
-use super::log_line::{LoggedMember, unquoted};
+use super::log_line::{LoggedField, unquoted};
 use super::paths::{children, for_all_elements, step};
 use super::row::Row;
 use crate::records::LogMember::{Model, Version};
@@ -102,7 +102,7 @@ fn is_read(row: &Row<'_>, name: &UnmappedName) -> bool {
 
 /// Collects each short string in or below a field whose name has one of the words.
 fn visit(
-    field: &LoggedMember<'_>,
+    field: &LoggedField<'_>,
     parent: &str,
     words: &[&str],
     is_named: bool,

@@ -65,7 +65,7 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
 /// [`RecordsError`] if the keys can't be written, or another process holds the write lock for longer than `wait`.
 pub fn forget(ledger: &Path, person: &str, wait: LockTimeout) -> Result<(), RecordsError> {
     let until = erased_until(ledger, person, system_time());
-    let _turn = RecordBook::open(ledger, wait)?;
+    let _lock = RecordBook::open(ledger, wait)?;
     super::erasures::destroy(ledger, person, until)?;
     Ok(())
 }

@@ -93,7 +93,7 @@ impl RecordKey {
         let plain = cipher.open_in_place(nonce, Aad::empty(), sealed).ok()?;
         let (fields, output) = str::from_utf8(plain).ok()?.split_once('\n')?;
 
-        let content = Content {
+        let content = Plaintext {
             key: self.clone(),
             fields: serde_json::from_str(fields).ok()?,
             output: output.to_owned(),
@@ -197,11 +197,11 @@ impl Sealer {
 #[derive(Debug, Clone)]
 pub struct OpenedRecord<'a> {
     stored: StoredRecord<'a>,
-    content: Option<Content>,
+    content: Option<Plaintext>,
 }
 
 #[derive(Debug, Clone)]
-struct Content {
+struct Plaintext {
     key: RecordKey,
     fields: Map<String, Value>,
     output: String,

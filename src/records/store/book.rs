@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::disk::PrivateDisk;
-use super::draft::{RecordDraft, RecordDrafts, SharedMembers};
+use super::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::chain::line::EncodedBatch;
 use crate::chain::verify::DatedHead;
 use crate::records::privacy::persons::PersonKeys;
@@ -50,7 +50,7 @@ impl RecordBook {
     }
 
     /// Takes the write lock, and catches up with the records that other processes have written meanwhile.
-    pub(crate) fn take_turn(&mut self) -> Result<(), RecordsError> {
+    pub(crate) fn lock(&mut self) -> Result<(), RecordsError> {
         self.store.recover().map_err(AppendError::Io)?;
         let Err(error) = self.store.resume(self.wait).map(drop) else {
             return Ok(());
@@ -103,7 +103,7 @@ impl RecordBook {
             input,
             person: None,
             request,
-            shared: &SharedMembers::default(),
+            shared: &SharedFields::default(),
         });
 
         let lines = drafts.chain(&mut self.tip(), now)?;

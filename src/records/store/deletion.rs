@@ -121,7 +121,7 @@ impl RecordDeletion {
         let Some(last) = self.files.last().map(|it| it.last) else {
             return Ok(());
         };
-        self.book.take_turn()?;
+        self.book.lock()?;
         // Write small chunks, so that a deletion record is never too long to be stored whole.
         for some in self.files.chunks(32) {
             self.book

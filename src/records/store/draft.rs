@@ -25,12 +25,12 @@ pub(crate) struct RecordDraft<'a> {
     pub(crate) input: Option<Digest>,
     pub(crate) person: Option<Digest>,
     pub(crate) request: Option<&'a str>,
-    pub(crate) shared: &'a SharedMembers,
+    pub(crate) shared: &'a SharedFields,
 }
 
 /// The fields that many records of a log have in common, each already serialized as JSON.
 #[derive(Default)]
-pub(crate) struct SharedMembers {
+pub(crate) struct SharedFields {
     pub(crate) context: Option<String>,
     pub(crate) judgement: Option<String>,
     pub(crate) model: Option<String>,

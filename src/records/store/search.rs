@@ -74,7 +74,7 @@ impl RecordQuery {
             files => files?,
         };
 
-        let wanted = WantedMembers::of(self, persons, &files)?;
+        let wanted = WantedFields::of(self, persons, &files)?;
         scan(&files, has_any(&wanted.needles()), |record| {
             let is_in_time = self.since.is_none_or(|it| it <= record.happened_at)
                 && self.until.is_none_or(|it| record.happened_at < it);
@@ -87,7 +87,7 @@ impl RecordQuery {
 }
 
 /// The values of a query, JSON-encoded as they appear in a record's line.
-struct WantedMembers {
+struct WantedFields {
     request: Option<String>,
     persons: Vec<String>,
     subject: Option<String>,
@@ -97,7 +97,7 @@ struct WantedMembers {
     requests: BTreeSet<Vec<u8>>,
 }
 
-impl WantedMembers {
+impl WantedFields {
     fn of(
         query: &RecordQuery,
         persons: &[Digest],

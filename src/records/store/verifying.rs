@@ -105,7 +105,7 @@ pub(crate) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, 
     let mut joined = Joined {
         chain: ChainVerifier::resume(tip),
         merkle,
-        tally: Tally::default(),
+        tally: VerdictCounts::default(),
         retractions: Vec::new(),
         anchors: state.records.values().flat_map(BTreeMap::values).collect(),
         held: Vec::new(),
@@ -148,8 +148,8 @@ fn count_retracted(
     ledger: &Path,
     retractions: &[Retraction],
     state: &State,
-) -> Result<Tally, RecordsError> {
-    let mut tally = Tally::default();
+) -> Result<VerdictCounts, RecordsError> {
+    let mut tally = VerdictCounts::default();
     for (index, retraction) in retractions.iter().enumerate() {
         each_record(ledger, retraction.records(), |record| {
             if retractions.iter().position(|first| first.covers(record)) == Some(index) {
@@ -161,14 +161,14 @@ fn count_retracted(
 }
 
 #[derive(Clone, Copy, Default)]
-struct Tally {
+struct VerdictCounts {
     denied: u64,
     late: u64,
     recalled: u64,
     unjudged: u64,
 }
 
-impl Tally {
+impl VerdictCounts {
     fn count(&mut self, record: &StoredRecord<'_>, was_allowed: impl FnOnce() -> bool) {
         self.late += u64::from(record.is_late());
         match record.reason {
@@ -188,7 +188,7 @@ impl Tally {
 struct Joined<'a> {
     chain: ChainVerifier,
     merkle: MerkleAccumulator,
-    tally: Tally,
+    tally: VerdictCounts,
     retractions: Vec<Retraction>,
     /// Every anchor in the ledger.
     anchors: Vec<&'a RecordsAnchor>,
@@ -228,7 +228,7 @@ impl Joined<'_> {
 #[derive(Default)]
 struct CheckedChunk {
     lines: Vec<(Line<'static>, LeafHash)>,
-    tally: Tally,
+    tally: VerdictCounts,
     retractions: Vec<Retraction>,
     /// The first line that is not a record or has the wrong hash.
     bad: Option<Vec<u8>>,

@@ -45,8 +45,8 @@ const LONG_BYTES: usize = 256 << 10;
 /// The outcome of a submission. Submissions in the same write share its error.
 pub type RecordResult = Result<RecordedLog, Arc<RecordsError>>;
 
-type Outcome = Result<LogReport, Arc<RecordsError>>;
-type Answer = Box<dyn FnOnce(Outcome) + Send>;
+type SubmissionOutcome = Result<LogReport, Arc<RecordsError>>;
+type AnswerCallback = Box<dyn FnOnce(SubmissionOutcome) + Send>;
 
 /// Returns the new value of a position, given the report with the numbers of the records.
 type PositionValue = Box<dyn FnOnce(&LogReport) -> String + Send>;
@@ -89,12 +89,12 @@ impl Drop for WriterThread {
 }
 
 struct LogSubmission {
-    content: Content,
+    content: SubmissionContent,
     position: Option<(PathBuf, PositionValue)>,
-    answer: Answer,
+    answer: AnswerCallback,
 }
 
-enum Content {
+enum SubmissionContent {
     Lines(Arc<LogOptions>, Vec<u8>),
     Events(Vec<RecordEvent>),
 }
@@ -199,7 +199,7 @@ impl Records {
         answer: impl FnOnce(Result<LogReport, Arc<RecordsError>>) + Send + 'static,
     ) {
         let _ = self.queue.send(LogSubmission {
-            content: Content::Lines(options.into(), lines.into()),
+            content: SubmissionContent::Lines(options.into(), lines.into()),
             position: position.map(|(lock, value)| (lock.path(), Box::new(value) as PositionValue)),
             answer: Box::new(answer),
         });
@@ -222,7 +222,7 @@ impl Records {
         answer: impl FnOnce(RecordResult) + Send + 'static,
     ) {
         let _ = self.queue.send(LogSubmission {
-            content: Content::Events(events),
+            content: SubmissionContent::Events(events),
             position: None,
             answer: Box::new(|outcome| answer(outcome.map(|report| report.counts))),
         });
@@ -279,9 +279,9 @@ impl RecordWriter {
         }
     }
 
-    fn next_within(&mut self, patience: Duration) -> Option<LogSubmission> {
+    fn next_within(&mut self, timeout: Duration) -> Option<LogSubmission> {
         let received = self.waiting.pop_front();
-        received.or_else(|| self.submissions.recv_timeout(patience).ok())
+        received.or_else(|| self.submissions.recv_timeout(timeout).ok())
     }
 
     fn begin_turn<'a>(
@@ -296,7 +296,7 @@ impl RecordWriter {
             Some(book) => book,
             unopened => unopened.insert(RecordBook::open(dir, wait)?),
         };
-        book.take_turn()?;
+        book.lock()?;
 
         let turn = WriterTurn {
             reader: LogReader::open(dir, book.tip().head.seq, requests, recent)?,
@@ -364,11 +364,14 @@ impl WriterTurn<'_> {
             .map_or_else(|_| ledger.now(), |authorizer| authorizer.now());
 
         let mut asked_positions = Vec::new();
-        let (mut next, mut answers) = (Some(first), Vec::<(Answer, Outcome)>::new());
+        let (mut next, mut answers) = (
+            Some(first),
+            Vec::<(AnswerCallback, SubmissionOutcome)>::new(),
+        );
         self.reader.drafts.truncate(0);
         while let Some(it) = next.take() {
             let report = match (&it.content, &authorizer) {
-                (Content::Events(events), _) => {
+                (SubmissionContent::Events(events), _) => {
                     events
                         .iter()
                         .for_each(|event| event.draft(&mut self.reader.drafts));
@@ -378,7 +381,7 @@ impl WriterTurn<'_> {
                     }
                     .into())
                 }
-                (Content::Lines(options, lines), Ok(authorizer)) => {
+                (SubmissionContent::Lines(options, lines), Ok(authorizer)) => {
                     self.reader
                         .read(options, lines, authorizer, self.tip.head.seq)
                 }
@@ -438,7 +441,7 @@ struct RecordBatch {
     tip: DatedHead,
     lines: Result<Option<EncodedBatch>, RecordsError>,
     positions: BTreeMap<PathBuf, String>,
-    answers: Vec<(Answer, Outcome)>,
+    answers: Vec<(AnswerCallback, SubmissionOutcome)>,
 }
 
 impl RecordBatch {

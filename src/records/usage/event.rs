@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::records::store::book::RecordBook;
-use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedMembers};
+use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::records::store::marks::Marks;
 use crate::records::{RecordKind, RecordMark, RecordsError};
 use crate::storage::LockTimeout;
@@ -221,12 +221,12 @@ impl RecordEvent {
             input: None,
             person: None,
             request: None,
-            shared: &SharedMembers {
+            shared: &SharedFields {
                 context: marks.encode(&Context::default()),
                 subject: self
                     .subject()
                     .map(|subject| serde_json::json!(subject).to_string()),
-                ..SharedMembers::default()
+                ..SharedFields::default()
             },
         });
     }

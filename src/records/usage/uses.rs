@@ -314,7 +314,7 @@ impl UseCounts {
                 .retractions
                 .iter()
                 .any(|retraction| retraction.covers(&record));
-            batch.extend(Use::of(&record, is_retracted));
+            batch.extend(CountedUse::of(&record, is_retracted));
             events.extend(record.event().filter(|_| !is_retracted));
             let retraction = Retraction::of(&record).filter(|new| !self.retractions.contains(new));
             self.retractions.extend(retraction);
@@ -329,7 +329,7 @@ impl UseCounts {
         }
 
         if let Some(file) = segments.last()
-            && has_another_behind(files, file, last)?
+            && has_stray_line_after(files, file, last)?
         {
             let message = format!("record {} is not where it should be", last + 1);
             return Err(io::Error::new(io::ErrorKind::InvalidData, message));
@@ -337,7 +337,7 @@ impl UseCounts {
         Ok(())
     }
 
-    fn add(&mut self, used: Use, days: &Range<Timestamp>) {
+    fn add(&mut self, used: CountedUse, days: &Range<Timestamp>) {
         let (day, is_denied) = (day_before(used.at, 0), used.reason != CheckReason::Granted);
         if used.is_retracted || used.is_unjudged {
             let calls = bounded_entry(&mut self.set_aside, used.name)
@@ -428,7 +428,7 @@ fn bounded_entry<T: Default>(map: &mut BTreeMap<UsedName, T>, mut name: UsedName
 }
 
 /// One prediction or action.
-struct Use {
+struct CountedUse {
     name: UsedName,
     at: Timestamp,
     reason: CheckReason,
@@ -439,7 +439,7 @@ struct Use {
     is_retracted: bool,
 }
 
-impl Use {
+impl CountedUse {
     /// The use that a record describes; `None` unless it is a prediction or an action.
     fn of(record: &StoredRecord<'_>, is_retracted: bool) -> Option<Self> {
         let kind = match record.kind {
@@ -464,9 +464,9 @@ impl Use {
 
 /// Returns whether record `last` is followed by a complete line that is not the next record, which means damage. The
 /// next record itself is fine, because it may have been appended just now.
-fn has_another_behind(files: &LedgerFiles, file: &SegmentInfo, last: u64) -> io::Result<bool> {
-    let behind = files.bytes_of(file, last)?;
-    let line = files.read_segment(file, behind, MAX_LINE_BYTES as u64 + 1)?;
+fn has_stray_line_after(files: &LedgerFiles, file: &SegmentInfo, last: u64) -> io::Result<bool> {
+    let offset = files.bytes_of(file, last)?;
+    let line = files.read_segment(file, offset, MAX_LINE_BYTES as u64 + 1)?;
     let is_next = |line| StoredRecord::unhashed(line).is_some_and(|it| it.line.seq == last + 1);
     let whole = memchr::memchr(b'\n', &line).and_then(|end| line.get(..end));
     Ok(whole.is_some_and(|line| !is_next(line)))
@@ -502,7 +502,7 @@ fn first_of(files: &LedgerFiles, segments: &[SegmentInfo], day: Timestamp) -> io
 mod tests {
     use super::*;
     use crate::records::store::book::RecordBook;
-    use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedMembers};
+    use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
     use crate::storage::LockTimeout;
 
     fn at(text: &str) -> Timestamp {
@@ -513,12 +513,12 @@ mod tests {
     fn record(book: &mut RecordBook, day: &str, uses: &[(&str, CheckReason)]) {
         let mut drafts = RecordDrafts::default();
         for (name, reason) in uses {
-            let shared = SharedMembers {
+            let shared = SharedFields {
                 context: Some(r#"{"happened_at":"then","subject":"another"}"#.into()),
                 judgement: Some(format!(r#"{{"entry":1,"reason":"{reason}"}}"#)),
                 model: Some(format!("{:?}", name.trim_start_matches("urn:"))),
                 subject: name.starts_with("urn:").then(|| format!("{name:?}")),
-                ..SharedMembers::default()
+                ..SharedFields::default()
             };
             drafts.push(&RecordDraft {
                 kind: RecordKind::Prediction,
@@ -587,7 +587,7 @@ mod tests {
 
     /// Skipping damaged records would make it look as if nothing had been used.
     #[test]
-    fn damage_is_told_and_never_passed_over() {
+    fn damaged_records_are_reported_and_not_skipped() {
         use CheckReason::NoGrant;
         let dir = tempfile::tempdir().unwrap();
         let mut book = RecordBook::open(dir.path(), LockTimeout::No).unwrap();
@@ -617,7 +617,7 @@ mod tests {
     }
 
     #[test]
-    fn names_without_end_are_counted_together() {
+    fn names_beyond_the_limit_are_counted_together() {
         let dir = tempfile::tempdir().unwrap();
         let mut book = RecordBook::open(dir.path(), LockTimeout::No).unwrap();
         let names: Vec<String> = (0..MOST_NAMES + 5)

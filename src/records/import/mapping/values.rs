@@ -9,7 +9,7 @@ use serde::Deserialize;
 use serde::de::{self, Deserializer, Error as _, SeqAccess};
 
 use crate::names::SubjectName;
-use crate::records::import::log_line::{LoggedMember, unquoted};
+use crate::records::import::log_line::{LoggedField, unquoted};
 use crate::records::import::paths::select;
 use crate::values::scope::Context;
 
@@ -145,7 +145,7 @@ impl Conditions {
     }
 
     /// Returns whether every condition holds for a row or a call, given as its text and its fields.
-    pub fn all_hold(&self, text: &str, fields: &[LoggedMember<'_>]) -> bool {
+    pub fn all_hold(&self, text: &str, fields: &[LoggedField<'_>]) -> bool {
         self.may_all_hold(text, fields, |_| false)
     }
 
@@ -153,7 +153,7 @@ impl Conditions {
     pub fn may_all_hold(
         &self,
         text: &str,
-        fields: &[LoggedMember<'_>],
+        fields: &[LoggedField<'_>],
         is_unreadable: impl Fn(&str) -> bool,
     ) -> bool {
         self.0
@@ -161,7 +161,7 @@ impl Conditions {
             .all(|(path, wanted)| holds(text, fields, path, wanted) || is_unreadable(path))
     }
 
-    pub fn any_holds(&self, text: &str, fields: &[LoggedMember<'_>]) -> bool {
+    pub fn any_holds(&self, text: &str, fields: &[LoggedField<'_>]) -> bool {
         self.0
             .iter()
             .any(|(path, wanted)| holds(text, fields, path, wanted))
@@ -177,7 +177,7 @@ pub(in crate::records) fn whole_number(text: &str) -> Option<&str> {
     digits.parse::<i64>().is_ok().then_some(digits)
 }
 
-fn holds(text: &str, fields: &[LoggedMember<'_>], path: &str, wanted: &List) -> bool {
+fn holds(text: &str, fields: &[LoggedField<'_>], path: &str, wanted: &List) -> bool {
     let is_wanted = |json: &str| wanted.iter().any(|pattern| matches(pattern, json));
     if path == "." {
         return is_wanted(text);

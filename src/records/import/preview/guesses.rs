@@ -1,7 +1,7 @@
 //! Guesses what the unmapped paths of a log hold, from their names and values. The word lists are normalized like
 //! paths.
 
-use super::{Field, Survey, is_within, joined, normal};
+use super::{Survey, SurveyField, is_within, joined, normal};
 use crate::records::RecordKind;
 use crate::records::import::amounts;
 use crate::records::import::layout::INPUT_NAMES;
@@ -9,7 +9,7 @@ use crate::records::import::log_line::unquoted;
 use crate::records::import::mapping::flags::ARGUMENTS;
 use crate::records::import::mapping::rules::{CallRule, Rules};
 use crate::records::import::mapping::values::{Conditions, List, whole_number};
-use crate::records::import::subjects::{Names, Standing};
+use crate::records::import::subjects::{KnownNames, NameStanding};
 use crate::records::import::times::{Precision, SECOND, TimeReader, is_time_name};
 use crate::rules::state::State;
 use crate::values::time::Timestamp;
@@ -39,10 +39,10 @@ fn ends_with_any(text: &str, endings: &[&str]) -> bool {
 }
 
 /// Returns the fields with single values outside any input, the shallowest first.
-fn leaves<'a>(survey: &'a Survey, rules: &Rules) -> Vec<&'a Field> {
+fn leaves<'a>(survey: &'a Survey, rules: &Rules) -> Vec<&'a SurveyField> {
     let hidden = rules.input.and(&rules.drop);
     let hidden: Vec<String> = hidden.iter().map(|path| normal(path)).collect();
-    let mut leaves: Vec<&Field> = survey
+    let mut leaves: Vec<&SurveyField> = survey
         .fields
         .values()
         .filter(|field| field.is_leaf)
@@ -57,7 +57,8 @@ pub(super) fn named(survey: &Survey, rules: &Rules, names: &str) -> Option<Strin
     let mut leaves = leaves(survey, rules);
     leaves.retain(|field| !field.is_in_list());
     for name in names.split(' ') {
-        let has_name = |field: &&&Field| field.name() == name || field.key.replace('.', "") == name;
+        let has_name =
+            |field: &&&SurveyField| field.name() == name || field.key.replace('.', "") == name;
         if let Some(field) = leaves.iter().find(has_name) {
             return Some(field.path.clone());
         }
@@ -93,7 +94,11 @@ pub(super) fn time(
 }
 
 /// Returns the precision of a field's most precise value, unless none can be read as a time.
-pub(super) fn precision(field: &Field, times: &TimeReader, now: Timestamp) -> Option<Precision> {
+pub(super) fn precision(
+    field: &SurveyField,
+    times: &TimeReader,
+    now: Timestamp,
+) -> Option<Precision> {
     // The order of day and month makes no difference here.
     let day_first = TimeReader {
         format: Some("day-first".to_owned()),
@@ -138,11 +143,12 @@ pub(super) fn names(
         RecordKind::Prediction => &["model", "engine", "deployment"],
         _ => return Vec::new(),
     };
-    let known = Names::open(rules, state, kind);
+    let known = KnownNames::open(rules, state, kind);
     let mapped = rules.names_of(kind).and(rules.aliases_of(kind));
-    let mapped: Vec<&Field> = mapped.iter().filter_map(|path| survey.get(path)).collect();
+    let mapped: Vec<&SurveyField> = mapped.iter().filter_map(|path| survey.get(path)).collect();
     let is_new = |value: &String| !mapped.iter().any(|other| other.values.contains(value));
-    let is_subject = |value: &String| Standing::of(&known, &unquoted(value)) != Standing::Unknown;
+    let is_subject =
+        |value: &String| NameStanding::of(&known, &unquoted(value)) != NameStanding::Unknown;
 
     let mut found = Vec::new();
     for field in leaves(survey, rules) {
@@ -167,7 +173,7 @@ pub(super) fn names(
 }
 
 /// Returns whether a path ends like `model`, `model_name` or `model.id`.
-fn is_named_like(field: &Field, words: &[&str]) -> bool {
+fn is_named_like(field: &SurveyField, words: &[&str]) -> bool {
     let whole = field.key.replace('.', "");
     let mut stem = whole.as_str();
     for ending in ["name", "id", "used", "version", "*"] {
@@ -224,7 +230,7 @@ fn call_at(survey: &Survey, at: &str) -> Option<CallRule> {
         return None;
     }
 
-    let relative = |field: &Field| {
+    let relative = |field: &SurveyField| {
         let rest = field.path.get(at.len()..).unwrap_or_default();
         List::of(rest.trim_start_matches('.'))
     };
@@ -282,7 +288,7 @@ pub(super) fn status(survey: &Survey, rules: &Rules) -> Option<String> {
 }
 
 /// Returns the fields that may hold the value of a limited key, such as `amount`.
-pub(super) fn amounts<'a>(survey: &'a Survey, key: &str) -> Vec<&'a Field> {
+pub(super) fn amounts<'a>(survey: &'a Survey, key: &str) -> Vec<&'a SurveyField> {
     let key = normal(key);
     let matching = |is_name: &dyn Fn(&str) -> bool| {
         let mut found = numbers(survey);
@@ -300,9 +306,10 @@ pub(super) fn amounts<'a>(survey: &'a Survey, key: &str) -> Vec<&'a Field> {
 }
 
 /// Returns the fields that hold numbers, except in a call's result.
-pub(super) fn numbers(survey: &Survey) -> Vec<&Field> {
-    let is_result = |field: &Field| RESULTS.iter().any(|result| is_within(&field.key, result));
-    let has_numbers = |field: &Field| field.values.iter().any(|value| may_be_amount(value));
+pub(super) fn numbers(survey: &Survey) -> Vec<&SurveyField> {
+    let is_result =
+        |field: &SurveyField| RESULTS.iter().any(|result| is_within(&field.key, result));
+    let has_numbers = |field: &SurveyField| field.values.iter().any(|value| may_be_amount(value));
     let fields = survey.fields.values();
     fields
         .filter(|field| !is_result(field) && has_numbers(field))

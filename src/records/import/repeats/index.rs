@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use super::Route;
 use super::comparison::Owner;
 use super::identity::Identities;
-use super::table::{Entry, Known, Table};
+use super::table::{Known, RecordTable, TableEntry};
 use crate::chain::lines::ReadLineError;
 use crate::records::privacy::persons::PersonKeys;
 use crate::records::store::book::records_dir;
@@ -56,7 +56,7 @@ pub(super) struct Index {
     ledger: PathBuf,
     route: Route,
     pub(super) identities: Identities,
-    table: Table,
+    table: RecordTable,
     groups: BTreeMap<u64, Group>,
     /// The records that the current input has written, or that have matched one of its calls.
     used: Numbers,
@@ -79,7 +79,7 @@ impl Index {
             ledger: ledger.to_owned(),
             route,
             identities: Identities::new(route),
-            table: Table::new(records_dir(ledger)),
+            table: RecordTable::new(records_dir(ledger)),
             groups: BTreeMap::new(),
             used: Numbers::default(),
             first: last + 1,
@@ -289,7 +289,7 @@ impl Index {
         // slowing down.
         while place > group.listed_up_to && (count < MAX_COMPARED || self.route != Route::Requests)
         {
-            let Entry {
+            let TableEntry {
                 known, previous, ..
             } = self.table.entry(place)?;
             if known.identity.key == key {

@@ -30,7 +30,7 @@ pub(super) struct Known {
     pub(super) recorded_at: Timestamp,
 }
 
-pub(super) struct Entry {
+pub(super) struct TableEntry {
     pub(super) known: Known,
     pub(super) place: u64,
     /// The place of the previous entry in the bucket, or 0.
@@ -38,7 +38,7 @@ pub(super) struct Entry {
     context_bytes: u64,
 }
 
-pub(super) struct Table {
+pub(super) struct RecordTable {
     dir: PathBuf,
     /// The place of the last entry in each bucket. It is empty until the first entry.
     buckets: Vec<u64>,
@@ -47,7 +47,7 @@ pub(super) struct Table {
     buffer: Vec<u8>,
 }
 
-impl Table {
+impl RecordTable {
     pub(super) const fn new(dir: PathBuf) -> Self {
         Self {
             dir,
@@ -107,7 +107,7 @@ impl Table {
             .unwrap_or(0)
     }
 
-    pub(super) fn entry(&self, place: u64) -> io::Result<Entry> {
+    pub(super) fn entry(&self, place: u64) -> io::Result<TableEntry> {
         let bytes = self.bytes_before(place, WORDS_BYTES)?;
         let (words, _) = bytes.as_chunks();
         let [
@@ -131,7 +131,7 @@ impl Table {
             person: decode(person),
             recorded_at: Timestamp::from_micros(recorded_at).unwrap_or(Timestamp::MAX),
         };
-        Ok(Entry {
+        Ok(TableEntry {
             known,
             place,
             previous,
@@ -139,7 +139,7 @@ impl Table {
         })
     }
 
-    pub(super) fn context(&self, entry: &Entry) -> io::Result<String> {
+    pub(super) fn context(&self, entry: &TableEntry) -> io::Result<String> {
         let bytes = self.bytes_before(entry.place - WORDS_BYTES, entry.context_bytes)?;
         String::from_utf8(bytes.into_owned()).map_err(io::Error::other)
     }
@@ -197,9 +197,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entries_that_have_left_the_memory_are_found_whole() {
+    fn entries_that_were_moved_to_disk_are_read_back_intact() {
         let dir = tempfile::tempdir().unwrap();
-        let mut table = Table::new(dir.path().to_owned());
+        let mut table = RecordTable::new(dir.path().to_owned());
         let context = |number: u64| number.to_string().repeat(number as usize % 3 * 10_000);
         for number in 0..1_000 {
             let known = Known {

@@ -7,7 +7,7 @@ use crate::records::LogMember::{About, Request, Time};
 use crate::records::import::log_line::unquoted;
 use crate::records::import::paths::{self, first, select};
 use crate::records::import::report::{Problem, excerpt};
-use crate::records::import::times::{Doubt, Reading, SECOND, TimeReader};
+use crate::records::import::times::{Reading, SECOND, TimeDoubt, TimeReader};
 use crate::records::{LogReport, RecordMark};
 
 /// A field that a container's log wrapper adds. It dates rows that have no time of their own.
@@ -43,7 +43,7 @@ impl Row<'_> {
         );
 
         // Spreadsheets often keep the date and the time of day in separate columns.
-        if read == Err(Doubt::Unreadable)
+        if read == Err(TimeDoubt::Unreadable)
             && value.contains(':')
             && let Some(date) = first(self.fields, "date")
         {
@@ -57,13 +57,13 @@ impl Row<'_> {
         {
             let joined = format!("{} {}", unquoted(&value), unquoted(&clock));
             let whole = times.read(&joined, false, self.now);
-            if whole != Err(Doubt::Unreadable) {
+            if whole != Err(TimeDoubt::Unreadable) {
                 (value, read) = (Cow::Owned(joined), whole);
             }
         }
 
         self.is_ambiguous = match read {
-            Err(Doubt::Order | Doubt::Zone | Doubt::ClockChange(_)) => true,
+            Err(TimeDoubt::Order | TimeDoubt::Zone | TimeDoubt::ClockChange(_)) => true,
             // A clock time in a field that can't be a duration, such as a date in another language.
             Err(_) => allows_serial && value.starts_with('"') && value.contains(':'),
             Ok(_) => false,
@@ -76,7 +76,7 @@ impl Row<'_> {
             Err(_) if self.time.is_some() && !self.is_ambiguous => {}
             Err(doubt) => {
                 match doubt {
-                    Doubt::ClockChange(reading) => self.set_time(reading),
+                    TimeDoubt::ClockChange(reading) => self.set_time(reading),
                     _ => self.time = None,
                 }
                 self.time_doubt = Some(format!("the time {} {doubt}", excerpt(&unquoted(&value))));

@@ -8,7 +8,7 @@ use crate::records::import::mapping::placeholders::NAME;
 use crate::records::import::mapping::rules::name_key;
 use crate::records::import::mapping::text::{entries, entry};
 use crate::records::import::mapping::values::{UNAPPROVED, quoted};
-use crate::records::import::subjects::{Names, Standing};
+use crate::records::import::subjects::{KnownNames, NameStanding};
 use crate::values::id::Subject;
 
 pub(super) struct NameList {
@@ -27,7 +27,7 @@ impl MappingDraft<'_> {
         let mut subjects = BTreeSet::new();
         let mut listed = BTreeSet::new();
         for (&(kind, ref name), &count) in &self.names {
-            let names = Names::open(&self.rules, self.state, kind);
+            let names = KnownNames::open(&self.rules, self.state, kind);
             let default = self.rules.default_subject(kind);
             if name.is_empty() {
                 if default.is_none() && kind.is_judged() {
@@ -38,13 +38,13 @@ impl MappingDraft<'_> {
                 continue;
             }
 
-            let subject = match Standing::of(&names, name) {
-                Standing::Listed(subject) => {
+            let subject = match NameStanding::of(&names, name) {
+                NameStanding::Listed(subject) => {
                     subjects.extend(subject);
                     continue;
                 }
-                Standing::Snapshot(subject) | Standing::Similar(subject) => Some(subject),
-                Standing::Mistyped(_) | Standing::Unknown => default,
+                NameStanding::Snapshot(subject) | NameStanding::Similar(subject) => Some(subject),
+                NameStanding::Mistyped(_) | NameStanding::Unknown => default,
             };
 
             // One table serves both kinds of call.

@@ -7,7 +7,7 @@ use crate::records::import::mapping::placeholders::VALUE;
 use crate::records::import::mapping::rules::ContextPaths;
 use crate::records::import::mapping::text::{entry, inline};
 use crate::records::import::mapping::values::{List, quoted};
-use crate::records::import::preview::{Field, Survey, guesses, normal};
+use crate::records::import::preview::{Survey, SurveyField, guesses, normal};
 use crate::records::import::subject_keys::{bare_name, paths_for};
 use crate::values::id::Subject;
 use crate::values::scope::{ScopeDimension, ScopeKey};
@@ -101,7 +101,7 @@ impl MappingDraft<'_> {
     }
 }
 
-fn paths_of(fields: &[&Field]) -> List {
+fn paths_of(fields: &[&SurveyField]) -> List {
     fields.iter().map(|field| &field.path).collect()
 }
 
