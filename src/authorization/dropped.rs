@@ -170,14 +170,14 @@ pub(super) fn target_with(digest: Digest, note: &Note, state: &State) -> Option<
 
 /// Markers for the revocations and freezes that `old` has and `new` lacks.
 pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker, Note)> {
-    let note = |target, at| Note {
-        target: Some(target),
-        at: Some(at),
-        ..Note::default()
-    };
+    dropped_revocations(old, new)
+        .chain(superseded_proposals(old, new))
+        .chain(dropped_freezes(old, new))
+}
 
+fn dropped_revocations(old: &State, new: &State) -> impl Iterator<Item = (Marker, Note)> {
     let (agents_before, agents_after) = (RevokedAgents::of(old), RevokedAgents::of(new));
-    let revocations = old.grants.iter().filter_map(move |(id, grant)| {
+    old.grants.iter().filter_map(move |(id, grant)| {
         let holder_revoked = || {
             agents_before
                 .ending(id, old)
@@ -186,6 +186,7 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
         let (by, at) = grant.ended.or_else(holder_revoked)?;
         // A renewal also ends a grant, but nobody voted to stop the subject.
         old.proposals.get(by)?.content.action.revokes()?;
+
         let is_dropped = new.grants.get(id).is_none_or(|kept| kept.ended.is_none());
         let target = FreezeTarget::Subject(grant.terms.subject.clone());
         is_dropped.then(|| {
@@ -194,13 +195,16 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
                 note(target, at),
             )
         })
-    });
+    })
+}
 
-    // A revocation also supersedes the grant proposals that were open, which the new history could still pass.
+/// A revocation also supersedes the grant proposals that were open, which the new history could still pass.
+fn superseded_proposals(old: &State, new: &State) -> impl Iterator<Item = (Marker, Note)> {
     let is_passed = |vote: &&ProposalState| vote.status == ProposalStatus::Passed;
     let lost = old.proposals.iter().filter(is_passed);
     let lost = lost.filter(move |vote| new.proposals.get(vote.id).filter(is_passed).is_none());
-    let superseded = lost.flat_map(move |revocation| {
+
+    lost.flat_map(move |revocation| {
         new.proposals.iter().filter_map(move |vote| {
             let (at, (_, terms)) = (revocation.ended.as_ref()?.at, vote.content.action.grants()?);
             let is_covered = vote.content.created_at <= at
@@ -217,15 +221,18 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
                 )
             })
         })
-    });
+    })
+}
 
+fn dropped_freezes(old: &State, new: &State) -> impl Iterator<Item = (Marker, Note)> {
     // The old host's clock may have been fast, so keep every freeze that is in force at the last entry of either
     // history.
     let freezes = old
         .grants
         .freezes(old.now)
         .chain(old.grants.freezes(new.now));
-    let freezes = freezes.filter_map(move |(target, freeze)| {
+
+    freezes.filter_map(move |(target, freeze)| {
         let kept = new.proposals.get(freeze.by);
         let marker = Marker::DroppedFreeze {
             by: freeze.by,
@@ -235,7 +242,13 @@ pub(super) fn between(old: &State, new: &State) -> impl Iterator<Item = (Marker,
         };
         let is_dropped = kept.is_none_or(|vote| vote.status != ProposalStatus::Passed);
         is_dropped.then(|| (marker, note(target.clone(), freeze.from)))
-    });
+    })
+}
 
-    revocations.chain(superseded).chain(freezes)
+fn note(target: FreezeTarget, at: Timestamp) -> Note {
+    Note {
+        target: Some(target),
+        at: Some(at),
+        ..Note::default()
+    }
 }

@@ -330,6 +330,45 @@ fn add_tool_amounts(
     Ok(())
 }
 
+/// Returns where a call may have each key that a grant or the mapping names. `given` is the context of the whole log.
+fn sources_of(
+    granted: &BTreeMap<ScopeKey, Timestamp>,
+    given: &Context,
+    row: &Row<'_>,
+) -> BTreeMap<ScopeKey, Source> {
+    let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
+    for key in granted.keys().filter(|_| row.kind.is_judged()) {
+        let name = bare_name(key);
+        // A value under `max_amount` hides one under `amount`, so it is the one to replace.
+        let target = name.parse().ok().filter(|_| given.get(key).is_none());
+        let source = sources
+            .entry(target.unwrap_or_else(|| key.clone()))
+            .or_default();
+        let is_given = given.about(key).is_some();
+        // A bare `version` is often that of the log's schema.
+        if !(is_given && name == "version") {
+            source.names.push(name.to_owned());
+        }
+        source.names.extend(key.is_limit().then(|| key.to_string()));
+        source.is_limit |= key.is_limit();
+        source.is_required |= !key.is_limit() && !is_given;
+    }
+
+    for (name, role) in [("version", LogMember::Version), ("tool", LogMember::Tool)] {
+        if let Ok(key) = name.parse() {
+            sources.entry(key).or_default().role = Some(role);
+        }
+    }
+    for (key, paths) in &row.rules().context {
+        let limited = (sources.iter())
+            .find(|(known, source)| source.is_limit && bare_name(known) == bare_name(key));
+        let key = limited.map_or(key, |(known, _)| known).clone();
+        let source = sources.entry(key).or_default();
+        source.paths = source.paths.and(paths);
+    }
+    sources
+}
+
 impl SubjectKeys {
     pub(crate) fn new(
         options: &LogOptions,
@@ -337,7 +376,6 @@ impl SubjectKeys {
         state: &State,
         subject: Option<Subject>,
     ) -> Self {
-        let given = &options.form.context;
         let kinds = grant_kinds(row.kind).iter();
         let ids = kinds.filter_map(|kind| Some(state.grants.of(*kind, subject.as_ref()?)));
         let grants = Vec::from_iter(
@@ -354,36 +392,7 @@ impl SubjectKeys {
             }
         }
 
-        let mut sources: BTreeMap<ScopeKey, Source> = BTreeMap::new();
-        for key in granted.keys().filter(|_| row.kind.is_judged()) {
-            let name = bare_name(key);
-            // A value under `max_amount` hides one under `amount`, so it is the one to replace.
-            let target = name.parse().ok().filter(|_| given.get(key).is_none());
-            let source = sources
-                .entry(target.unwrap_or_else(|| key.clone()))
-                .or_default();
-            let is_given = given.about(key).is_some();
-            // A bare `version` is often that of the log's schema.
-            if !(is_given && name == "version") {
-                source.names.push(name.to_owned());
-            }
-            source.names.extend(key.is_limit().then(|| key.to_string()));
-            source.is_limit |= key.is_limit();
-            source.is_required |= !key.is_limit() && !is_given;
-        }
-
-        for (name, role) in [("version", LogMember::Version), ("tool", LogMember::Tool)] {
-            if let Ok(key) = name.parse() {
-                sources.entry(key).or_default().role = Some(role);
-            }
-        }
-        for (key, paths) in &row.rules().context {
-            let limited = (sources.iter())
-                .find(|(known, source)| source.is_limit && bare_name(known) == bare_name(key));
-            let key = limited.map_or(key, |(known, _)| known).clone();
-            let source = sources.entry(key).or_default();
-            source.paths = source.paths.and(paths);
-        }
+        let sources = sources_of(&granted, &options.form.context, row);
 
         let mut changes = Vec::new();
         if let Some(subject) = &subject {

@@ -71,25 +71,7 @@ pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
         settings.last_erasure,
     )?);
     findings.extend(undone_erasures(ledger, &mut keys, &erasures)?);
-
-    let mut lost = BTreeSet::new();
-    for (slot, person) in slots {
-        // After a restore, another person may have been given the same slot.
-        let is_present = (keys.key_in(slot)?)
-            .is_some_and(|key| person.is_none_or(|person| person == key.pseudonym()));
-        if !is_present && !keys.was_destroyed(slot)? {
-            lost.insert(slot);
-        }
-    }
-
-    if !lost.is_empty() {
-        findings.push(format!(
-            "the person keys are older than the records, so the content of {} of the persons is unreadable \
-             although they were not forgotten. A newer backup of `records/persons` brings them back, but lacks the \
-             keys of persons who were first recorded since the restore, so export those persons first",
-            lost.len()
-        ));
-    }
+    findings.extend(lost_keys(&keys, slots)?);
     Ok(findings)
 }
 
@@ -178,6 +160,31 @@ fn undone_erasures(
         format!(
             "the erasures of {} are not in force, so those persons' earlier records are readable again; forget them again",
             some_of(&undone)
+        )
+    }))
+}
+
+/// Finds keys that records use, and that are missing although their persons were not forgotten.
+fn lost_keys(
+    keys: &PersonKeys,
+    slots: BTreeSet<(u64, Option<Digest>)>,
+) -> Result<Option<String>, RecordsError> {
+    let mut lost = BTreeSet::new();
+    for (slot, person) in slots {
+        // After a restore, another person may have been given the same slot.
+        let is_present = (keys.key_in(slot)?)
+            .is_some_and(|key| person.is_none_or(|person| person == key.pseudonym()));
+        if !is_present && !keys.was_destroyed(slot)? {
+            lost.insert(slot);
+        }
+    }
+
+    Ok((!lost.is_empty()).then(|| {
+        format!(
+            "the person keys are older than the records, so the content of {} of the persons is unreadable \
+             although they were not forgotten. A newer backup of `records/persons` brings them back, but lacks the \
+             keys of persons who were first recorded since the restore, so export those persons first",
+            lost.len()
         )
     }))
 }

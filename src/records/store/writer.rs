@@ -404,19 +404,7 @@ impl WriterTurn<'_> {
         }
 
         if let Ok(Some(lines)) = &lines {
-            let mut entries = lines.entries().iter();
-            for report in answers
-                .iter_mut()
-                .filter_map(|(_, report)| report.as_mut().ok())
-            {
-                let count = usize::try_from(report.counts.recorded).unwrap_or(usize::MAX);
-                let last = count.checked_sub(1).and_then(|before| entries.nth(before));
-                report.first_record = last.map(|entry| entry.seq + 1 - report.counts.recorded);
-                report.last_record = last.map(|entry| Head {
-                    seq: entry.seq,
-                    hash: entry.hash,
-                });
-            }
+            add_record_numbers(&mut answers, lines);
         }
 
         let mut positions = BTreeMap::new();
@@ -432,6 +420,23 @@ impl WriterTurn<'_> {
             positions,
             answers,
         }
+    }
+}
+
+/// Gives each successful report the numbers of its first and last record in `lines`.
+fn add_record_numbers(answers: &mut [(AnswerCallback, SubmissionOutcome)], lines: &EncodedBatch) {
+    let mut entries = lines.entries().iter();
+    for report in answers
+        .iter_mut()
+        .filter_map(|(_, report)| report.as_mut().ok())
+    {
+        let count = usize::try_from(report.counts.recorded).unwrap_or(usize::MAX);
+        let last = count.checked_sub(1).and_then(|before| entries.nth(before));
+        report.first_record = last.map(|entry| entry.seq + 1 - report.counts.recorded);
+        report.last_record = last.map(|entry| Head {
+            seq: entry.seq,
+            hash: entry.hash,
+        });
     }
 }
 

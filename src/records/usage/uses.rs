@@ -144,23 +144,7 @@ impl UseCounts {
         let newest = &segments[segments.len().saturating_sub(MOST_FILES)..];
         let days = first_day..Timestamp::MAX;
         self.count_from(&files, newest, Timestamp::EARLIEST, &days)?;
-
-        // Drop the days that have left the window.
-        self.set_aside.retain(|_, days| {
-            days.retain(|day, calls| *day >= first_day || calls.last_recorded >= Some(first_day));
-            !days.is_empty()
-        });
-        self.refused_batches = self.refused_batches.split_off(&first_day);
-        for uses in self.names.values_mut() {
-            uses.days = uses.days.split_off(&first_day);
-        }
-        self.names.retain(|_, uses| !uses.days.is_empty());
-        self.details.retain(|_, details| {
-            details
-                .backfilled
-                .retain(|_, day| day.last_recorded >= Some(first_day));
-            !details.backfilled.is_empty() || details.last_local_denial >= Some(first_day)
-        });
+        self.drop_days_before(first_day);
 
         if self.next - self.saved > SAVE_AFTER {
             self.saved = self.next;
@@ -260,6 +244,25 @@ impl UseCounts {
     #[must_use]
     pub fn last_local_denial(&self, name: &UsedName) -> Option<Timestamp> {
         self.details.get(name)?.last_local_denial
+    }
+
+    fn drop_days_before(&mut self, first_day: Timestamp) {
+        self.set_aside.retain(|_, days| {
+            days.retain(|day, calls| *day >= first_day || calls.last_recorded >= Some(first_day));
+            !days.is_empty()
+        });
+        self.refused_batches = self.refused_batches.split_off(&first_day);
+
+        for uses in self.names.values_mut() {
+            uses.days = uses.days.split_off(&first_day);
+        }
+        self.names.retain(|_, uses| !uses.days.is_empty());
+        self.details.retain(|_, details| {
+            details
+                .backfilled
+                .retain(|_, day| day.last_recorded >= Some(first_day));
+            !details.backfilled.is_empty() || details.last_local_denial >= Some(first_day)
+        });
     }
 
     /// Counts the new records, or on the first call those written since `day`. A retraction comes after the records
