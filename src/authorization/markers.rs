@@ -111,6 +111,7 @@ impl Marker {
             Self::Export(entries) => format!("export.{entries}"),
             Self::Quorum(at) => format!("quorum.{}", micros(at)),
         };
+
         format!("{PREFIX}{rest}")
     }
 

@@ -174,6 +174,7 @@ impl Layout {
         for path in paths.iter() {
             // As in `select`, a field with exactly this name hides similar ones.
             let is_exact = fields.iter().any(|field| field.name == *path);
+
             for (index, field) in fields.iter().enumerate() {
                 if let Some(rest) = step(path, &field.name)
                     && (!is_exact || field.name == *path)

@@ -238,6 +238,7 @@ mod tests {
                 "output.f={}"
             ]
         );
+
         assert_eq!(flat(&"x".repeat(257), r#"{"a":1,"b":2}"#).len(), 1);
         assert_eq!(flat("output", "0.93"), [("output".into(), "0.93".into())]);
     }

@@ -383,6 +383,7 @@ impl<'a> Parts<'a> {
             rest: text,
             ..Self::default()
         };
+
         while let Some(next) = parts.rest.chars().next() {
             match next {
                 // After the offset, Go adds its monotonic clock, and Java and JavaScript a zone name.

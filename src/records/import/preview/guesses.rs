@@ -110,6 +110,7 @@ pub(super) fn precision(
             .or_else(|_| day_first.read(value, true, now))
             .ok()
     };
+
     field
         .values
         .iter()
