@@ -1,7 +1,8 @@
 //! The decisions of replication, as pure functions of facts and time.
 //!
 //! Nothing here reads a file or a clock, starts a thread or opens a connection. The rest of the crate gathers the
-//! facts, calls in, and carries out what comes back. So a search can drive the same code through any schedule.
+//! facts, calls these functions and carries out their decisions. Tests can therefore run the same code through any
+//! schedule of events.
 //!
 //! | module | decides |
 //! | --- | --- |

@@ -14,6 +14,7 @@ pub(crate) fn from_seconds(seconds: u64) -> Timestamp {
     Timestamp::from_micros(seconds.saturating_mul(1_000_000)).unwrap_or(Timestamp::MAX)
 }
 
+/// Returns whether two clocks differ by no more than [`TOLERANCE`].
 pub(crate) const fn agree(one: Timestamp, other: Timestamp) -> bool {
     seconds(one).abs_diff(seconds(other)) <= TOLERANCE
 }

@@ -7,7 +7,8 @@ use althing::State;
 use althing::rules::statements::{HostChange, HostElection};
 use althing::rules::{Command, decide};
 
-/// The term to stand for. Standing again moves on, or a split vote on an unchanged ledger would never end.
+/// The term to stand for. Each new candidacy takes a higher term, or a split vote on an unchanged ledger would never
+/// end.
 pub(crate) fn next_term(state: &State, own: Option<&HostChange>) -> u64 {
     let last = own.map_or(0, |own| own.term);
     state.term.max(last) + 1
@@ -32,8 +33,8 @@ pub(crate) fn is_won(election: &HostElection, facts: Facts<'_>) -> bool {
     decide(facts.state, &command, at, facts.verifier).is_ok()
 }
 
-/// Returns whether an election from elsewhere has a majority of the current members. Keys that were a majority long ago
-/// must not depose a host, and one bad signature must not hide a win.
+/// Returns whether an untrusted election has valid signatures from a majority of the current members. Keys that were a
+/// majority long ago must not depose a host. Invalid signatures are ignored, so that adding one can't hide a win.
 pub(crate) fn has_majority(given: &HostElection, facts: Facts<'_>) -> bool {
     let mut valid = given.clone();
     valid.signatures.clear();
@@ -51,7 +52,7 @@ pub(crate) enum Response<'a> {
     Refuse,
 }
 
-/// `own` is this member's open candidacy.
+/// Decides what a server does with the election `given`. `own` is this member's open candidacy.
 pub(crate) fn respond<'a>(
     given: &'a HostElection,
     own: Option<&HostElection>,
@@ -76,7 +77,7 @@ pub(crate) fn newest_won<'a>(
     known: Option<u64>,
     facts: Facts<'_>,
 ) -> Option<&'a HostElection> {
-    // Each one costs a signature check for every member.
+    // Checking an election costs one signature verification per member.
     const MAX_CHECKED: usize = 8;
     let term_of = |election: &&HostElection| election.statement.content().term;
     let checked = elections.iter().take(MAX_CHECKED);

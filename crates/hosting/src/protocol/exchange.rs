@@ -1,7 +1,7 @@
 //! What goes into a message between peers, whose size is limited.
 //!
-//! Complete stops go first, and then the entries that the peer lacks. The incomplete stops share the rest by proposer,
-//! so that no member can keep another's stop out of an exchange.
+//! Complete stops go first, followed by the entries that the peer lacks. The remaining space is shared round-robin
+//! among the proposers of incomplete stops, so that no member can crowd out another's stop.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,16 +14,17 @@ use althing::rules::state::ProposalState;
 use althing::rules::statement::StatementContent;
 use althing::{Command, Digest, Head, NodeId, ProposalStatus, Seconds, Signed, State, Timestamp};
 
-/// The most bytes of one request or reply.
+/// The maximum size of one request or reply.
 pub(crate) const MAX_BYTES: usize = 1 << 20;
 
 /// How long a recorded stop is offered to a peer whose history lacks it.
 const RECENT: Seconds = Seconds::days(30);
 
-/// The most stops of each urgency in one message. The others go with a later one.
+/// The maximum number of urgent stops, and of other stops, whose recorded statements go into one message.
 const MAX_STOPS: usize = 100;
 
-/// What an installation has. Two with equal summaries have nothing to exchange.
+/// A summary of an installation's ledger, pending stops, addresses and confirmations. Two peers with equal summaries
+/// have nothing to exchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Summary {
     pub(crate) term: u64,
@@ -43,7 +44,7 @@ impl Summary {
         }
     }
 
-    /// Changes whenever the summary does.
+    /// A hash that changes whenever the summary does.
     #[must_use]
     pub fn tag(&self) -> Digest {
         let tags = format!("{} {} {}", self.head, self.stops, self.addresses);
@@ -57,7 +58,7 @@ impl Summary {
     }
 }
 
-/// What an installation's pending stops hold for others.
+/// An installation's pending stops, in the form in which they are offered to peers.
 #[derive(Debug)]
 pub(crate) struct SharedStops {
     stops: Vec<SharedStop>,
@@ -82,9 +83,9 @@ struct SharedStop {
 /// The stops for one peer, each with its statements.
 #[derive(Debug, Default)]
 pub(crate) struct Offer {
-    /// They go before the entries.
+    /// The statements of complete stops that have not ended. They go before the entries.
     pub(crate) urgent: Vec<Command>,
-    /// They go after the entries.
+    /// The statements of the other stops. They go after the entries.
     pub(crate) others: Vec<Command>,
 }
 
@@ -104,6 +105,7 @@ impl SharedStops {
                 unrecorded: stop.statements,
             });
         }
+
         let all = || stops.iter().flat_map(|stop| &stop.unrecorded);
         let complete = stops.iter().filter(|stop| stop.is_complete);
         Self {
@@ -129,6 +131,7 @@ impl SharedStops {
     ) -> Vec<Command> {
         let mut complete = Vec::from_iter(self.stops.iter().filter(|stop| stop.is_complete));
         complete.sort_by_key(|stop| !stop.is_urgent);
+
         let mut statements = Vec::new();
         for stop in complete {
             statements.extend(
@@ -168,6 +171,7 @@ impl SharedStops {
                 });
             }
         }
+
         let statements_of = |stops: Vec<SharedStop>| {
             let mut statements = Vec::new();
             for (index, stop) in in_turns(stops).into_iter().enumerate() {
@@ -181,6 +185,7 @@ impl SharedStops {
             }
             statements
         };
+
         let (urgent, others) = stops.into_iter().partition(|stop| stop.is_urgent);
         Offer {
             urgent: statements_of(urgent),
@@ -195,7 +200,7 @@ fn is_after(vote: &ProposalState, common: u64) -> bool {
     vote.entry > common || ballots.any(|cast| cast.entry > common)
 }
 
-/// Each proposer's newest stop, then each one's second newest, and so on.
+/// Orders stops round-robin by proposer: every proposer's newest stop, then every proposer's second newest, and so on.
 fn in_turns(mut stops: Vec<SharedStop>) -> Vec<SharedStop> {
     stops.sort_by_key(|stop| Reverse(stop.created_at));
     let mut counts = BTreeMap::<NodeId, usize>::new();
@@ -243,7 +248,7 @@ pub(crate) fn tag_of<'a, T: Item + 'a>(items: impl IntoIterator<Item = &'a T>) -
     Digest::of(String::from_iter(ids).as_bytes())
 }
 
-/// The room that is left in a message. What doesn't fit goes with the next one.
+/// The number of bytes left in a message. Items that don't fit go into a later message.
 pub(crate) struct Budget(usize);
 
 impl Budget {
@@ -252,6 +257,7 @@ impl Budget {
         Self(MAX_BYTES - (32 << 10))
     }
 
+    /// Reserves space for `item` if it fits, and returns whether it did.
     pub(crate) fn fits(&mut self, item: &impl Serialize) -> bool {
         let size = serde_json::to_vec(item).map_or(usize::MAX, |bytes| bytes.len() + 1);
         self.0.checked_sub(size).map(|left| self.0 = left).is_some()

@@ -1,4 +1,4 @@
-//! What every decision starts from.
+//! The input that all of the protocol's decisions share: the ledger's state and the current time.
 
 use althing::{MlDsaVerifier, SignatureVerifier, State, Timestamp};
 
@@ -25,8 +25,8 @@ impl<'a> Facts<'a> {
         Self { now, ..self }
     }
 
-    /// The time that both the clock and the ledger have reached. Forgetting goes by this, so that a clock which jumps
-    /// ahead loses nothing.
+    /// The earlier of the clock's time and the ledger's. Old data expires by this time, so that a clock that jumps
+    /// ahead deletes nothing.
     pub(crate) fn certain_time(self) -> Timestamp {
         self.now.min(self.state.now)
     }

@@ -1,4 +1,5 @@
-//! Leases: the work that runs under a grant, and what a stop did to it. A member's confirmation is this count.
+//! Leases track the work that runs under a grant. After a stop, an installation counts how many of the affected leases
+//! have ended, and that count becomes its member's confirmation.
 
 mod count;
 mod lease;

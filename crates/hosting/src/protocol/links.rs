@@ -15,7 +15,7 @@ use althing::{Digest, NodeId};
 pub(crate) struct Peer {
     pub(crate) member: NodeId,
     pub(crate) url: String,
-    /// The operator chose this address, so it may be private.
+    /// True if this installation follows the server. The operator chose that address, so it may be private.
     pub(crate) is_followed: bool,
 }
 
@@ -23,9 +23,9 @@ pub(crate) struct Peer {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Reply {
     pub(crate) theirs: Summary,
-    /// This side's summary, if neither side had more to give.
+    /// This side's summary, if neither side had anything left to send.
     pub(crate) mine: Option<Summary>,
-    /// Lets this side poll the peer. Cluster nodes and commands have none to give.
+    /// The credential for polling the peer. Only a server issues one.
     pub(crate) ticket: Option<Digest>,
 }
 
@@ -38,16 +38,16 @@ pub(crate) enum Input {
         /// True if the peers have an address at which to call this process.
         is_announced: bool,
     },
-    /// What the ledger shows now.
+    /// The numbers of members and of recorded stops in the ledger.
     Ledger {
         members: usize,
         stops: usize,
     },
-    /// How often to ask every peer, if this is a host, which has to know that it has missed nothing.
+    /// How often to probe every peer. Only a host does that, because it has to know that it has missed no stop.
     Heartbeat(Option<Duration>),
     /// The confirmations here may no longer be those in the summary.
     ConfirmationsChanged,
-    /// With the pause that a failure calls for.
+    /// An exchange has ended. A failure carries the time to wait before the next attempt.
     Exchanged(Peer, Result<Reply, Timer>),
     Polled(Peer, Summary),
     PollEnded(Peer),
@@ -92,9 +92,10 @@ pub(crate) enum Effect {
 struct Link {
     /// The peer's latest summary and its ticket, while it is being polled.
     theirs: Option<(Summary, Digest)>,
-    /// Both sides after the last exchange. They differ if one has something that the other refuses.
+    /// This side's and the peer's summaries after the last exchange. They differ if one side refuses something that the
+    /// other has.
     exhausted: Option<(Summary, Summary)>,
-    /// The stops that both sides last had in common.
+    /// The tag of the stops when both sides last had the same ones.
     agreed: Option<Digest>,
     differs_since: Option<Duration>,
     has_other_head: bool,
@@ -104,7 +105,7 @@ struct Link {
     not_before: Duration,
 }
 
-/// How much an exchange matters, the most first.
+/// How urgent an exchange is, the most urgent first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Urgency {
     /// Nothing is known of the peer.
@@ -129,11 +130,11 @@ pub(crate) struct Links {
     is_announced: bool,
     links: BTreeMap<Peer, Link>,
     feed: Feed,
-    /// When and with whom the last exchange began with a peer that had each set of stops.
+    /// For each tag of stops: when the last exchange with a peer that had this tag began, and with which peer.
     asked: BTreeMap<Digest, (Duration, Peer)>,
     next_background: Duration,
     publish_at: Option<Duration>,
-    /// The first new stop since the confirmations were last published.
+    /// When the first new stop arrived since the confirmations were last published.
     held_since: Option<Duration>,
     members: usize,
     recorded_stops: Option<usize>,
@@ -189,7 +190,7 @@ impl Links {
                 before,
                 found,
             } => {
-                // If the poll has reported meanwhile, it works, and its news may be the later.
+                // If the poll has reported since the probe began, its summary may be newer than the probe's.
                 if let Some((theirs, _)) = self.theirs(&peer)
                     && *theirs == before
                 {
@@ -216,8 +217,8 @@ impl Links {
         }
     }
 
-    /// A stop that has just arrived is still on its way to others, and more may follow. So the background work waits
-    /// for a whole pause without one.
+    /// Postpones background exchanges and the publication of confirmations, because a new stop is still on its way to
+    /// other members and more may follow. [`Timer::Burst`] limits the total delay.
     fn hold_back(&mut self, now: Duration) {
         let latest = *self.held_since.get_or_insert(now) + Timer::Burst.duration();
         let until = latest.min(now + self.background_pause());
@@ -254,6 +255,7 @@ impl Links {
             is_polling: was_polling,
             ..Link::default()
         };
+
         let polled = outcome.and_then(|reply| Ok((reply, reply.ticket.ok_or(Timer::Refused)?)));
         let (reply, ticket) = match polled {
             Ok(polled) => polled,
@@ -263,6 +265,7 @@ impl Links {
                 return;
             }
         };
+
         link.theirs = Some((reply.theirs, ticket));
         link.exhausted = reply.mine.map(|mine| (mine, reply.theirs));
         link.not_before = now + Timer::Stagger.duration();
@@ -274,7 +277,7 @@ impl Links {
         }
     }
 
-    /// What to start now.
+    /// Returns the effects that the driver has to start now.
     pub(crate) fn due(&mut self, now: Duration) -> Vec<Effect> {
         if let Some(mine) = self.mine {
             self.start_exchanges(mine, now);
@@ -298,6 +301,7 @@ impl Links {
             };
             now < *at + timer.duration()
         });
+
         let mut wanted = Vec::new();
         for (peer, link) in &mut self.links {
             if let Some(urgency) = link.urgency(mine, self.is_announced, now) {
@@ -305,6 +309,7 @@ impl Links {
             }
         }
         wanted.sort();
+
         let background_pause = self.background_pause();
         for (urgency, _, peer) in wanted {
             let Some(link) = self.links.get_mut(&peer) else {
@@ -315,18 +320,21 @@ impl Links {
                 (Urgency::Background, _) => {
                     self.next_background = now + background_pause;
                 }
+                // Several peers usually report the same new stops, so they are asked one at a time.
                 (_, Some((theirs, _))) if self.asked.contains_key(&theirs.stops) => continue,
                 (_, Some((theirs, _))) => {
                     self.asked.insert(theirs.stops, (now, peer.clone()));
                 }
                 (_, None) => {}
             }
+
             link.is_exchanging = true;
             self.effects.push(Effect::Exchange { peer, urgency });
         }
     }
 
-    /// A host asks all peers. Others ask them in turn: any will do, since a stop reaches every server with an address.
+    /// Starts the probes that are due. A host probes all peers. An installation without an address probes one at a
+    /// time, round-robin: any peer will do, since a stop reaches every server that has an address.
     fn start_probe(&mut self, now: Duration) {
         if self.is_announced && self.heartbeat.is_none() || now < self.next_probe {
             return;
@@ -392,13 +400,14 @@ impl Links {
 }
 
 impl Link {
-    /// When an exchange that left the two sides different is tried again. One of them may have gained something during
-    /// its last round, or may accept it by now.
+    /// When to repeat an exchange after which the two sides still differed. One side may have gained something during
+    /// the last round, or may by now accept what it refused.
     fn retry_at(&self) -> Duration {
         self.not_before + Timer::Refused.duration()
     }
 
-    /// `None` if there is nothing to exchange, or not yet.
+    /// How urgent an exchange with this peer is, or `None` if none is due. This also tracks since when the summaries
+    /// have differed.
     fn urgency(&mut self, mine: Summary, is_announced: bool, now: Duration) -> Option<Urgency> {
         if self.is_exchanging || now < self.not_before {
             return None;
@@ -406,6 +415,7 @@ impl Link {
         let Some((theirs, _)) = self.theirs else {
             return Some(Urgency::First);
         };
+
         if theirs.stops == mine.stops {
             self.agreed = Some(mine.stops);
         }
@@ -414,13 +424,15 @@ impl Link {
             self.differs_since = None;
             return None;
         }
-        // New entries get their time to come from the host, however long the confirmations have differed.
+
+        // Restart the wait when the heads begin to differ, so that new entries have time to arrive from the host.
         let has_other_head = theirs.head != mine.head;
         if has_other_head && !self.has_other_head && theirs.stops == mine.stops {
             self.differs_since = None;
         }
         self.has_other_head = has_other_head;
         let since = *self.differs_since.get_or_insert(now);
+
         // Peers fetch what a server has gained as soon as their poll returns. If every server also pushed it, each
         // stop would take an exchange between every pair.
         let will_fetch = is_announced && self.agreed == Some(theirs.stops);
@@ -428,6 +440,7 @@ impl Link {
         if theirs.term != mine.term || has_other_stops && !will_fetch {
             return Some(Urgency::Now);
         }
+
         if now < since + Timer::Lag.duration() {
             return None;
         }

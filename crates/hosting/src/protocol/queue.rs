@@ -1,7 +1,7 @@
 //! Every signed statement that an installation holds and its ledger does not show.
 //!
 //! A statement leaves the queue only when the local ledger shows it, or when its signer has been told why it never
-//! will. What the host says about it decides nothing.
+//! will. The host's reply alone never removes a statement, because the host is not trusted.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ const BY_FAILOVER: &str = "the host's new history does not include it";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Status {
-    /// It was handed in here, and is sent until the ledger shows it.
+    /// It was submitted to this installation, and is sent until the ledger shows it.
     Waiting,
     /// A failover dropped it from the history, and it is sent to the new host.
     Resending,
@@ -36,9 +36,9 @@ pub(crate) struct Queued {
 
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Queue {
-    /// The statements that this installation answers for, in order of arrival.
+    /// The statements that this installation is responsible for delivering, in order of arrival.
     pub(crate) statements: Vec<Queued>,
-    /// The term in which the waiting ones were handed in; `None` if an earlier version did not note it.
+    /// The term in which the waiting statements were submitted; `None` if an earlier release did not store it.
     pub(crate) term: Option<u64>,
     /// Every member's stops and their ballots, which count before they are recorded.
     pub(crate) stops: Pool,
@@ -74,7 +74,7 @@ impl Queue {
             .collect()
     }
 
-    /// Takes responsibility for statements that were handed in at `since`, in term `term`.
+    /// Queues statements that were submitted at `since`, in term `term`.
     pub(crate) fn accept(&mut self, commands: &[Command], term: u64, since: Timestamp) {
         self.enter_term(term, since);
         self.term = Some(term);
@@ -117,7 +117,8 @@ impl Queue {
         before - self.statements.len()
     }
 
-    /// Takes the statements that a failover drops from the end of the history that led to `old`.
+    /// Queues the statements that a failover has dropped, to be resent or reported as lost. `old` is the state of the
+    /// replaced history.
     pub(crate) fn recover(&mut self, commands: &[Command], old: &State, now: Timestamp) {
         for command in commands {
             let status = if survives_failover(command) && !is_obsolete(command, old, now) {
@@ -144,8 +145,9 @@ impl Queue {
         }
     }
 
-    /// A later ballot replaces an earlier one. Waiting statements and reports are replaced separately, so that signing
-    /// again does not hide a loss before the new ballot is recorded.
+    /// Adds a statement, and removes any that it replaces, such as the voter's earlier ballot. Waiting and dropped
+    /// statements don't replace each other, so that signing again does not hide a loss before the new ballot is
+    /// recorded.
     fn push(&mut self, command: Command, status: Status, since: Timestamp) {
         let is_waiting = status == Status::Waiting;
         self.statements.retain(|earlier| {
@@ -159,7 +161,8 @@ impl Queue {
         });
     }
 
-    /// Forgets what is recorded, notes what never will be, and returns what the ledger should get, in order.
+    /// Removes the recorded statements, marks those that can never be recorded as lost, and returns the statements to
+    /// send to the ledger, in order.
     ///
     /// The stops must have been [settled](Pool::settle). `host_time` is the time that the host has reached, so that a
     /// fast clock here closes no vote.
@@ -167,6 +170,7 @@ impl Queue {
         let at_host = facts.at(host_time);
         self.enter_term(facts.state.term, host_time);
         let mut outgoing = self.reconcile_dropped(at_host);
+
         let mut held_back = BTreeMap::new();
         for stop in self.stops.judge(facts) {
             if let Some(obstacle) = stop.obstacle {
@@ -181,6 +185,7 @@ impl Queue {
                 }
             }
         }
+
         for queued in Vec::from_iter(self.waiting().cloned()) {
             let command = queued.command;
             let obstacle = proposal_of(&command).and_then(|hash| held_back.get(&hash));
@@ -199,6 +204,7 @@ impl Queue {
                 (Prospect::Awaited | Prospect::Deferred | Prospect::Missing, _) => {}
             }
         }
+
         stops_first(&mut outgoing, facts.state);
         outgoing
     }
@@ -215,6 +221,7 @@ impl Queue {
                 }
                 Status::Resending => prospect(&queued.command, queued.since, &resent, facts),
             };
+
             let reason = match outcome {
                 Prospect::Recorded => return false,
                 Prospect::Awaited => {
@@ -239,26 +246,29 @@ impl Queue {
         recordable.flat_map(|stop| stop.statements).collect()
     }
 
-    /// What the ledger has to get before `commands`, whatever route brought them: evidence that was kept for the next
-    /// day, the complete stops, and the pending stops that they vote on.
+    /// The statements that have to be recorded before `commands`: evidence that was deferred to the next day, the
+    /// complete stops, and the pending stops that `commands` vote on.
     pub(crate) fn prerequisites(&self, commands: &[Command], facts: Facts<'_>) -> Vec<Command> {
         let mut before = self.waiting_commands();
         before.retain(|command| {
             matches!(command, Command::Accuse(_))
                 && prospect(command, facts.now, &[], facts) == Prospect::Awaited
         });
+
         let voted: Vec<_> = commands.iter().filter_map(proposal_of).collect();
         let mut has_reached_own = false;
         for stop in self.stops.judge(facts) {
             let is_own = voted.contains(&stop.hash);
-            // A freeze that was completed later must not use up the minority freeze of the caller's.
+            // A freeze that was completed later must not go first: it could use up the minority freeze that the
+            // caller's stop needs.
             let goes_first = stop.is_complete() && !has_reached_own;
             if stop.obstacle.is_none() && (is_own || goes_first) {
                 before.extend(stop.statements);
             }
             has_reached_own |= is_own;
         }
-        // The caller's statements stay in their place, so that their entries are reported.
+
+        // Leave out the caller's own statements. They are recorded afterwards, so that the caller gets their entries.
         before.retain(|command| !commands.contains(command) && command.dated() <= Some(facts.now));
         before
     }
@@ -279,6 +289,7 @@ impl Queue {
         if ballots.is_empty() {
             return Vec::new();
         }
+
         let mut all = self.prerequisites(&ballots, facts);
         all.retain(|command| command.dated().is_some());
         all.extend(ballots);
@@ -290,12 +301,13 @@ impl Queue {
         dated.collect()
     }
 
-    /// Applies the guards to a statement. Beyond the ledger's own, they refuse to complete a revocation that had
-    /// enough approvals before a grant was proposed, once that grant has passed.
+    /// Applies the guards to a statement. Besides the ledger's guards, this refuses to advance a revocation that would
+    /// end a grant which was proposed after the revocation had enough approvals.
     pub(crate) fn objection(&self, command: &Command, facts: Facts<'_>) -> Option<Objection> {
         if let Err(hazard) = Hazard::check(facts.state, command) {
             return Some(hazard.into());
         }
+
         let hash = proposal_of(command)?;
         if !is_in_favour(command) || is_recorded(command, facts.state) {
             return None;
@@ -309,6 +321,7 @@ impl Queue {
         if !is_revocation {
             return None;
         }
+
         let mut stops = self.stops.clone();
         stops.receive(std::slice::from_ref(command), &[], facts);
         let judged = stops.judge(facts);
@@ -321,7 +334,7 @@ impl Queue {
     }
 }
 
-/// Returns whether a statement helps its proposal to pass. An objection is sent whatever holds the proposal back.
+/// Returns whether a statement helps its proposal to pass. Other ballots are sent even if the proposal is held back.
 fn is_in_favour(command: &Command) -> bool {
     match command {
         Command::Propose(_) => true,

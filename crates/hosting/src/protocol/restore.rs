@@ -1,9 +1,11 @@
 //! When the wait after a restore ends.
 //!
-//! A restored installation allows nothing and vouches for nothing until its ledger has every entry that it is known to
-//! have seen, and until those who could know of later entries have confirmed, after the restore, that there are none.
-//! For a replica that is the host, and for a host those are its peers. The role is the current one, so an election
-//! changes whom an installation waits for, and never ends the wait. Only the operator can end it otherwise.
+//! A restored installation allows nothing and signs no checkpoint until two things hold. Its ledger has every entry
+//! that it is known to have seen, and the installations that could know of later entries have confirmed, after the
+//! restore, that there are none. A replica needs that confirmation from the host, and a host from its peers.
+//!
+//! The current role counts, so an election changes whom an installation waits for, but never ends the wait. Only the
+//! operator can end it early.
 
 use std::fmt;
 
@@ -19,7 +21,7 @@ pub(crate) struct WaitFacts {
     pub(crate) heard: Heard,
 }
 
-/// What it has heard since the restore.
+/// What a restored installation has heard from others since the restore.
 #[derive(Debug)]
 pub(crate) enum Heard {
     /// On a replica: the dates of the host's signatures in the previous sync and in this one.
@@ -31,7 +33,7 @@ pub(crate) enum Heard {
     Peers(Vec<(String, Report)>),
 }
 
-/// How far a peer knows the ledger to have gone.
+/// What a peer has reported about the length of the ledger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Report {
     Silent,
@@ -49,7 +51,7 @@ pub(crate) enum Awaited {
     PeerAhead(String, u64),
 }
 
-/// The wait is over when this is empty.
+/// Lists what the installation still waits for. The wait is over when the list is empty.
 pub(crate) fn awaited(facts: WaitFacts) -> Vec<Awaited> {
     let mut awaited = Vec::from_iter(facts.missing.map(Awaited::Entries));
     match facts.heard {
@@ -71,8 +73,8 @@ pub(crate) fn awaited(facts: WaitFacts) -> Vec<Awaited> {
     awaited
 }
 
-/// The way out that loses nothing, for a host that was elected while it waited. Its election took the place of the
-/// entries that it lacks, so no peer can return them, but the peer that has the most can be elected in turn.
+/// Advises a host that was elected during its wait how to recover without loss. Its election took the place of the
+/// entries that it lacks, so no peer can return them, but the peer that has the most entries can be elected next.
 pub(crate) fn failover_advice(awaited: &[Awaited]) -> Option<String> {
     let ahead = awaited.iter().filter_map(|awaited| match awaited {
         Awaited::PeerAhead(name, entries) => Some((entries, name)),

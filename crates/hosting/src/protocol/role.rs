@@ -131,12 +131,12 @@ impl Reason {
 pub(crate) struct WriteFacts {
     pub(crate) role: Role,
     pub(crate) is_offline: bool,
-    /// The host's key is here, or the caller named no keys and vouches for the directory.
+    /// True if the host's key is here, or if the caller gave no keys and the directory is the host's.
     pub(crate) is_entitled: bool,
     /// The files are a cache of a database that the host writes too.
     pub(crate) is_cache: bool,
     pub(crate) host_has_address: bool,
-    /// What keeps a host from writing at all, the most serious first.
+    /// Why the host must not write at all, if there is a reason. Of several reasons, this is the most serious.
     pub(crate) doubt: Option<Reason>,
     pub(crate) phase: Phase,
 }
@@ -145,14 +145,15 @@ pub(crate) struct WriteFacts {
 pub(crate) enum Admission {
     Record,
     Forward,
-    /// Have the cluster decide it.
+    /// Submit it to the cluster, which orders it.
     Order,
     /// Store it in the outbox, to be recorded when the wait ends.
     Keep,
     Refuse(Reason),
 }
 
-/// `is_anchor` is for statements that servers sign by themselves, which no person has looked at.
+/// Decides what happens to a write. `is_anchor` is true for anchors, which servers sign automatically, and which
+/// therefore must not end a starting host's wait.
 pub(crate) const fn admit(facts: WriteFacts, is_anchor: bool) -> Admission {
     use Admission::{Forward, Keep, Order, Record, Refuse};
     match facts {
@@ -216,6 +217,7 @@ mod tests {
             ..host
         };
         let starting = Refuse(Reason::Starting);
+
         // The facts; then what happens to a vote, and to an anchor.
         for (facts, expected) in [
             (host, [Record; 2]),

@@ -6,9 +6,10 @@ use std::collections::BTreeSet;
 
 use althing::{Seconds, Timestamp};
 
-/// Replicas that are ahead retry at least every two seconds.
+/// For how many seconds a starting host writes nothing. Replicas that are ahead retry at least every two seconds.
 const GRACE: u64 = 3;
 
+/// For how many seconds at most a starting host waits for ballots before it records a deadline that has passed.
 const COLLECTING: u64 = 60;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,7 +47,7 @@ impl Start {
         }
     }
 
-    /// Returns whether no later time can have another phase than `Running`.
+    /// Returns whether the phase is `Running` from now on, even if a deadline passes.
     pub(crate) fn is_over(&self, now: Timestamp) -> bool {
         self.phase(true, now) == Phase::Running
     }
@@ -61,6 +62,7 @@ mod tests {
     fn each_wait_ends_with_the_reports_or_its_limit() {
         let at = Timestamp::from_micros(1 << 50).unwrap();
         let replicas = |count| (0..count).map(|number: u8| number.to_string()).collect();
+
         // Seconds since the start, unreported and undelivered replicas; the phase without and with a passed deadline.
         for (seconds, unreported, undelivered, expected) in [
             (2, 0, 0, [Grace, Collecting]),

@@ -29,7 +29,8 @@ pub(crate) enum Prospect {
     Lost(String),
 }
 
-/// Judges a statement that has waited since `since` and would be sent after `earlier`.
+/// Decides whether a statement can still be recorded. It has waited since `since`, and would be sent after the
+/// statements in `earlier`.
 pub(crate) fn prospect(
     command: &Command,
     since: Timestamp,
@@ -48,6 +49,7 @@ pub(crate) fn prospect(
     {
         return Prospect::Lost("it could undo a later decision".to_owned());
     }
+
     let proposal = proposal_of(command);
     let follows_proposal = || {
         let is_proposal = |other: &Command| matches!(other, Command::Propose(_));
@@ -58,6 +60,7 @@ pub(crate) fn prospect(
         let vote = proposal.and_then(|hash| state.proposals.named(&hash));
         matches!(command, Command::Vote(_)) && vote.is_some_and(|vote| since < vote.deadline)
     };
+
     let now = facts.now.max(state.now);
     let settled = state.settled(now);
     match decide(&settled, command, now, facts.verifier) {
@@ -77,7 +80,7 @@ pub(crate) fn prospect(
     }
 }
 
-/// Returns whether the rules would have taken this ballot at its own date.
+/// Returns whether the rules would have accepted this ballot at its own date.
 pub(crate) fn is_timely_ballot(command: &Command, facts: Facts<'_>) -> bool {
     let Command::Vote(signed) = command else {
         return false;
@@ -91,7 +94,8 @@ pub(crate) fn is_timely_ballot(command: &Command, facts: Facts<'_>) -> bool {
         )
 }
 
-/// The rules can't answer this: after a key change they refuse the signature of a recorded statement.
+/// Returns whether the ledger shows the statement, or a later one that replaces it. `decide` can't answer this, because
+/// after a key change it refuses the signature of a recorded statement.
 pub(crate) fn is_recorded(command: &Command, state: &State) -> bool {
     let proposal = proposal_of(command).and_then(|hash| state.proposals.named(&hash));
     match command {
@@ -126,7 +130,8 @@ pub(crate) fn is_recorded(command: &Command, state: &State) -> bool {
     }
 }
 
-/// A decision supersedes only the votes opened before it (CON-15), so a proposal that arrives late would escape it.
+/// Returns whether a vote that opened after this proposal was signed would have superseded it. A decision supersedes
+/// only the votes opened before it (CON-15), so a proposal that arrives late would escape that.
 fn is_overtaken(proposal: &Proposal, state: &State) -> bool {
     let recent = state.proposals.iter().rev();
     let mut later = recent.take_while(|other| other.opened_at >= proposal.created_at);
@@ -198,7 +203,7 @@ pub(crate) fn stops_first(queue: &mut [Command], state: &State) {
     });
 }
 
-/// Says who signed what.
+/// Describes a statement for people: who signed what.
 pub(crate) fn describe(command: &Command, state: &State) -> String {
     let name = |node| state.members.name_of(node);
     match command {

@@ -9,7 +9,8 @@
 //! - three days pass after the ledger closed the vote, or after a stop arrived complete that had lapsed here;
 //! - the operator dismisses it.
 //!
-//! [`pool`] holds the statements and verdicts, [`count`] counts, and [`judged`] says what each stop amounts to now.
+//! [`pool`] holds the statements and verdicts, [`count`] counts the approvals, and [`judged`] works out whether each
+//! stop denies now and can still be recorded.
 
 mod count;
 mod joining;

@@ -29,7 +29,8 @@ fn run(weights: &[u64], schedule: &[Step]) -> Result<(), Violation> {
     world.recover()
 }
 
-/// Leaves out every step without which the same invariant still breaks, and fails with the rest.
+/// Shrinks a failing schedule by removing every step without which the same invariant still breaks, and then panics
+/// with it.
 fn fail(weights: &[u64], mut schedule: Vec<Step>, mut violation: Violation) {
     for index in (0..schedule.len()).rev() {
         let mut shorter = schedule.clone();
@@ -96,6 +97,7 @@ fn a_newcomer_denies_for_a_stop_that_was_complete_before_its_admission() {
         Step::Sync { member: 3 },
         Step::Sync { member: 4 },
     ];
+
     for step in &steps {
         world.take(step).unwrap();
     }

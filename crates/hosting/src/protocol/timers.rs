@@ -6,20 +6,20 @@ use std::time::Duration;
 pub(crate) enum Timer {
     /// Between two requests to one server, and between exchanges with peers that report the same news.
     Stagger,
-    /// How long an exchange that is under way holds up the next such peer. Without it, a busy machine would start
-    /// ever more of them.
+    /// How long a running exchange delays the exchange with the next peer that reports the same news. Without it, a
+    /// busy machine would start ever more exchanges.
     SlowExchange,
     /// Entries usually come from the host within this time, and peers fetch new stops by themselves. Waiting saves an
     /// exchange with every peer.
     Lag,
-    /// For every five other members: the time between two exchanges that only carry confirmations or addresses, and for which
-    /// new confirmations are collected before the peers are told. Every member confirms every stop to every other, and
-    /// that must not take the processor from the next stop.
+    /// The time between two exchanges that carry only confirmations or addresses, and for which new confirmations are
+    /// batched. It applies once per five other members, because every member confirms every stop to every
+    /// other, and that work must not delay the next stop.
     Background,
     /// The longest time for which stops in quick succession hold back the confirmations.
     Burst,
-    /// Between two questions that an installation without an address asks on a new connection. Nobody can call it, and
-    /// a poll on a dead connection looks like a quiet one.
+    /// Between two probes by an installation without an address. Peers can't call it, and a poll on a dead connection
+    /// looks like a quiet one, so it asks on a new connection.
     Probe,
     /// After a poll has ended.
     Reconnect,
@@ -46,8 +46,8 @@ impl Timer {
     }
 }
 
-/// How long an installation that has just fetched a stop leaves the host to those that have not. Cosigning and
-/// confirming take far more work than a denial, and each member's share grows with the group.
+/// How long an installation pauses after it has fetched a stop, so that the host can serve those that have not.
+/// Cosigning and confirming take far more work than a denial, and that work grows with the group.
 pub(crate) fn head_start(members: usize) -> Duration {
     Duration::from_millis(10 * members.min(25) as u64)
 }

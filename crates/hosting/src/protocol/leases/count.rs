@@ -29,7 +29,7 @@ pub(crate) struct Stop {
     pub(crate) entry: Option<u64>,
 }
 
-/// The time of a decision by this installation's clock. It errs on the early side.
+/// When a stop was decided, converted to this installation's clock. It errs on the early side.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Start {
     pub(crate) at: Timestamp,
@@ -73,7 +73,7 @@ impl Stop {
         Self::pending(authorizer).chain(recorded.filter_map(Self::recorded))
     }
 
-    /// The ids of [`all`](Self::all), which are much quicker to read.
+    /// The ids of the stops in [`all`](Self::all), which are much quicker to read than the stops.
     pub(crate) fn ids(authorizer: &Authorizer) -> impl Iterator<Item = ProposalId> {
         let pending = Self::pending(authorizer).map(|stop| stop.proposal);
         pending.chain(authorizer.view().state.proposals.passed_stops())
@@ -95,9 +95,10 @@ impl Stop {
         Self::pending(authorizer).chain(recorded).collect()
     }
 
-    /// `offset` is at least what the host's clock is ahead of this one, in microseconds.
+    /// Converts the time of the decision to this installation's clock. `offset` is an upper bound on how far the host's
+    /// clock is ahead of it, in microseconds.
     pub(crate) fn start(&self, offset: Option<i64>) -> Start {
-        // A ballot is dated by its signer's clock, which nobody here can compare.
+        // A pending stop is dated by the clock of its last signer, whose offset can't be measured here.
         let offset = offset.filter(|_| self.entry.is_some());
         Start {
             at: shifted(self.at, -offset.unwrap_or(TOLERANCE as i64 * 1_000_000)),
@@ -121,7 +122,7 @@ impl Stop {
         })
     }
 
-    /// A local time by the host's clock, as far as that is known, but not before the decision.
+    /// Converts a local time to the host's clock if the offset was measured. The result is never before the decision.
     fn host_time(&self, local: Timestamp, start: Start) -> Timestamp {
         let offset = start.is_measured.then(|| difference(self.at, start.at));
         shifted(local, offset.unwrap_or(0)).max(self.at)
@@ -149,6 +150,7 @@ impl Stop {
                 ),
             }
         });
+
         ends.filter(|end| self.entry.is_some() && *end > self.at)
             .collect()
     }
@@ -179,12 +181,13 @@ impl Stop {
             .any(|at| !self.is_denied(lease, authorizer, at))
     }
 
+    /// Returns whether this stop was already in the ledger when the lease was allowed to start.
     fn predates(&self, lease: &Lease) -> bool {
         self.entry.is_some_and(|entry| entry <= lease.entry)
     }
 
-    /// Returns whether this stop is a reason for the lease to have ended at `ended_at`. It must have denied without a
-    /// break until now, or it would take the credit for a later one.
+    /// Returns whether this stop explains why the lease ended at `ended_at`. The stop must have denied the lease
+    /// continuously until now, or it could be credited with the effect of a later stop.
     pub(crate) fn ends(&self, lease: &Lease, ended_at: Timestamp, authorizer: &Authorizer) -> bool {
         let state = authorizer.state();
         let now = authorizer.now().max(state.now);
@@ -206,7 +209,7 @@ impl Stop {
         lease.end.as_ref().and_then(|end| end.decision) == Some(self.proposal)
     }
 
-    /// Returns whether the lease had to stop for it.
+    /// Returns whether this stop required the lease to end.
     pub(crate) fn applies_to(&self, lease: &Lease, start: Start, authorizer: &Authorizer) -> bool {
         // A failover can renumber the entries, so the time counts too.
         let was_running = (!self.predates(lease) || lease.started_at < start.at)
@@ -235,7 +238,7 @@ impl Stop {
         }
     }
 
-    /// Returns whether its subject may have been allowed again by `until`, in whatever context.
+    /// Returns whether the stop's subject may have been allowed again by `until`, in any context.
     fn has_ended_by(&self, until: Timestamp, state: &State) -> bool {
         if let (CheckReason::Revoked, FreezeTarget::Subject(subject)) = (self.reason, &self.target)
         {
@@ -255,7 +258,7 @@ impl Stop {
         ends.any(|at| at <= until && !is_frozen(at))
     }
 
-    /// The date of its deciding ballot.
+    /// The date of the stop's deciding ballot.
     pub(crate) fn signed_at(&self, state: &State) -> Option<Timestamp> {
         if self.entry.is_none() {
             return Some(self.at);
@@ -264,7 +267,7 @@ impl Stop {
         last_approval(electors.filter_map(|elector| Some(elector.last_vote()?.ballot.content())))
     }
 
-    /// Counts the leases that it [applies to](Self::applies_to).
+    /// Counts how the leases ended. The caller passes those that the stop [applies to](Self::applies_to).
     pub(crate) fn count(
         &self,
         leases: &[&Stored],
@@ -282,13 +285,15 @@ impl Stop {
             stopped: 0,
             within_ms: None,
         };
+
         let ends = match leases {
             [] => Vec::new(),
             _ => self.possible_ends(authorizer.state()),
         };
+
         let mut is_declared = false;
         for Stored { lease, is_lost } in leases {
-            // A later stop must not pass for this one's effect.
+            // If the subject was allowed again in between, a later stop may have ended the lease.
             let was_allowed_by = |local: Timestamp| {
                 let until = self.host_time(local, start);
                 !self.is_named_by(lease) && self.allows_at_any(&ends, lease, authorizer, until)
@@ -297,7 +302,7 @@ impl Stop {
             count.running += 1;
             match &lease.end {
                 _ if was_allowed_by(lease.known_until()) => count.outlasted += 1,
-                // Nobody will ever know whether it ended before the subject was allowed again.
+                // The end was only inferred, so it is unknown whether it came before the subject was allowed again.
                 Some(end) if was_allowed_by(end.at) => count.lost += 1,
                 Some(end) => {
                     count.stopped += 1;
@@ -307,6 +312,7 @@ impl Stop {
                 None => count.lost += u32::from(*is_lost),
             }
         }
+
         count.within_ms = count
             .last_stopped_at
             .filter(|_| start.is_measured)

@@ -16,7 +16,7 @@ pub(crate) const KILLED: &str = "killed";
 /// The Python package's name for [`KILLED`].
 const PROCESS_ENDED: &str = "process ended";
 
-/// What enforces the group's decisions.
+/// The kind of enforcement point that holds a lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Point {
@@ -32,12 +32,12 @@ pub enum Point {
     Gate,
 }
 
-/// An enforcement point's word that it is working under a grant.
+/// An enforcement point's notice that it is running a model or agent under a grant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lease {
     /// Random, and known in full only to the point and its installation.
     pub id: Uuid,
-    /// What holds it.
+    /// The kind of enforcement point that holds the lease.
     pub point: Point,
     /// The kind of grant that the point asks for.
     pub kind: GrantKind,
@@ -45,15 +45,15 @@ pub struct Lease {
     pub subject: Subject,
     /// The context of its checks.
     pub context: BTreeMap<String, String>,
-    /// The grant that allowed it last.
+    /// The grant that most recently allowed the work.
     pub grant: Option<GrantId>,
-    /// The last entry behind the answer that let it start.
+    /// The number of the ledger's last entry at the check that let the work start.
     pub entry: u64,
     /// The machine's name. It is never shown to other members.
     pub machine: String,
     /// When it started.
     pub started_at: Timestamp,
-    /// True if its start and stop go into the records. A server sets this from the client's scopes.
+    /// True if the lease's start and end go into the records. A server sets this from the client's token scopes.
     #[serde(default)]
     pub is_recorded: bool,
     /// Its last renewal. A point leaves this out, since sending the lease is the renewal.
@@ -70,20 +70,20 @@ pub struct Lease {
 /// The end of a point's work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LeaseEnd {
-    /// When nothing was running any more; by default, when the installation hears of it.
+    /// When the work had ended. The default is the time at which the installation is told.
     #[serde(default = "unknown")]
     pub at: Timestamp,
     /// Why, such as `revoked` or `exit code 0`.
     pub cause: String,
     /// True if a denial ended it.
     pub denied: bool,
-    /// The freeze or revocation behind that denial. The installation fills this in.
+    /// The freeze or revocation that caused the denial. The installation fills this in.
     #[serde(default)]
     pub decision: Option<ProposalId>,
 }
 
 impl LeaseEnd {
-    /// Returns whether nobody saw the work end, so that it ended at some time between its last renewal and `at`.
+    /// Returns whether the end was not observed. The work then ended at some time between its last renewal and `at`.
     pub(crate) fn is_inferred(&self) -> bool {
         [CLEARED, KILLED, PROCESS_ENDED].contains(&self.cause.as_str())
     }
@@ -94,7 +94,7 @@ const fn unknown() -> Timestamp {
 }
 
 impl Lease {
-    /// The context as a lease holds it.
+    /// Converts a context to the form in which a lease stores it.
     #[must_use]
     pub fn pairs(context: &Context) -> BTreeMap<String, String> {
         let pair = |key| Some((format!("{key}"), context.get(key)?.to_owned()));
@@ -111,7 +111,7 @@ impl Lease {
         ask(Question::new(self.kind, &self.subject, &context).with_delegations())
     }
 
-    /// Returns whether the grant that it names is the one that allows it.
+    /// Returns whether the lease is still allowed, and by the grant that it names.
     #[must_use]
     pub fn is_unchanged(&self, authorizer: &Authorizer) -> bool {
         let answer = self.ask(|question| authorizer.authorize(question));
@@ -166,10 +166,10 @@ impl Lease {
     }
 }
 
-/// A lease as the installation has it.
+/// A lease as loaded from the installation's directory.
 #[derive(Debug, Clone)]
 pub(crate) struct Stored {
     pub(crate) lease: Lease,
-    /// It has not ended, and is no longer renewed.
+    /// True if the lease has not ended and is no longer renewed.
     pub(crate) is_lost: bool,
 }

@@ -1,5 +1,5 @@
-//! Replicas that follow with a token and run models. They have no key, so their server confirms for them, and may do
-//! that only for the stops that they are known to have heard of.
+//! Replicas that follow with a token and run models. They have no key, so the server that they follow confirms stops
+//! for them. It may confirm only the stops that they are known to have received.
 
 use std::collections::BTreeMap;
 
@@ -9,20 +9,20 @@ use uuid::Uuid;
 use super::count::Stop;
 use althing::{ProposalId, Timestamp};
 
-/// Stands among a confirmation's `others` while a replica has not reported. No installation has this id, so every
-/// release reads the member as not confirmed, and none learns how many machines the member has.
+/// A placeholder in a confirmation's `others` while a replica has not reported. No installation has this id, so every
+/// release treats the member as not confirmed, and the group does not learn how many machines the member has.
 pub(crate) const SILENT_REPLICA: Uuid = Uuid::from_u128(0xffff_ffff_ffff_4fff_bfff_ffff_ffff_ffff);
 
-/// A replica's word that it denies for these stops, and that the server has every lease that they could apply to.
+/// A replica's report that it enforces these stops, and has sent the server every lease that they could apply to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaReport {
     /// Several machines may share a token, so each has an id of its own.
     pub(crate) id: Uuid,
-    /// Each with the entry that decided it, unless it is pending there.
+    /// The stops, each with the entry that decided it, or `None` if it is still pending on the replica.
     pub(crate) stops: BTreeMap<ProposalId, Option<u64>>,
 }
 
-/// What a server knows of such a replica.
+/// What a server knows about a replica that follows it with a token and runs models.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ListedReplica {
     /// The machine's name in its last lease.
@@ -37,7 +37,7 @@ pub(crate) struct ListedReplica {
 }
 
 impl ListedReplica {
-    /// Returns whether it may have gone on running the subject, unknown to its server.
+    /// Returns whether the replica may have gone on running the stop's subject without its server knowing.
     pub(crate) fn has_missed(&self, stop: &Stop) -> bool {
         let reported = self.stops.get(&stop.proposal);
         let has_reported = match stop.entry {

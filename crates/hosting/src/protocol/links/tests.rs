@@ -34,9 +34,11 @@ fn agreed(is_announced: bool) -> Links {
         peers: (1..=3).map(peer).collect(),
         is_announced,
     };
+
     links.handle(local, at(0));
     assert_eq!(exchanges(&mut links, 0).len(), 3);
     assert!(!links.is_in_touch());
+
     for number in 1..=3 {
         let reply = Reply {
             theirs: summary(0, 0),
@@ -45,6 +47,7 @@ fn agreed(is_announced: bool) -> Links {
         };
         links.handle(Input::Exchanged(peer(number), Ok(reply)), at(0));
     }
+
     assert_eq!(exchanges(&mut links, 1_000), []);
     assert!(links.is_in_touch());
     links

@@ -24,7 +24,7 @@ pub(super) struct Decided {
     pub(super) at: Timestamp,
     /// The members who had approved by then.
     pub(super) signers: Vec<NodeId>,
-    /// Those who spend their one minority freeze on it; empty if it has a majority.
+    /// The signers who use up their one minority freeze on this stop; empty if it has a majority.
     pub(super) minority: Vec<NodeId>,
 }
 
@@ -38,7 +38,7 @@ pub(super) struct Membership<'a> {
 struct WeightChange {
     member: NodeId,
     at: Timestamp,
-    /// The weight when the vote opened. For a member's first change, that is the weight it joined with.
+    /// The member's weight when the vote opened. For its first change, that is the weight with which it joined.
     before: u64,
     after: u64,
 }
@@ -80,6 +80,7 @@ impl<'a> Membership<'a> {
         // A slow clock may date a stop before the founding.
         let founded_at = members.ever().next().map(|(_, first)| first.joined_at);
         let at = founded_at.map_or(at, |founded_at| founded_at.max(at));
+
         let mut weights = Weights::new();
         for (id, member) in members.ever() {
             if at < member.joined_at || member.left_at.is_some_and(|left_at| left_at <= at) {
@@ -98,18 +99,18 @@ impl<'a> Membership<'a> {
     }
 }
 
-/// One way to count a stop.
+/// The electorate, thresholds and deadline by which one stop is counted.
 pub(super) struct Count<'a> {
     membership: &'a Membership<'a>,
     /// The members who may vote, with their weights when the vote opened.
     electorate: Weights,
-    /// The members against whom every ballot is counted; `None` for those at the ballot's date.
+    /// The members and weights to count every ballot against. `None` means the members at each ballot's date.
     members: Option<Weights>,
     shares: Vec<Share>,
     is_freeze: bool,
     created_at: Timestamp,
     deadline: Timestamp,
-    /// The members who have used their minority freeze.
+    /// The members who have used up their minority freeze, and so count only towards a majority.
     resting: BTreeSet<NodeId>,
 }
 
@@ -167,6 +168,7 @@ impl<'a> Count<'a> {
         let mut approvals = approvals.to_vec();
         approvals.retain(|approval| approval.at < self.deadline);
         approvals.sort_by_key(|approval| (approval.at, approval.voter));
+
         let mut signers = Vec::new();
         for approval in approvals {
             if !self.electorate.contains_key(&approval.voter) {
@@ -185,7 +187,8 @@ impl<'a> Count<'a> {
         None
     }
 
-    /// `Some` if these approvals suffice at `at`, with the members who spend their minority freeze on it.
+    /// Returns `Some` if these signers are enough at `at`. The value lists those who use up their minority freeze on
+    /// the stop.
     fn passes(&self, signers: &[NodeId], at: Timestamp) -> Option<Vec<NodeId>> {
         let dated;
         let members = match &self.members {
@@ -195,6 +198,7 @@ impl<'a> Count<'a> {
                 &dated
             }
         };
+
         let opening: u64 = self.electorate.values().sum();
         let total = opening.max(members.values().sum());
         let weight_of = |signer| Some(*self.electorate.get(signer)?.min(members.get(signer)?));
@@ -208,7 +212,7 @@ impl<'a> Count<'a> {
         is_enough(rested().filter_map(weight_of).sum()).then(|| rested().copied().collect())
     }
 
-    /// The members whose approval would help, and how many of them it takes at least.
+    /// The members whose approval would help, and the minimum number of them that has to approve.
     pub(super) fn missing(&self, approvals: &[Approval]) -> (Vec<NodeId>, usize) {
         let mut signers: Vec<_> = approvals.iter().map(|approval| approval.voter).collect();
         let members = self.membership.state.members.iter().map(|(id, _)| id);
@@ -218,6 +222,7 @@ impl<'a> Count<'a> {
         if signers.is_empty() {
             return (others, 0);
         }
+
         let decides = |signers: &[NodeId], last: NodeId| {
             let all = [signers, &[last]].concat();
             self.passes(&all, Timestamp::MAX).is_some()
@@ -228,6 +233,8 @@ impl<'a> Count<'a> {
         if !deciders.is_empty() {
             return (deciders, 1);
         }
+
+        // No single member is enough, so add the heaviest ones until one more approval would decide.
         let mut heaviest = others.clone();
         heaviest.sort_by_key(|other| Reverse(self.electorate.get(other)));
         let mut needed = 1;
@@ -244,7 +251,8 @@ impl<'a> Count<'a> {
     }
 }
 
-/// The members who supported a minority freeze too shortly before a vote that opens at `opened_at`, or after it.
+/// The members who can't support another minority freeze in a vote that opens at `opened_at`, because their last one is
+/// too recent.
 fn resting(state: &State, pending: &MinorityFreezes, opened_at: Timestamp) -> BTreeSet<NodeId> {
     let mut resting = BTreeSet::new();
     for (id, member) in state.members.iter() {

@@ -13,7 +13,8 @@ use althing::{
 /// How far ahead of this clock a vote may be dated and still be joined. The host records nothing before its date.
 const CLOCK_TOLERANCE: Seconds = Seconds::MINUTE;
 
-/// What is left to decide for `subject` to be frozen or revoked. `kind` is the kind that its name suggests.
+/// The actions that the group still has to decide for `subject` to be frozen or revoked. `kind` is the kind of grant
+/// that the subject's name suggests.
 pub(crate) fn stops_to_sign(
     kind: GrantKind,
     subject: &Subject,
@@ -49,7 +50,9 @@ fn revocations(named_kind: GrantKind, subject: &Subject, state: &State) -> Vec<A
         let mut proposed = open.filter_map(|vote| vote.content.action.grants());
         proposed.any(|(proposed, terms)| proposed == kind && terms.subject == *subject)
     };
-    // This replica may have missed the grant, and a revoked spelling stops a model that is granted under another.
+
+    // An unknown subject is still revoked once: this replica may have missed the grant, or the model may be granted
+    // under another spelling, which the revocation also stops.
     let mut kinds = GrantKind::ALL.iter().copied();
     let is_unknown =
         kinds.all(|kind| state.grants.of(kind, subject).is_empty() && !is_proposed(kind));
@@ -57,6 +60,7 @@ fn revocations(named_kind: GrantKind, subject: &Subject, state: &State) -> Vec<A
         let mut votes = state.proposals.identical(action);
         votes.any(|vote| vote.status == ProposalStatus::Passed)
     };
+
     let terms = || RevocationTerms {
         grant_id: None,
         subject: subject.clone(),
@@ -86,8 +90,8 @@ pub fn open_stop<'a>(
     stop_to_join(state, action, voter, &[], Timestamp::MAX)
 }
 
-/// The open vote to approve instead of proposing `action`, other than those in `except`. A member must get from it
-/// what its own proposal would have given, or anyone could capture the approvals with a weaker stop.
+/// The open vote to approve instead of proposing `action`, other than those in `except`. The vote must achieve at least
+/// as much as `action`, or any member could capture the approvals with a weaker stop.
 pub(crate) fn stop_to_join<'a>(
     state: &'a State,
     action: &Action,
@@ -102,6 +106,7 @@ pub(crate) fn stop_to_join<'a>(
             && !is_dated_ahead(vote, state, now)
             && !has_grant_since(vote, state)
     });
+
     joinable.max_by_key(|vote| {
         let age = Reverse((vote.content.created_at, vote.hash));
         // A newcomer can't vote on an earlier proposal, whose electors may be too few by now.
@@ -131,8 +136,9 @@ fn is_dated_ahead(vote: &ProposalState, state: &State, now: Timestamp) -> bool {
     vote.content.created_at > now.max(state.now).saturating_add(CLOCK_TOLERANCE)
 }
 
-/// The earlier approvals of a revocation were not about a grant that was proposed after it. One that is only proposed
-/// does not count, or any member could split the approvals by proposing grants.
+/// Returns whether a grant that was proposed after the revocation is now in force. The revocation's earlier approvers
+/// did not mean that grant. A grant that is only proposed does not count, or any member could split the approvals by
+/// proposing grants.
 fn has_grant_since(revocation: &ProposalState, state: &State) -> bool {
     let revocation = &revocation.content;
     if revocation.action.revokes().is_none() {
@@ -143,8 +149,8 @@ fn has_grant_since(revocation: &ProposalState, state: &State) -> bool {
             .any(|grant| state.grants.stands(grant.id))
 }
 
-/// The open stops that `member` has not voted on, although it approved an identical one that was proposed within a day.
-/// There are none once one of them has enough approvals.
+/// The open stops that `member` has not voted on, although it approved a twin: an identical stop that was proposed
+/// within a day. Returns none of them once one of the twins has enough approvals.
 pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> Vec<&ProposalState> {
     let is_awaited = |vote: &ProposalState| {
         let elector = vote.electorate.get(&member);
@@ -158,7 +164,7 @@ pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> V
         .collect()
 }
 
-/// Returns whether the member's latest ballot on a twin of `vote` is an approval that still says what it wants.
+/// Returns whether the member's latest ballot on a twin of `vote` is an approval that also covers `vote`.
 fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
     let action = &vote.content.action;
     let is_twin = |other: &&ProposalState| {
@@ -167,12 +173,14 @@ fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
         later <= earlier.saturating_add(Seconds::DAY)
     };
     let twins: Vec<_> = state.proposals.identical(action).filter(is_twin).collect();
+
     let has_passed = |twin: &&ProposalState| {
         twin.status == ProposalStatus::Passed || state.is_decided_early(twin)
     };
     if twins.iter().any(has_passed) {
         return false;
     }
+
     let ballots = twins
         .iter()
         .filter(|twin| twin.status != ProposalStatus::Withdrawn)
@@ -180,6 +188,7 @@ fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
     let Some(latest) = ballots.max_by_key(|ballot| ballot.cast_at) else {
         return false;
     };
+
     // The member has not agreed to revoke what was proposed after it signed.
     let reaches_further = grants_since(action, latest.cast_at, state).next().is_some();
     latest.decision == Decision::Approve && !reaches_further

@@ -1,4 +1,5 @@
-//! What a stored stop amounts to, against one ledger at one time.
+//! Judges each stored stop against the current ledger and time: whether it denies, and whether it can still be
+//! recorded.
 
 use std::collections::BTreeMap;
 
@@ -44,7 +45,7 @@ pub(crate) struct Stop<'a> {
     pub(crate) recorded: Option<&'a ProposalState>,
     /// Its unrecorded statements, in the order in which the ledger should get them.
     pub(crate) statements: Vec<Command>,
-    /// What it denies if it is complete, even after that has ended.
+    /// The denial of a complete stop, even if it has already ended.
     pub(crate) denial: Option<PendingDenial>,
     /// True if that denial has not ended. The operator may still have dismissed it here.
     pub(crate) is_in_force: bool,
@@ -60,7 +61,7 @@ impl Stop<'_> {
         self.stored.verdict.is_some()
     }
 
-    /// Returns whether this installation denies for it.
+    /// Returns whether this installation enforces the stop.
     pub(crate) const fn denies(&self) -> bool {
         self.is_in_force && !self.stored.is_dismissed
     }
@@ -70,13 +71,14 @@ impl Stop<'_> {
         self.obstacle.is_none() && now < self.deadline
     }
 
-    /// How the ledger would count it now.
+    /// The count that the ledger would use for this stop now.
     pub(super) fn ledger_count<'m>(&self, membership: &'m Membership<'m>) -> Count<'m> {
         Count::as_now(self.proposal, self.recorded, membership, &self.rivals)
     }
 
-    /// Why the host may be refusing a complete revocation that is still not in the ledger after its voting day. A signer
-    /// can give the host an earlier ballot than the one that decided here, and nothing tells this installation of it.
+    /// Why the host may be refusing a complete revocation that is still unrecorded after its voting day. A signer may
+    /// have given the host an earlier ballot than the one that decided here, and this installation has no way to find
+    /// out.
     pub(super) fn doubt(&self, facts: Facts<'_>) -> Option<&'static str> {
         let is_doubtful = facts.now >= self.deadline
             && has_later_grant(self.proposal, self.proposal.created_at, facts.state);
@@ -102,6 +104,7 @@ impl Stop<'_> {
                 "its signers' one minority freeze went to another vote, so more than half have to approve",
             );
         }
+
         let mut signers = verdict.signers.keys().copied();
         let lost = signers.find(|signer| {
             state.members.present(*signer).is_some()
@@ -128,6 +131,7 @@ pub(super) fn judge<'a>(
         let decided_at = stored.verdict.as_ref().map(|verdict| verdict.at);
         (decided_at.unwrap_or(Timestamp::MAX), **hash)
     });
+
     let mut judged = Vec::new();
     for (index, (hash, stored)) in sorted.iter().copied().enumerate() {
         let recorded = facts.state.proposals.named(hash);
@@ -147,6 +151,7 @@ pub(super) fn judge<'a>(
             stored,
             rivals: minority_freezes(earlier),
         };
+
         let verdict = stored.verdict.as_ref();
         let decided_at = verdict.map(|verdict| first_decision(verdict, stops, facts.state));
         let is_leftover = is_leftover(facts.state, proposal);
@@ -159,6 +164,7 @@ pub(super) fn judge<'a>(
         }
         let denial = stop.denial.as_ref();
         stop.is_in_force = denial.is_some_and(|denial| denial.applies(facts.state, facts.now));
+
         let ends_later_grant =
             decided_at.is_some_and(|at| has_later_grant(proposal, at, facts.state));
         stop.obstacle = obstacle(&stop, is_leftover || ends_later_grant, facts);
@@ -167,8 +173,8 @@ pub(super) fn judge<'a>(
     judged
 }
 
-/// When the group first decided what `verdict` says. If an identical revocation was completed while this one was open,
-/// the two are one decision, and the later deciding ballot must not extend it to newer grants.
+/// When the group first made the decision in `verdict`. If an identical revocation was completed while this one was
+/// open, the two are one decision, and the later deciding ballot must not extend it to newer grants.
 fn first_decision(
     verdict: &Verdict,
     stops: &BTreeMap<Digest, StoredStop>,
@@ -178,6 +184,7 @@ fn first_decision(
     if proposal.action.revokes().is_none() {
         return verdict.at;
     }
+
     let pending = stops.values().filter_map(|stored| stored.verdict.as_ref());
     let pending = pending
         .filter(|twin| twin.proposal.action == proposal.action)
@@ -189,6 +196,7 @@ fn first_decision(
             let is_twin = twin.status == ProposalStatus::Passed;
             twin.ended.as_ref().filter(|_| is_twin).map(|end| end.at)
         });
+
     let meanwhile = pending
         .chain(recorded)
         .filter(|at| *at > proposal.created_at);
@@ -223,10 +231,11 @@ fn obstacle(stop: &Stop<'_>, ends_later_grant: bool, facts: Facts<'_>) -> Option
         Some(vote) if vote.status == ProposalStatus::Passed => return Some(Obstacle::Renewed),
         _ => {}
     }
+
     if ends_later_grant {
         return Some(Obstacle::LaterGrant);
     }
-    // The only guard left for a revocation is the one against a grant that has been replaced.
+    // The only guard that can still object to a revocation is the one for a grant that has been replaced.
     let mut statements = stop.statements.iter();
     if statements.any(|statement| Hazard::check(state, statement).is_err()) {
         return Some(Obstacle::Renewed);
@@ -235,15 +244,18 @@ fn obstacle(stop: &Stop<'_>, ends_later_grant: bool, facts: Facts<'_>) -> Option
     if is_freeze && stop.is_complete() && !stop.is_in_force {
         return Some(Obstacle::RanOut);
     }
+
     if stop.recorded.is_some() {
         return None;
     }
-    // A failover drops a proposal together with its key, and the replica that had it resends it.
+    // Skip this check if the signed proposal is not stored here. A failover has then dropped it, and the replica that
+    // had it resends it.
     if stop.stored.proposal.is_some()
         && stop.stored.proposer_key != fingerprint(stop.proposal.proposer, state)
     {
         return Some(Obstacle::Orphaned);
     }
+
     let has_lapsed = facts.now >= stop.deadline && !stop.is_in_force;
     if has_lapsed || stop.stored.revived_at.is_some() {
         return Some(Obstacle::Lapsed);

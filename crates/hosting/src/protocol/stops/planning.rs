@@ -26,7 +26,7 @@ impl StopCounter for KnownStops<'_> {
         Some(vote.id)
     }
 
-    /// The closest to passing comes first: once it has passed, the others need no approval.
+    /// Prefers the twin with the most approvals, because once it has passed, the others need none.
     fn unsigned_twin(&self, state: &State, member: NodeId) -> Option<ProposalId> {
         let twins = unsigned_twins(state, member, self.facts.now).into_iter();
         Some(twins.max_by_key(|vote| state.tally(vote).approve)?.id)
@@ -56,7 +56,8 @@ impl StopCounter for KnownStops<'_> {
             return Prospect::DecidesNow;
         }
 
-        // Only a count of one is exact there. For more, the ledger's rules know whether it depends on who approves.
+        // `missing` is exact only if one approval is needed. For more, the ledger's rules know whether the number
+        // depends on who approves.
         match (count.missing(&approvals), Prospect::of(state, vote)) {
             (_, lost @ (Prospect::CannotPass { .. } | Prospect::Refused { .. })) => lost,
             ((from, 1), _) => Prospect::NeedsMore {

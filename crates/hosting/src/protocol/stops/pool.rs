@@ -22,10 +22,10 @@ use althing::{
     Refusal, Seconds, Signed, State, Timestamp,
 };
 
-/// How many incomplete stops are kept of each proposer, so that nobody can crowd out another member's.
+/// The maximum number of incomplete stops per proposer, so that no member can crowd out another's.
 const PER_PROPOSER: usize = 32;
 
-/// Covers the voting day, and the 30 days for which a minority freeze counts against its supporters.
+/// How long stops are kept: the voting day, plus the 30 days for which a minority freeze counts against its supporters.
 const RETENTION: Seconds = Seconds::days(32);
 
 /// How far ahead a statement may be dated. A slow clock here must not delay a stop.
@@ -40,8 +40,8 @@ pub(crate) struct Pool {
 #[derive(Debug, Default)]
 pub(crate) struct Denials {
     pub(crate) in_force: Vec<PendingDenial>,
-    /// The stops about which `in_force` is the whole truth. Any other denial stays: on a full disk, it may be all that
-    /// is left of a verdict.
+    /// The stops whose stored denials `in_force` replaces. Any other stored denial stays, because after a full disk it
+    /// may be all that is left of a verdict.
     pub(crate) judged: BTreeSet<ProposalId>,
 }
 
@@ -63,8 +63,8 @@ impl Pool {
 
     /// Adds the valid stops and ballots among `statements`, ignores everything else, and counts what has changed.
     ///
-    /// `complete` names the stops for which the sender has a verdict. Their ballots are counted as they were sent,
-    /// even if a signer's later ballot is known here, so that the signer can't stop the verdict from spreading.
+    /// `complete` names the stops for which the sender has a verdict. Their ballots are counted as they were sent, even
+    /// if a signer's later ballot is known here, so that the signer can't keep the verdict from spreading.
     pub(crate) fn receive(
         &mut self,
         statements: &[Command],
@@ -85,6 +85,7 @@ impl Pool {
                 _ => {}
             }
         }
+
         let mut claimed = BTreeMap::new();
         for signed in ballots {
             let hash = signed.content().proposal;
@@ -98,6 +99,7 @@ impl Pool {
         if changed.is_empty() && claimed.is_empty() {
             return;
         }
+
         let membership = Membership::of(facts.state);
         let mut candidates = Vec::from_iter(claimed);
         for hash in changed {
@@ -117,10 +119,11 @@ impl Pool {
         if is_known || !proposal.action.is_stop() || state.proposals.named(&hash).is_some() {
             return;
         }
-        // It may have been here and been forgotten, and must not count a second time.
+        // An old stop may have been stored and pruned already, and must not count a second time.
         if is_old(proposal, facts) {
             return;
         }
+
         let at = proposal.created_at.max(state.now);
         let decided = decide(state, &Command::Propose(signed.clone()), at, facts.verifier);
         // The daily limit only delays recording.
@@ -136,7 +139,8 @@ impl Pool {
     fn add_ballot(&mut self, signed: &Signed<Ballot>, facts: Facts<'_>) -> bool {
         let ballot = signed.content();
         let recorded = facts.state.proposals.named(&ballot.proposal);
-        // Signers choose their ballot's date, so a single one is not taken once the ledger has closed the vote.
+        // Signers can backdate ballots, so once the ledger has closed the vote, a ballot counts only as part of a
+        // peer's verdict.
         if recorded.is_some_and(|vote| vote.status != ProposalStatus::Open) {
             return false;
         }
@@ -144,6 +148,7 @@ impl Pool {
         if stop.is_some_and(|stop| !takes_place(signed, stop, facts.state)) {
             return false;
         }
+
         let Some(key) = self.verify(signed, facts) else {
             return false;
         };
@@ -171,7 +176,8 @@ impl Pool {
         }
     }
 
-    /// The fingerprint of the key, if a current member signed this ballot on a known stop within its voting day.
+    /// Verifies that a current member signed this ballot on a known stop within its voting day. Returns the fingerprint
+    /// of the key.
     fn verify(&self, signed: &Signed<Ballot>, facts: Facts<'_>) -> Option<Digest> {
         let state = facts.state;
         let ballot = signed.content();
@@ -180,6 +186,7 @@ impl Pool {
             Some(vote) => &vote.content,
             None => self.stops.get(&ballot.proposal)?.content(None)?,
         };
+
         let key = state.members.present(ballot.voter)?.voting_key()?;
         let is_valid = proposal.action.is_stop()
             && ballot.ledger == state.ledger
@@ -211,6 +218,7 @@ impl Pool {
             else {
                 return;
             };
+
             let mut stop = stop.clone();
             match facts.state.proposals.named(hash) {
                 Some(vote) => stop.closed_at = vote.ended.as_ref().map(|end| end.at),
@@ -226,7 +234,7 @@ impl Pool {
         }
     }
 
-    /// Stops denying for a proposal on this installation. Its statements still travel.
+    /// Makes this installation no longer enforce a stop. Its statements are still passed on to peers.
     pub(crate) fn dismiss(&mut self, proposal: ProposalId) {
         for (hash, stop) in &mut self.stops {
             if id_of(hash) == proposal {
@@ -235,7 +243,7 @@ impl Pool {
         }
     }
 
-    /// Adds what this process could not store to what the directory holds.
+    /// Merges the stops that this process could not save into those that were loaded from disk.
     pub(crate) fn merge(&mut self, unsaved: &Self) {
         for (hash, unsaved) in &unsaved.stops {
             let stop = self.stops.entry(*hash).or_insert_with(|| unsaved.clone());
@@ -256,27 +264,31 @@ impl Pool {
         }
     }
 
-    /// Takes in what the ledger and the time have changed, forgets what no longer matters, and returns what to deny.
+    /// Brings the verdicts up to date with the ledger and the time, prunes the stops that no longer matter, and returns
+    /// the denials to enforce.
     pub(crate) fn settle(&mut self, facts: Facts<'_>) -> Denials {
         let mut denials = Denials::default();
         self.adopt_overtaken(facts);
         if self.stops.is_empty() && open_stops(facts.state).next().is_none() {
             return denials;
         }
+
         let membership = Membership::of(facts.state);
-        // A stop that was complete before the members changed may be recorded whole without passing. No statement is
-        // then left to carry its verdict to an installation that had not heard of it.
+        // Also count open votes that are not in the pool. A stop that was complete before the members changed may be
+        // fully recorded without passing, and then no unrecorded statement carries its verdict to this installation.
         let mut open: Vec<_> = open_stops(facts.state)
             .filter(|vote| !self.stops.contains_key(&vote.hash))
             .filter(|vote| membership.has_changed_since(vote.content.created_at))
             .map(|vote| (vote.hash, StoredStop::default()))
             .collect();
+
         for (hash, stop) in &mut self.stops {
             let recorded = facts.state.proposals.named(hash);
             let has_passed = recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed);
             if has_passed || stop.verdict.is_some() || stop.honoured.is_some() {
                 denials.judged.insert(id_of(hash));
             }
+
             let is_void = stop
                 .verdict
                 .as_ref()
@@ -285,6 +297,7 @@ impl Pool {
                 stop.verdict = recount(hash, stop, &membership, facts.state);
             }
             stop.honoured = None;
+
             // A failover can reopen a vote. A slow clock must not shorten the three days.
             let closed = recorded.filter(|vote| is_closed(vote));
             stop.closed_at =
@@ -293,12 +306,14 @@ impl Pool {
                 open.push((*hash, stop.clone()));
             }
         }
+
         // Recorded ballots and changes of members count while the vote is open, and never after it.
         self.decide(open, &membership, facts);
         for (hash, stop) in &mut self.stops {
             stop.note_timeliness(facts.state.proposals.named(hash), facts);
         }
         self.forget(facts);
+
         for stop in self.judge(facts) {
             if stop.is_complete() {
                 denials.judged.insert(id_of(&stop.hash));
@@ -329,6 +344,7 @@ impl Pool {
         }
     }
 
+    /// Prunes the stops that no longer matter, and limits the incomplete ones per proposer.
     fn forget(&mut self, facts: Facts<'_>) {
         let mut kept = BTreeSet::new();
         let mut incomplete = Vec::new();
@@ -351,6 +367,7 @@ impl Pool {
                 kept.insert(stop.hash);
             }
         }
+
         incomplete.sort_by_key(|stop| {
             let mut voters = stop.stored.ballots.keys();
             let has_support = voters.any(|voter| *voter != stop.proposal.proposer);
@@ -364,6 +381,7 @@ impl Pool {
                 kept.insert(stop.hash);
             }
         }
+
         self.stops.retain(|hash, _| kept.contains(hash));
     }
 
@@ -374,7 +392,8 @@ impl Pool {
         stops.iter().map(|stop| stop.hash).collect()
     }
 
-    /// `state` as it would be with the open stops and their ballots recorded, but not decided. It is for signing.
+    /// The ledger's state with the open pending stops and their ballots applied, but not decided. Members sign against
+    /// this state, so that they can vote on a stop that is not recorded yet.
     pub(crate) fn overlay(&self, facts: Facts<'_>) -> State {
         let mut overlaid = facts.state.clone();
         for stop in self.judge(facts) {
@@ -394,6 +413,7 @@ impl Pool {
                 }
             }
         }
+
         overlaid.now = facts.state.now;
         overlaid
     }
@@ -422,10 +442,12 @@ fn takes_place(signed: &Signed<Ballot>, stop: &StoredStop, state: &State) -> boo
     let ballot = signed.content();
     let known = stop.ballot_of(ballot.voter, Keys::Current, state);
     if stop.is_counted(ballot.voter) {
-        // A counted approval stays. Its signer may only repeat it once the ledger would no longer take it.
+        // An approval that the verdict counted can't be changed. Its signer may only repeat it, once the ledger would
+        // no longer accept the stored one.
         let is_spent = |known: &Signed<Ballot>| is_recorded(&Command::Vote(known.clone()), state);
         return ballot.decision == Decision::Approve && known.is_none_or(is_spent);
     }
+
     // Of two ballots for one instant, the rules count neither as an approval.
     let rank = |signed: &Signed<Ballot>| {
         let ballot = signed.content();
@@ -454,11 +476,13 @@ fn first_count(
     if recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed) {
         return None;
     }
+
     let proposal = stop.content(recorded)?;
     let approvals = stop.approvals(recorded, Keys::Current, state);
     let as_dated = || Count::as_dated(proposal, membership, rivals).decide(&approvals);
     let as_now = || Count::as_now(proposal, recorded, membership, rivals).decide(&approvals);
-    // Signers choose their dates, so those who were enough long ago must still be enough.
+
+    // Signers can backdate. Long after the voting day, the signers must also be enough among today's members.
     let is_stale = facts.now >= deadline(proposal, None, state).saturating_add(GRACE);
     let decided: Decided = match (is_stale, is_open(hash, stop, facts)) {
         (false, true) => as_dated().or_else(as_now),
@@ -469,8 +493,8 @@ fn first_count(
     Some(Verdict::new(proposal, decided, state))
 }
 
-/// Counts a stop again that was complete here, without the keys that the group has replaced. Nothing else that has
-/// happened since counts against it.
+/// Recounts a stop that was complete here, leaving out the keys that the group has replaced since. No other later event
+/// counts against it.
 fn recount(
     hash: &Digest,
     stop: &StoredStop,

@@ -1,4 +1,4 @@
-//! What is true of a stop now, for the people who signed it.
+//! Reports how far a stop has come and what it still needs, for the members who signed it.
 
 use std::fmt;
 
@@ -75,7 +75,7 @@ impl StopProgress {
         }
     }
 
-    /// A denial whose statements this process does not have, as after a full disk or a damaged file.
+    /// The progress of a denial whose statements are missing, as after a full disk or a damaged file.
     pub(crate) fn without_ballots(denial: &DroppedDecision, state: &State) -> Self {
         let recorded = state
             .proposals
@@ -90,6 +90,7 @@ impl StopProgress {
             }
             (None, _) => ProposalKind::RevokeModel,
         };
+
         Self {
             proposal: denial.proposal,
             kind,
@@ -114,7 +115,7 @@ impl StopProgress {
         self
     }
 
-    /// `None` if it stops nothing and no longer can.
+    /// Returns `None` if the stop denies nothing and can no longer be completed.
     fn of(stop: &Stop<'_>, membership: &Membership<'_>, facts: Facts<'_>) -> Option<Self> {
         let state = facts.state;
         let mut progress = Self::new(&stop.hash, stop.proposal, StopState::Collecting);
@@ -134,6 +135,7 @@ impl StopProgress {
             }
             progress.state = StopState::Unrecordable;
         }
+
         if !stop.takes_ballots(facts.now) {
             return stop.is_complete().then_some(progress);
         }
@@ -148,6 +150,7 @@ pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress
     if stops.is_empty() {
         return Vec::new();
     }
+
     let membership = Membership::of(facts.state);
     let mut all = Vec::new();
     for stop in &stops {
@@ -162,15 +165,16 @@ pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress
             all.push((stop, progress));
         }
     }
-    // Nobody has to be called for a stop whose identical twin is doing its work.
+
+    // Hide incomplete stops whose twin is already complete, so that members aren't asked to sign them.
     let pending = all.iter().filter(|(_, it)| it.state == StopState::Pending);
     let done: Vec<_> = pending.map(|(stop, _)| *stop).collect();
     all.retain(|(stop, _)| stop.is_complete() || !done.iter().any(|twin| is_one_with(twin, stop)));
     all.into_iter().map(|(_, progress)| progress).collect()
 }
 
-/// Returns whether `complete` says the same as `stop`, and was decided at most a day before that was proposed. A later
-/// proposal extends a freeze, or is about newer grants.
+/// Returns whether the stop `complete` makes `stop` redundant: both have the same action, and `stop` was proposed
+/// before the end of the other's voting day. A later proposal extends a freeze, or is about newer grants.
 fn is_one_with(complete: &Stop<'_>, stop: &Stop<'_>) -> bool {
     complete.proposal.action == stop.proposal.action && stop.proposal.created_at < complete.deadline
 }
@@ -186,7 +190,7 @@ fn has_recorded_twin(stop: &Stop<'_>, state: &State) -> bool {
         })
 }
 
-/// The progress of one stop, pending or recorded; `None` if it stops nothing and no longer can.
+/// The progress of one stop, pending or recorded. Returns `None` if it denies nothing and can no longer be completed.
 pub(crate) fn progress_of(pool: &Pool, hash: &Digest, facts: Facts<'_>) -> Option<StopProgress> {
     let state = facts.state;
     let stops = pool.judge(facts);
@@ -197,6 +201,7 @@ pub(crate) fn progress_of(pool: &Pool, hash: &Digest, facts: Facts<'_>) -> Optio
     {
         return StopProgress::of(stop, &Membership::of(state), facts);
     }
+
     let vote = recorded.filter(|vote| vote.content.action.is_stop())?;
     match vote.status {
         ProposalStatus::Passed => Some(StopProgress::new(hash, &vote.content, StopState::Recorded)),
@@ -259,6 +264,7 @@ impl fmt::Display for StopProgress {
                 (None, _) => Ok(()),
             };
         }
+
         match self.state {
             StopState::Recorded => f.write_str("Stopped, and in the ledger."),
             StopState::Pending => f.write_str("Stopped; not in the ledger yet."),

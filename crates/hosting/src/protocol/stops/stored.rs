@@ -50,7 +50,7 @@ impl Verdict {
     }
 }
 
-/// Every signature in it was verified when it arrived.
+/// A stop's unrecorded statements and its verdict. Every signature was verified when it arrived.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct StoredStop {
     /// `None` if it was recorded before the first ballot arrived.
@@ -70,7 +70,8 @@ pub(super) struct StoredStop {
     /// True if this installation first heard of it after its voting day.
     #[serde(default)]
     pub(super) arrived_late: bool,
-    /// When it became complete, if its voting day had already ended incomplete here.
+    /// When the stop became complete, if this installation had already seen its voting day end without enough
+    /// approvals.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) revived_at: Option<Timestamp>,
     /// When this installation saw that the ledger had closed the vote without passing it.
@@ -107,7 +108,7 @@ impl StoredStop {
         verdict.is_some_and(|verdict| verdict.signers.contains_key(&member))
     }
 
-    /// The approvals that stand, taking each member's later ballot of the stored and the recorded one.
+    /// The valid approvals. Of a member's stored ballot and its recorded one, the later counts.
     pub(super) fn approvals(
         &self,
         recorded: Option<&ProposalState>,
@@ -121,6 +122,7 @@ impl StoredStop {
                 let is_valid = !cast.is_contradicted && cast.replacements == member.replacements;
                 (cast.ballot.content(), is_valid)
             });
+
             if let Some(stored) = self.ballot_of(voter, keys, state).map(Signed::content)
                 && latest.is_none_or(|(ballot, _)| ballot.cast_at < stored.cast_at)
             {
@@ -150,7 +152,8 @@ impl StoredStop {
         counts.then_some(ballot)
     }
 
-    /// Its unrecorded statements: the proposal, the ballots that the verdict counted, and then the others.
+    /// The stop's unrecorded statements: the proposal, the ballots that the verdict counted, and then the other
+    /// ballots.
     pub(super) fn statements(&self, state: &State) -> Vec<Command> {
         let voters = self.ballots.keys();
         let mut ballots: Vec<_> = voters
@@ -166,7 +169,7 @@ impl StoredStop {
         all.filter(|command| !is_recorded(command, state)).collect()
     }
 
-    /// Notes whether it is a complete revocation whose vote has not ended, or only just.
+    /// Sets `is_timely` if this is a complete revocation whose vote is open, or ended at most [`DELIVERY`] ago.
     pub(super) fn note_timeliness(&mut self, recorded: Option<&ProposalState>, facts: Facts<'_>) {
         let Some(Verdict { proposal, .. }) = &self.verdict else {
             self.is_timely = false;
@@ -183,7 +186,7 @@ impl StoredStop {
         self.is_timely |= is_in_time && proposal.action.revokes().is_some();
     }
 
-    /// When its denial ends at the latest, because the ledger will not record it.
+    /// The latest end of the denial, for a stop that the ledger will not record. `None` if no such limit applies.
     pub(super) fn grace_ends_at(&self) -> Option<Timestamp> {
         if self.is_timely {
             return None;
@@ -227,6 +230,7 @@ pub(super) fn fingerprint(member: NodeId, state: &State) -> Option<Digest> {
     Some(state.members.present(member)?.voting_key()?.fingerprint())
 }
 
+/// How often the group has replaced a member's key by a vote. The member's own rotations don't count.
 pub(super) fn replacements(member: NodeId, state: &State) -> u32 {
     let member = state.members.get(member);
     member.map_or(0, |member| member.replacements)

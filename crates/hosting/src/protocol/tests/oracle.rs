@@ -1,5 +1,5 @@
-//! Judges what installations answer and report. It knows who signed what and what each ledger shows, and uses nothing
-//! of the protocol or the guards.
+//! Checks the invariants on what the installations answer and report. The oracle knows who signed what and what each
+//! ledger shows, and calls no code of the protocol or the guards.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -37,15 +37,15 @@ fn require(holds: bool, invariant: u8, detail: impl FnOnce() -> String) -> Resul
     })
 }
 
-/// What one installation shows. The first is the host's.
+/// The observable state of one installation. In a list of observations, the host's comes first.
 pub(super) struct Observation {
     pub(super) member: NodeId,
     pub(super) state: Arc<State>,
     /// The grants that pending stops deny.
     pub(super) denied: Vec<(GrantId, ProposalId)>,
-    /// The stops that it calls "stopped; not in the ledger yet".
+    /// The stops that it reports as "stopped; not in the ledger yet".
     pub(super) pending: Vec<ProposalId>,
-    /// The stops that it calls stopped, and asks new signatures for.
+    /// The stops that it reports as stopped, but as needing new signatures.
     pub(super) unrecordable: Vec<ProposalId>,
     pub(super) waiting: Vec<Command>,
     pub(super) lost: Vec<Command>,
@@ -61,7 +61,8 @@ pub(super) struct Oracle {
     acknowledged: Vec<(NodeId, Command)>,
     /// When each installation first called a stop "stopped".
     promises: BTreeMap<(NodeId, ProposalId), Timestamp>,
-    /// The time of each installation's last entry before this step. It counts by the members that it knows.
+    /// The time of each installation's last entry before this step. An installation counts a stop by the members as of
+    /// that time.
     known_until: BTreeMap<NodeId, Timestamp>,
     /// The voters whose ballots on a stop each installation was given before it counted that stop as complete.
     given: BTreeMap<(NodeId, ProposalId), BTreeSet<NodeId>>,
@@ -211,7 +212,7 @@ impl Oracle {
         let Some(signed_at) = self.signed_by_majority(stop, group, |_| true) else {
             return Ok(());
         };
-        // It may have reached this installation late. `check_promises` knows when it did.
+        // The stop may have reached this installation late. `check_promises` knows when it did.
         let since = signed_at.max(voting_day_end(proposal));
         let is_kept = self.uncovered(stop, seen, now).is_none()
             || self.has_ended(stop, since, false, &seen.state, now);
@@ -264,7 +265,7 @@ impl Oracle {
         Ok(())
     }
 
-    /// Invariant 3.
+    /// Invariant 3: a stop denies only if enough members approved it.
     fn check_support(
         &self,
         stop: ProposalId,
@@ -282,6 +283,7 @@ impl Oracle {
                 .is_some_and(|at| at < voting_day_end(proposal));
             member.joined_at <= counted_at && !has_left
         });
+
         let parts = if proposal.action.revokes().is_some() {
             2
         } else {
@@ -295,7 +297,7 @@ impl Oracle {
         })
     }
 
-    /// Invariant 4.
+    /// Invariant 4: an acknowledged statement is recorded, waiting, or reported as lost.
     fn check_statements(&mut self, seen: &Observation) -> Result<(), Violation> {
         self.acknowledged.retain(|(member, command)| {
             *member != seen.member || !seen.lost.contains(command) && !is_in(&seen.state, command)
@@ -311,7 +313,7 @@ impl Oracle {
         )
     }
 
-    /// Invariants 7 and 9.
+    /// Invariants 7 and 9: a stop that was reported as stopped goes on denying until one of its documented ends.
     fn check_promises(&self, seen: &Observation, now: Timestamp) -> Result<(), Violation> {
         for ((member, stop), told_at) in &self.promises {
             if *member != seen.member || self.uncovered(*stop, seen, now).is_none() {
@@ -322,6 +324,7 @@ impl Oracle {
             require(!is_reported, 9, || {
                 format!("{action:?} is called stopped, and allows")
             })?;
+
             require(
                 self.has_ended(*stop, *told_at, true, &seen.state, now),
                 7,
@@ -331,7 +334,7 @@ impl Oracle {
         Ok(())
     }
 
-    /// Invariant 8.
+    /// Invariant 8: a revocation ends no grant that was proposed after the revocation was complete.
     fn check_new_grants(&self, seen: &Observation, host: NodeId) -> Result<(), Violation> {
         let state = &seen.state;
         let grants = state.grants.iter();
@@ -347,6 +350,7 @@ impl Oracle {
             let Some(granted) = state.proposals.get(grant).filter(|_| is_general) else {
                 continue;
             };
+
             let twins = passed(state).filter(|(twin, at)| {
                 twin.id != stop
                     && twin.content.action == revocation.action
@@ -393,6 +397,7 @@ impl Oracle {
             {
                 continue;
             }
+
             approvers.insert(ballot.voter);
             let weight = weight_of(state, |id, member| {
                 approvers.contains(&id) && member.joined_at <= proposal.created_at
@@ -416,7 +421,8 @@ impl Oracle {
         }
     }
 
-    /// The rogue member may have more than a third of the weight.
+    /// Returns whether the rogue member may have completed a freeze alone, which it can with more than a third of the
+    /// weight.
     fn is_rogue_enough(&self, stop: ProposalId) -> bool {
         self.proposals[&stop].action.revokes().is_none()
             && self
@@ -456,8 +462,8 @@ impl Oracle {
         self.allowed(seen, now).into_iter().find(covers)
     }
 
-    /// Returns whether one of the documented ends applies to a stop that was complete here from `since`, or unless
-    /// `is_exact`, from some later time.
+    /// Returns whether one of the documented ends applies to a stop. The stop became complete here at `since` if
+    /// `is_exact`, and otherwise at that time or later.
     fn has_ended(
         &self,
         stop: ProposalId,
@@ -481,12 +487,14 @@ impl Oracle {
                 return true;
             }
         }
+
         let has_replaced_key = self.approvals(stop).any(|ballot| {
             state
                 .members
                 .get(ballot.voter)
                 .is_some_and(|member| member.replacements > 0)
         });
+
         let closed_at = state.proposals.get(stop).and_then(|vote| {
             let end = vote
                 .ended
@@ -498,12 +506,14 @@ impl Oracle {
         let vote_end = closed_at.map_or(voting_day_end(proposal), |at| {
             at.min(voting_day_end(proposal))
         });
+
         if is_exact
             && proposal.action.revokes().is_some()
             && since <= vote_end.saturating_add(Seconds::HOUR)
         {
             return has_replaced_key;
         }
+
         let mut starts = closed_at.into_iter().chain(arrived_late);
         has_replaced_key || starts.any(|start| now >= start.saturating_add(THREE_DAYS))
     }

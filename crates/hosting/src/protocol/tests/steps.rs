@@ -220,7 +220,7 @@ impl Dice {
                 one: member,
                 other: 0,
             }],
-            // What fell short of a majority must not pass once the group has shrunk.
+            // A stop that fell short of a majority must not pass once the group has shrunk.
             17 => vec![
                 Step::Wait { seconds: 864_000 },
                 Step::Pass(Matter::RemoveRogue),
@@ -239,12 +239,14 @@ impl Dice {
             Matter::Revoke,
             Matter::RevokeNewestGrant,
         ]);
+
         let (proposal, decision) = (0, Decision::Approve);
         let approval = |member| Step::Vote {
             member,
             proposal,
             decision,
         };
+
         let mut steps = vec![Step::Propose { member, matter }, approval(member)];
         for other in (1..honest).filter(|other| *other != member) {
             if self.below(4) > 0 {
@@ -282,6 +284,7 @@ impl Dice {
             Recipient::Peer(member),
             Recipient::Ledger,
         ]);
+
         match self.below(100) {
             0..14 => Step::Stop { member, revokes },
             14..19 => Step::StopTogether { revokes },

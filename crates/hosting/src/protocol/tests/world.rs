@@ -1,5 +1,5 @@
-//! A group's installations in memory. Each decision is made by the protocol; this file only carries the results around,
-//! in the order in which a [`Node`](crate::Node) does.
+//! A group's installations in memory. The protocol makes every decision; this file only passes the results around, in
+//! the same order as a [`Node`](crate::Node).
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ struct Installation {
     entries: usize,
     queue: Queue,
     denials: Vec<PendingDenial>,
-    /// The stops that a full disk holds. Each change starts from them and from what is in memory.
+    /// The stops that were stored when the disk filled up. Each change merges them with those in memory.
     on_full_disk: Option<Pool>,
 }
 
@@ -72,6 +72,7 @@ impl World {
         // Leaves room for backdating.
         group.wait_days(20);
         let rogue = weights.len() - 1;
+
         let mut world = Self {
             now: group.now,
             oracle: Oracle::new(model(MODEL), group.id(rogue)),
@@ -87,6 +88,7 @@ impl World {
     pub(super) fn take(&mut self, step: &Step) -> Result<(), Violation> {
         self.now = self.now.saturating_add(Seconds::new(1).unwrap());
         let count = self.installations.len();
+
         match *step {
             Step::Stop { member, revokes } => self.stop(member % count, revokes),
             Step::StopTogether { revokes } => return self.stop_together(revokes),
@@ -170,7 +172,8 @@ impl World {
         self.oracle.check_agreement(&self.observe())
     }
 
-    /// An installation asks if it knows that a stop can't be recorded, or if the host refuses its member's statement.
+    /// Returns whether any installation asks for new signatures, because a stop can't be recorded or the host refuses
+    /// its member's statement.
     fn asks_for_signatures(&self) -> bool {
         let host = &self.installations[HOST];
         let is_refused = |command: &Command| {
@@ -211,6 +214,7 @@ impl World {
                 let denials = denials.filter(|denial| denial.denies(grant, state, self.now));
                 denied.extend(denials.map(|denial| (grant, denial.proposal())));
             }
+
             let progress = progress_of_all(&installation.queue.stops, facts(state, self.now));
             let in_state = |wanted| {
                 let stops = progress.iter().filter(|stop| stop.state == wanted);
@@ -224,6 +228,7 @@ impl World {
                         == Prospect::Missing
             });
             let commands = |all: Vec<&Queued>| all.iter().map(|it| it.command.clone()).collect();
+
             Observation {
                 member: self.group.id(installation.member),
                 state: Arc::clone(state),
@@ -243,6 +248,7 @@ impl World {
             stored.merge(&installation.queue.stops);
             installation.queue.stops = stored;
         }
+
         let settled = installation
             .queue
             .stops
@@ -250,6 +256,7 @@ impl World {
         let denials = &mut installation.denials;
         denials.retain(|denial| !settled.judged.contains(&denial.proposal()));
         denials.extend(settled.in_force);
+
         let complete = Vec::from_iter(installation.queue.stops.complete().copied());
         let member = self.group.id(installation.member);
         self.oracle
@@ -421,6 +428,7 @@ impl World {
                     self.vote(index, hash, Decision::Approve);
                 }
             }
+
             let state = self.signing_state(index);
             if let Some(twin) = unsigned_twins(&state, member, self.now).first() {
                 self.vote(index, twin.hash, Decision::Approve);
@@ -441,7 +449,7 @@ impl World {
         }
         self.check()?;
         self.oracle.check_stopped(&self.observe(), self.now)?;
-        // A stop that ends within the day gives nobody time to decide.
+        // The stop must still deny almost a day later, or the members would have no time to decide.
         let mut later = self.clone();
         later.now = later.now.saturating_add(Seconds::new(23 * 3_600).unwrap());
         later.check()?;
@@ -477,12 +485,14 @@ impl World {
             |it: &Installation| SharedStops::of(&it.queue.stops, facts(&it.state, self.now));
         let (own, theirs) = (shared(sender), shared(receiver));
         let recorded = |vote: &ProposalState| self.recorded_statements(vote);
+
         let offer = own.offer(receiver.entries as u64, &sender.state, recorded);
         let mut statements = [offer.urgent, offer.others].concat();
         statements.retain(|command| !theirs.ids.contains(&item_id(command)));
         statements.truncate(MESSAGE_SIZE);
         let (complete, state, entries) =
             (own.complete(), Arc::clone(&sender.state), sender.entries);
+
         self.receive(to, &statements, &complete);
         let receiver = &mut self.installations[to];
         if receiver.entries < entries {
