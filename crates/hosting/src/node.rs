@@ -1,7 +1,69 @@
-//! An open installation, whatever its role.
+//! [`Node`]: an open installation, as the host, a replica or a cluster node.
 //!
-//! Everything here blocks and takes its time from the ledger's clock. The command line and the server only parse and
-//! format around it, so simulations run the same code.
+//! A node gathers facts from the ledger and from `store`, lets `protocol` decide, and carries out the result through
+//! `replica` and `transport`. Every call blocks, and reads the time from the ledger's clock. The command line and the
+//! server only parse and format around it, so simulations run the same code.
+//!
+//! This file has the struct, and the methods for checks, events and pinned heads. The other methods are in one file per
+//! job, listed below. `driver/follower.rs` adds [`Node::follow`], which runs the syncs and exchanges in the background.
+//!
+//! A ballot passes through [`actions`], [`submit`], [`gate`] and [`record`], which is a good order to read them in.
+//!
+//! # Opening and reporting
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`builder`] | opens an installation, or joins a group |
+//! | [`database`] | keeps the files up to date where they are a cache of a database |
+//! | [`snapshot`] | updates the snapshot, and replays a server's whole ledger in the background |
+//! | [`report`] | lists the unrecorded statements, the pending stops and the members that a stop would reach |
+//! | [`parts`] | wraps a node for the operations that only Althing's own programs need, which are not stable API |
+//! | [`error`] | defines [`NodeError`] |
+//!
+//! # Signing and writing
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`actions`] | prepares and commits plans, which is the only way to sign a proposal, a ballot or a withdrawal |
+//! | `actions/dating.rs` | chooses a statement's date |
+//! | `actions/prepare.rs` | gathers the facts for a plan |
+//! | `actions/commit.rs` | signs a plan's drafts, and submits them |
+//! | `actions/stop.rs`, `actions/stop_outcome.rs` | sign a stop, and tell the member how far it has come |
+//! | [`submit`] | sends signed statements to this ledger, the host or the cluster |
+//! | [`gate`] | checks whether the host may write: its key, its history, its clock and its wait after starting |
+//! | [`record`] | writes to the host's ledger; no other file submits statements to it |
+//!
+//! # Replication and failover
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`sync`] | catches up with the host, and does one step of the background work |
+//! | [`requests`] | answers replicas' logins and requests for entries and checkpoints, and takes back lost entries |
+//! | [`election`] | stands for host, signs for a candidate, and resumes hosting |
+//! | [`restoring`] | collects the replicas' reports that end a host's wait after a restore |
+//! | [`freshness`] | tracks for how long the host could have missed a revocation |
+//! | [`key_health`] | reports a replica whose keys no longer let it receive stops |
+//!
+//! # Peers and the cluster
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`gossip`] | chooses the peers, and runs an exchange with each |
+//! | [`exchange`] | builds the messages of an exchange, and stores what arrives |
+//! | [`cluster`] | submits through the socket of the cluster node's process |
+//! | [`mesh`], [`heartbeats`] | exchange stops and heartbeats over the cluster's own connections |
+//!
+//! # Confirmations and receipts
+//!
+//! | module | job |
+//! | --- | --- |
+//! | [`leasing`] | stores the leases of enforcement points |
+//! | [`confirm`] | turns the leases into records and signed confirmations |
+//! | `confirm/identity.rs`, `confirm/machines.rs` | identify this installation, and track the member's other machines |
+//! | `confirm/forwarding.rs` | sends the leases of a replica with a token to its server |
+//! | [`outcomes`] | collects all members' confirmations, and sums them up for each stop |
+//! | [`cosigning`] | collects the cosigned checkpoints that receipts need |
+//! | [`receipts`] | waits for a stop and its confirmations, and completes a receipt |
 
 mod actions;
 mod builder;
@@ -95,18 +157,20 @@ pub struct Node {
     owns_ledger: bool,
     /// The database of which the files are a cache.
     database: Option<Arc<dyn Upstream>>,
-    /// True if the files must not be written directly.
+    /// True if the files are a cache of a database, and so must not be written directly.
     is_cache: bool,
     pins: Option<Mutex<Pins>>,
     snapshot: Mutex<snapshot::LastUpdate>,
     /// For subscriptions, which may outlive the caller's handle.
     this: OnceLock<Weak<Self>>,
-    /// Once the host's key has been found, a later rotation elsewhere doesn't end this process's right to record.
+    /// True once the host's key has been found here. This process may then go on recording even if the key is rotated
+    /// elsewhere.
     is_entitled: AtomicBool,
+    /// Fetches entries from the host.
     follower: Mutex<Replica>,
-    /// Separate from `follower`, so that a slow submission delays no revocation.
+    /// Sends statements to the host. It is separate from `follower`, so that a slow submission delays no revocation.
     sender: Mutex<Replica>,
-    /// Stores the entries that peers supply, even while the other two wait for the host.
+    /// Stores the entries that peers supply, even while `follower` and `sender` wait for the host.
     receiver: Mutex<Replica>,
     heads: Mutex<SignedHeads>,
     gate: Mutex<gate::Gate>,
@@ -133,7 +197,7 @@ impl Node {
     /// If the answer is unavailable, or the name is both a model's and an agent's. Treat that as a denial.
     pub fn authorize(&self, name: &SubjectName, context: &Context) -> Result<Answer, NodeError> {
         let authorizer = self.authorizer()?;
-        // Another process may have written what this answer rests on.
+        // Another process may have appended the entries that this answer depends on, so pin them before answering.
         self.pin_if_new();
 
         let actor = reading_pages(|| name.actor(authorizer.state()));
@@ -210,7 +274,7 @@ impl Node {
         }
     }
 
-    /// Pins the last view, without the wait for a snapshot that [`pin`](Self::pin) may add.
+    /// Pins the last known head. Unlike [`pin`](Self::pin), this never waits for the snapshot to be updated.
     fn pin_if_new(&self) {
         let (Some(pins), Some(view)) = (&self.pins, self.ledger.last_view()) else {
             return;
@@ -231,8 +295,8 @@ impl Node {
         Some(&self.server.as_ref()?.instance)
     }
 
-    /// Returns whether this directory follows nobody and is in no cluster. That is also true of a copy of a host's
-    /// directory, which [`role`](Self::role) tells apart.
+    /// Returns whether this directory follows no host and is in no cluster. That is also true of a copy of a host's
+    /// directory; [`role`](Self::role) tells the two apart.
     #[must_use]
     pub fn is_host(&self) -> bool {
         matches!(followed_host(self.dir()), Ok(None)) && !CLUSTER.exists(self.dir())
@@ -254,7 +318,7 @@ impl Node {
         self.options.is_offline
     }
 
-    /// The ledger now or, while that can't be read, as it last was.
+    /// The current view of the ledger or, if the ledger can't be read, the last view that could.
     fn latest_view(&self) -> Result<Arc<LedgerView>, NodeError> {
         let view = self.ledger.view();
         Ok(view.or_else(|error| self.ledger.last_view().ok_or(error))?)
@@ -264,7 +328,8 @@ impl Node {
         &self.local
     }
 
-    /// The time for replication. A time that the caller gave dates entries, but never a checkpoint or a login.
+    /// The time for replication. A time that the caller has given (`--now`) dates entries, but never a checkpoint or a
+    /// login.
     pub(crate) fn now(&self) -> Timestamp {
         match self.options.given_time {
             Some(_) => althing::ledger::clock::system_time(),
@@ -272,7 +337,8 @@ impl Node {
         }
     }
 
-    /// Runs `work` on a replica that starts from the ledger's view, and shows the result to readers.
+    /// Runs `work` on a replica, starting from this node's view of the ledger, and then makes the changes visible to
+    /// the node's readers.
     fn with<T>(
         &self,
         replica: &mut Replica,
@@ -281,6 +347,7 @@ impl Node {
         if let Ok(view) = self.ledger.view() {
             replica.copy.view = Some(LedgerView::clone(&view));
         }
+
         let result = work(replica);
         if std::mem::take(&mut replica.copy.has_switched) {
             self.ledger.begin_anew(self.dir())?;
@@ -288,7 +355,8 @@ impl Node {
                 lock(pins).reset(self.dir(), view.state.ledger)?;
             }
         }
-        // This wakes subscribers. Readers see a failure themselves.
+
+        // Reading the view wakes the subscribers. If it fails, they get the error on their own next read.
         let _ = self.ledger.view();
         result
     }

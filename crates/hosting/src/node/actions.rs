@@ -31,7 +31,7 @@ pub struct Plans<'a> {
     reader: Reader,
 }
 
-/// Who reads a plan. It quotes the statements that are kept for the host, which are private until they are recorded.
+/// Who will see a plan. A plan quotes the statements in the outbox, which are private until they are recorded.
 #[derive(Debug, Clone, Copy)]
 enum Reader {
     Own,
@@ -54,7 +54,7 @@ impl Reader {
 }
 
 impl<'a> Plans<'a> {
-    /// Those of `node`.
+    /// Plans for one of this installation's own users, who may see all kept statements.
     #[must_use]
     pub const fn of(node: &'a Node) -> Self {
         Self {
@@ -63,8 +63,8 @@ impl<'a> Plans<'a> {
         }
     }
 
-    /// For someone who is not one of this installation's users. Of the kept statements, only those of the member that
-    /// they have logged in as count.
+    /// Plans for a visitor, who is not one of this installation's users. They take into account only the kept
+    /// statements of `member`, as whom the visitor has logged in.
     #[must_use]
     pub const fn for_visitor(node: &'a Node, member: Option<NodeId>) -> Self {
         Self {
@@ -157,7 +157,7 @@ impl Node {
     ) -> Result<Submission, NodeError> {
         let draft = proposal.build()?;
         let plan = self.prepare_for(key, &Intent::propose(draft.clone()))?;
-        // This key can't write to its journal, which only ballots need. So there are no extras.
+        // The key is borrowed immutably, so it can't journal a ballot, and the plan's extra steps are not signed.
         self.submit_proposal(key, &plan, draft)
     }
 
@@ -184,7 +184,7 @@ impl Node {
 }
 
 impl Plans<'_> {
-    /// The member that votes with a key now.
+    /// The member whose current voting key is `key`.
     pub fn member_of(self, key: &JournaledKey) -> Result<NodeId, NodeError> {
         let view = self.node.latest_view()?;
         Ok(key.member(&view.state.settled(self.node.ledger.now()))?)

@@ -28,7 +28,8 @@ use althing::{Action, Command, Seconds, State};
 /// Each term has its own heights, so that a key never signs for one height in two clusters of the same ledger.
 const HEIGHTS_PER_TERM: u64 = 1_000_000_000;
 
-/// The age at which a statement in the outbox is no longer left to the command that signed it.
+/// How old a statement in the outbox has to be before the node resends it. Until then, the command that signed it is
+/// still submitting it.
 const RESEND_AFTER: Seconds = Seconds::new(8).unwrap();
 
 /// How long after an entry its attestations may still arrive.
@@ -42,7 +43,7 @@ impl ClusterRole<'_> {
         is_asked.then(|| Ok(cluster::status(self.node.dir())?))
     }
 
-    /// What those who vote on `action` should know of its effect on the cluster.
+    /// A warning for voters about the effect of `action` on the cluster, if there is a risk.
     #[must_use]
     pub fn cluster_warning(&self, state: &State, action: &Action) -> Option<String> {
         self.cluster_risk(state, action)
@@ -56,7 +57,8 @@ impl ClusterRole<'_> {
         self.cluster_status()?.ok()?.nodes.risk(state, action)
     }
 
-    /// Where a node in this directory has to begin: a host starts a cluster, and a replica asks the server that it follows.
+    /// The entry and height at which a cluster node in this directory starts. A host chooses them, and a replica asks
+    /// the server that it follows.
     pub fn cluster_start(&self) -> Result<ClusterStart, NodeError> {
         if self.node.role() == Role::Replica {
             self.node.sync()?;
@@ -68,11 +70,13 @@ impl ClusterRole<'_> {
             };
             return Ok(server.cluster_start().map_err(not_a_node)?);
         }
+
         let state = &self.node.ledger.view()?.state;
         self.node.check_writable()?;
         if self.node.role() != Role::Host {
             return Err(self.node.declined(Reason::Copy, state));
         }
+
         // The other members join with this signature, before there is a quorum.
         self.node.checkpoint(None)?;
         Ok(ClusterStart {
@@ -129,7 +133,9 @@ impl ClusterRole<'_> {
             if sent_at().is_some_and(|at| (at..at.saturating_add(RESEND_AFTER)).contains(&now)) {
                 continue;
             }
-            // The next round reports what the rules refuse, but only the node knows what the cluster refuses.
+
+            // The next round reports the statements that the rules refuse. A refusal by the cluster is known only from
+            // this reply.
             if let Ordered::Refused { code, message } = cluster::submit(self.node.dir(), &command)?
                 && code.starts_with("cluster.")
                 && let Some(since) = sent_at()
@@ -144,20 +150,22 @@ impl ClusterRole<'_> {
 }
 
 impl Node {
-    /// The file that shows that this term belongs to a cluster. It is with the journal, which a restore leaves alone.
+    /// The path of the file that marks this term as a cluster's. It is next to the signing journal, which a restore
+    /// leaves alone.
     fn cluster_marker(&self, state: &State) -> Option<PathBuf> {
         let name = format!("journal/cluster.{}.{}", state.ledger, state.term);
         Some(self.settings.keys.as_ref()?.dir().join(name))
     }
 
-    /// Keeps a backup from before `cluster setup` from being the host again, beside the cluster.
+    /// Reports a fault if this is a host's backup from before `cluster setup`, so that it can't write beside the
+    /// cluster.
     pub(super) fn refuse_hosting_a_cluster(&self) {
         let Some(view) = self.ledger.last_view() else {
             return;
         };
         let marker = self.cluster_marker(&view.state);
         if !self.options.is_offline && marker.is_some_and(|path| path.exists()) && self.is_host() {
-            // Only an election ends that.
+            // Report the fault for a head in the next term, so that only an election clears it.
             let mut later = view.tree_head();
             (later.origin.term, later.tree.size) = (view.state.term + 1, 1);
             let detail = "the group has since moved to a cluster, so elect no host: move this directory aside, then run \
@@ -173,8 +181,8 @@ impl Node {
         Ok(replica.copy.check_membership(&view)?)
     }
 
-    /// A node that has exited on a full disk misses the group's decisions, so the installation is `cannot-store` until
-    /// the node has stored another entry or takes part again.
+    /// Reports or clears `cannot-store`. A cluster node that has exited on a full disk misses the group's decisions, so
+    /// the fault lasts until the node has stored another entry or is part of a quorum again.
     fn check_node_storage(&self, view: &LedgerView) {
         let local = self.local();
         if !is_node_running(self.dir()) {
@@ -190,7 +198,7 @@ impl Node {
         }
     }
 
-    /// Has the cluster decide `commands`. They stay in the outbox until it has.
+    /// Submits `commands` to the cluster. They stay in the outbox until the cluster has decided them.
     pub(super) fn order(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
         let (before, now) = (self.ledger.view()?, self.now());
         let mut signed = commands.to_vec();
@@ -200,16 +208,19 @@ impl Node {
                 queue.accept(&signed, before.state.term, now)
             })?;
         }
+
         let submit = |command: &Command| {
             cluster::submit(self.dir(), command).map_err(|error| match signed.is_empty() {
                 true => CopyError::Host(error),
                 false => CopyError::Kept(error),
             })
         };
+
         let facts = Facts::new(&before.state, self.ledger.now());
         for command in queue::load(self.dir()).prerequisites(commands, facts) {
             submit(&command)?;
         }
+
         let mut outcomes = Vec::new();
         for command in commands {
             let (ordered, view) = (submit(command)?, self.ledger.view()?);
@@ -235,9 +246,10 @@ impl Node {
                     }
                     Err(refusal.into())
                 }
-                // Another node had it from its pending stops, and was faster.
+                // Another node had the statement among its pending stops, and submitted it first.
                 Ordered::Unchanged {} | Ordered::Refused { .. } => Ok(earlier),
             });
+
             if signed.contains(command) {
                 queue::change(self.dir(), |queue| queue.answered(command))?;
             }

@@ -1,4 +1,7 @@
 //! Turning this installation's leases into records and signed confirmations.
+//!
+//! The work is done in rounds, under a lock on the directory. Each round counts the leases that the recent stops apply
+//! to, signs a confirmation for each count that has changed, appends to the records, and prunes old leases.
 
 mod forwarding;
 mod identity;
@@ -32,54 +35,56 @@ pub use machines::OtherMachine;
 /// How long a command waits for another process's round.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How long an ended lease is kept for a stop that has not arrived, in seconds. It exceeds the clock tolerance.
+/// How long an ended lease is kept in case a stop for it is still on its way, in seconds. It exceeds the clock
+/// tolerance.
 const RETENTION: u64 = 120;
 
-/// What this process remembers.
+/// This process's in-memory state for confirmations.
 #[derive(Default)]
 pub(super) struct Confirming {
     /// The number of leases at the last round, and those that were added since.
     pub(super) lease_count: AtomicUsize,
-    /// True if it has signed something that it may not have passed on.
+    /// True if this process has signed a confirmation that the peers may not have yet.
     has_news: AtomicBool,
     /// The confirmations that have been verified, by file name, with the fingerprint of the key.
     pub(super) verified: Mutex<BTreeMap<String, (Digest, Confirmation)>>,
 }
 
-/// How far this installation has come with its leases. It is changed under [`CONFIRMING_LOCK`].
+/// The stored state of the confirmation rounds. It is changed only under [`CONFIRMING_LOCK`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 struct Progress {
     seed: Uuid,
-    /// What it last signed as.
+    /// The identity under which this installation last signed.
     #[serde(default)]
     identity: Option<Identity>,
-    /// After a restore: what the operator said of the installation that the backup was made of.
+    /// After a restore: what the operator said about the installation from which the backup was made.
     #[serde(default)]
     original: Original,
-    /// The last entry when it began to keep leases. It can't speak of earlier stops.
+    /// The last entry when this installation began to keep leases. It can't confirm earlier stops.
     since: u64,
     is_off: bool,
-    /// The member that it last acted for.
+    /// The member for whom this installation last signed.
     member: Option<NodeId>,
     /// The fingerprint of the key that signed its confirmations.
     key: Option<Digest>,
     last_signed_at: Option<Timestamp>,
-    /// Each with the time of the entry that it was measured for. A failover can record a stop again.
+    /// The measured local time of each stop's decision, with the time of the entry that it was measured for. A failover
+    /// can record a stop again at another time.
     starts: BTreeMap<ProposalId, (Timestamp, Start)>,
     /// The recent stops that it has reported on.
     #[serde(default)]
     reported: BTreeSet<ProposalId>,
     /// The leases whose start is recorded, and whether their end is too.
     recorded: BTreeMap<Uuid, bool>,
-    /// On a fleet: the ended leases that its member's server has.
+    /// On a replica with a token: the ended leases that it has sent to its server.
     forwarded: BTreeSet<Uuid>,
-    /// Likewise the lost ones. Sending one again would undo its clearing at the server.
+    /// The lost leases that it has sent. Sending one again would reopen it if the server's operator has cleared it.
     #[serde(default)]
     forwarded_lost: BTreeSet<Uuid>,
     unrecorded: Vec<RecordEvent>,
 }
 
-/// Signs for one member at one time.
+/// Signs one member's confirmations during one round.
 struct Signer<'a> {
     node: &'a Node,
     state: &'a State,
@@ -116,7 +121,8 @@ impl Signer<'_> {
         }
     }
 
-    /// `content.at` is the date of the statement that it replaces.
+    /// Signs and stores a confirmation, and queues its record. On entry, `content.at` is the date of the statement that
+    /// it replaces.
     fn sign(&mut self, mut content: Confirmation, progress: &mut Progress) -> io::Result<()> {
         content.at = content.at.next().max(self.node.ledger.now());
         let signed = self.node.sign(self.member, self.state, content.clone());
@@ -124,6 +130,7 @@ impl Signer<'_> {
         if !self.store.admit(&signed, self.state)? {
             return Ok(());
         }
+
         self.node.confirming.has_news.store(true, Relaxed);
         // An installation without records must not start a second log under its member's name.
         let has_records = self.node.dir().join("records/ledger").exists();
@@ -150,12 +157,12 @@ impl Signer<'_> {
         Ok(())
     }
 
-    /// Only the current key counts, so after a rotation everything is signed again.
+    /// Signs this installation's statements again after a key rotation, because only the current key counts.
     fn follow_rotation(&mut self, progress: &mut Progress) -> io::Result<()> {
         let member = self.state.members.get(self.member);
         let key = member.and_then(|member| Some(member.head_key()?.fingerprint()));
         if progress.key.is_some() && progress.key != key {
-            // A retired installation will never do that, and what it has reported must not vanish.
+            // A retired installation can't sign again itself, so do it here, or its reports would vanish.
             let mut retired = self.ever_signed(ENROLMENTS);
             retired.retain(|_, enrolment| enrolment.since.is_none());
             for installation in retired.into_keys().chain([self.installation]) {
@@ -198,7 +205,7 @@ impl Signer<'_> {
         }
     }
 
-    /// Replaces its report on a stop by one that names no decision, and so confirms nothing (CONF-1).
+    /// Replaces this installation's report on a stop with one that names no decision, and so confirms nothing (CONF-1).
     fn void(&mut self, stop: ProposalId, progress: &mut Progress) -> io::Result<()> {
         let Some(mut known) = self.ever_signed(stop).remove(&self.installation) else {
             return Ok(());
@@ -216,7 +223,8 @@ impl Signer<'_> {
         self.sign(known, progress)
     }
 
-    /// Signs an enrolment that is newer than those reports, even if the clock has been set back.
+    /// Signs an enrolment that is dated after all of this installation's recent reports, even if the clock has been set
+    /// back.
     fn supersede_reports(
         &mut self,
         mut enrolment: Confirmation,
@@ -228,6 +236,7 @@ impl Signer<'_> {
         self.sign(enrolment, progress)
     }
 
+    /// Signs this installation's count for a stop, unless its last report already says the same.
     fn report(
         &mut self,
         stop: &Stop,
@@ -238,6 +247,7 @@ impl Signer<'_> {
         let enrolment = others.remove(&self.installation);
         others.retain(|_, other| other.enrols_for(stop.entry));
         count.others.extend(others.into_keys());
+
         let count = Some(count);
         let known = self.statements(stop.proposal).remove(&self.installation);
         let mut known = known.unwrap_or_else(|| self.blank());
@@ -246,6 +256,7 @@ impl Signer<'_> {
             return Ok(());
         }
         known.at = known.at.max(enrolled_at.unwrap_or(known.at));
+
         let stop = count;
         self.sign(Confirmation { stop, ..known }, progress)
     }
@@ -270,13 +281,13 @@ impl EnforcementPoints<'_> {
         let view = self.node.ledger.view()?;
         let entries = view.head.seq;
         self.node.change_progress(|progress| {
-            // From now on it could not correct them.
+            // Once confirmations are off, it could not correct its reports, so it voids them now.
             if let Some(mut signer) = self.node.signer(&view.state, progress).filter(|_| !is_on) {
                 for stop in std::mem::take(&mut progress.reported) {
                     signer.void(stop, progress)?;
                 }
             }
-            // It has not kept the leases for the stops in between.
+            // No leases were kept for the stops that were decided while confirmations were off.
             if is_on && progress.is_off {
                 progress.since = entries;
             }
@@ -306,13 +317,16 @@ impl Node {
         }
     }
 
-    /// Does one round. Returns whether something is still under way, or `None` if another process kept the lock.
+    /// Runs one confirmation round. Returns whether the next round should follow soon, or `None` if another process
+    /// held the lock.
     pub(crate) fn attend(&self, timeout: Duration) -> Result<Option<bool>, NodeError> {
         EnforcementPoints::of(self).end_killed();
         self.change_progress_within(timeout, |progress| {
-            // In this order: a lease that is missing here was taken later, and its point checks again before it starts.
+            // Read the ledger before the leases. A lease that is missed here was taken later, and its point checks
+            // again before it starts.
             let authorizer = self.ledger.authorizer()?;
-            // Likewise, a replica's report is stored after the leases that it covers.
+            // Read the replicas' reports before the leases too, because a report is stored after the leases that it
+            // covers.
             let replicas = self.listed_replicas(&authorizer)?;
             let leases = leases::load(self.dir(), authorizer.now())?;
             self.confirming.lease_count.store(leases.len(), Relaxed);
@@ -331,7 +345,8 @@ impl Node {
         })
     }
 
-    /// Adds the leases that a stop counts to `kept`. Returns whether one of them has yet to stop.
+    /// Counts the leases for each recent stop, and signs the confirmations. Adds the counted leases to `kept`, and
+    /// returns whether any of them is still running.
     fn confirm_stops(
         &self,
         authorizer: &Authorizer,
@@ -343,7 +358,9 @@ impl Node {
         if progress.is_off {
             return Ok(false);
         }
-        // After a handover, the earlier stops stay the former member's, or one process would count for both.
+
+        // If the directory has passed to another member, skip the earlier stops, or one process would count for both
+        // members.
         if let Some(former) = progress.member
             && self
                 .own_member(authorizer.state())
@@ -351,6 +368,7 @@ impl Node {
         {
             progress.since = authorizer.state().entries;
         }
+
         let mut stops = Stop::recent(authorizer);
         stops.retain(|stop| stop.entry.is_none_or(|entry| entry > progress.since));
         let (known, mut offset) = (std::mem::take(&mut progress.starts), None);
@@ -367,6 +385,7 @@ impl Node {
                 let measure = || *offset.get_or_insert_with(|| self.clock_offset());
                 stop.start(needs_clock.then(measure).flatten())
             });
+
             if start.is_measured {
                 progress.starts.insert(stop.proposal, (stop.at, start));
             }
@@ -379,12 +398,12 @@ impl Node {
             counts.push(count);
         }
 
-        // A server may get its first lease when it can't reach anyone, so it enrols beforehand.
+        // A server may get its first lease while it is cut off from its peers, so it enrols in advance.
         let must_enrol =
             self.server.is_some() || leases.iter().any(|stored| stored.lease.end.is_none());
         let has_work =
             must_enrol || progress.key.is_some() || !stops.is_empty() || !leases.is_empty();
-        // At the limit, points may have been turned away.
+        // At the limit, some leases may have been refused, so a count could be too low.
         let signer = (has_work && leases.len() < MAX_LEASES)
             .then(|| self.signer(&authorizer.view().state, progress));
         let Some(mut signer) = signer.flatten() else {
@@ -392,8 +411,10 @@ impl Node {
         };
         signer.succeed_original(authorizer, progress)?;
         signer.follow_rotation(progress)?;
+
         let recent: BTreeSet<_> = stops.iter().map(|stop| stop.proposal).collect();
-        // A changed vote or `unblock --dropped` has ended such a stop here, so its points may run again.
+        // A reported stop that no longer exists was ended by a changed vote or by `unblock --dropped`. Its points may
+        // run again, so the report has to be withdrawn.
         let has_lapsed = |id: &ProposalId| Stop::ids(authorizer).all(|stop| stop != *id);
         if (&progress.reported - &recent).iter().any(has_lapsed) {
             signer.withdraw(progress)?;
@@ -401,6 +422,7 @@ impl Node {
         if must_enrol {
             signer.enrol(progress)?;
         }
+
         progress.reported = recent;
         for (stop, count) in stops.iter().zip(counts) {
             signer.report(stop, count, progress)?;
@@ -408,8 +430,8 @@ impl Node {
         Ok(is_unfinished)
     }
 
-    /// `None` for a copy, and for the cache of a database: other machines run the member's models unknown to it. Also
-    /// while a restored installation waits for its peers.
+    /// Returns `None` if this installation must not confirm: it is a copy or the cache of a database, and so does not
+    /// know what the member's other machines run, or it is waiting after a restore, or it has moved.
     fn signer<'a>(&'a self, state: &'a State, progress: &Progress) -> Option<Signer<'a>> {
         if self.is_cache || self.role() == Role::Copy {
             return None;
@@ -454,7 +476,8 @@ impl Node {
             .try_for_each(|lease| leases::remove(self.dir(), lease.id))
     }
 
-    /// The last entry before this host began to confirm stops. A replica's would only say when it joined.
+    /// On a host, the last entry before it began to confirm stops. `None` on a replica, where that would only say when
+    /// the replica joined.
     pub(super) fn confirms_since(&self) -> Option<u64> {
         let progress: Progress = CONFIRMING.load(self.dir()).ok()??;
         (self.role() == Role::Host).then_some(progress.since)
@@ -496,7 +519,8 @@ impl Node {
         changed.ok_or_else(|| self.is_busy().into())
     }
 
-    /// What `change` has done is stored even if it then fails.
+    /// Runs `change` on the stored progress under the lock. Its changes are stored even if it then fails. Returns
+    /// `None` if the lock was not free within `timeout`.
     fn change_progress_within<T>(
         &self,
         timeout: Duration,
@@ -508,10 +532,12 @@ impl Node {
         else {
             return Ok(None);
         };
+
         let before = self.progress()?;
         if !CONFIRMING.exists(self.dir()) {
             CONFIRMING.store(self.dir(), &before)?;
         }
+
         let mut progress = before.clone();
         let outcome = change(&mut progress);
         if progress != before {
@@ -521,8 +547,8 @@ impl Node {
     }
 }
 
-/// Adds the replicas that have not reported on a stop. Nobody knows what a retired one ran until then, so it counts as
-/// one point.
+/// Adds the replicas that have not reported on a stop to its count. It is unknown what a retired replica was running,
+/// so it counts as one point.
 fn count_replicas(count: &mut PointCount, stop: &Stop, replicas: &[ListedReplica], state: &State) {
     for replica in replicas.iter().filter(|replica| replica.has_missed(stop)) {
         if let Some(at) = replica.retired_at {

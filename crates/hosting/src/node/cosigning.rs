@@ -1,4 +1,4 @@
-//! Getting the state cosigned for receipts: on request, and after each change of members.
+//! Collects the cosigned checkpoints that receipts need: on request, and automatically after each change of members.
 
 use std::time::Duration;
 
@@ -33,8 +33,8 @@ impl Node {
     /// for a receipt. This member and `signers` sign here, and the other members' installations as they sync.
     ///
     /// If the ledger already ends with a state record, its signatures count, so members without a server can sign one
-    /// after the other. A new record is made if that one is complete and older than `max_age`; the older one is still
-    /// returned if too few sign the new one.
+    /// after the other. A new record is made if the existing one has a majority but is older than `max_age`. If too few
+    /// members sign the new record, the older checkpoint is returned.
     ///
     /// # Errors
     /// `receipt.too-few-signatures`, with the names of those who have not signed within a few seconds.
@@ -44,6 +44,7 @@ impl Node {
         max_age: Seconds,
     ) -> Result<Checkpoint, NodeError> {
         Replication::of(self).check_not_restored()?;
+
         let mut view = self.ledger.view()?;
         let mut older = None;
         let mut must_record = !self.ends_with_record(&view);
@@ -59,8 +60,9 @@ impl Node {
             if !has_majority(&checkpoint, &view.state) {
                 return older.ok_or_else(|| too_few(&checkpoint, &view.state));
             }
+
             if let Some(change) = Change::last(&view.state) {
-                // Later receipts would only be weaker without it, and say so.
+                // Keeping it is optional: without it, later receipts rely on ballots, and say so.
                 let _ = change.keep(&checkpoint, self.dir(), &view.state);
             }
             if must_record || self.ledger.now() < view.state.now.saturating_add(max_age) {
@@ -92,8 +94,8 @@ impl Node {
         last.is_some_and(|entry| matches!(entry.event, Event::StateRecorded(_)))
     }
 
-    /// Signs the head of `view`, and waits until a majority has or the time is up. Returns `None` if that head is no state
-    /// record, or the ledger has moved on.
+    /// Signs the head of `view`, and waits until a majority has signed it or the time is up. Returns `None` if the head
+    /// is not a state record, or the ledger has moved on.
     fn collect_signatures(
         &self,
         view: &LedgerView,
@@ -105,6 +107,7 @@ impl Node {
         let head = view.tree_head();
         let state = &view.state;
         let has_moved = || self.ledger.view().is_ok_and(|now| now.head != view.head);
+
         let mut own = None;
         keyring::refresh(&mut own, self.settings.keys.as_ref(), state)?;
         let mut signed = Vec::new();
@@ -116,10 +119,12 @@ impl Node {
                 Err(error) => return Err(CopyError::from(error).into()),
             }
         }
+
         let add = |all: Option<&Checkpoint>, more: &[Checkpoint]| {
             merge(&head, all, more, state, self.now()).map_err(CopyError::from)
         };
         let mut all = add(None, &signed)?;
+
         let timeout = if self.expects_nobody() {
             Duration::ZERO
         } else {
@@ -136,6 +141,7 @@ impl Node {
             }
             (has_majority(&all, state) || has_moved()).then_some(())
         });
+
         let is_overtaken = ended.is_some() && !has_majority(&all, state);
         Ok((!is_overtaken).then_some(all))
     }
@@ -169,6 +175,7 @@ fn too_few(checkpoint: &Checkpoint, state: &State) -> NodeError {
     };
     let missing: Vec<_> = missing.iter().map(|(_, member)| name(member)).collect();
     let weight: u64 = signed.iter().map(|(_, member)| member.weight.get()).sum();
+
     let hint = if can_be_cosigned(state) {
         "ask them to start `althing serve` or to run `althing status`, then run this again; add --as NAME for each \
          member whose key is on this machine"
@@ -183,8 +190,8 @@ fn too_few(checkpoint: &Checkpoint, state: &State) -> NodeError {
     ))
 }
 
-/// The progress of a server or a cluster node in keeping a checkpoint for the last change of members. The members who
-/// were there before have to cosign it while they still can.
+/// Gets a checkpoint cosigned and stored after each change of members, on a server or a cluster node. Receipts need the
+/// signatures of the earlier members, so these are collected while those members can still sign.
 #[derive(Debug, Default)]
 pub struct CheckpointKeeper {
     /// When the cluster node started, if this is its process.
@@ -195,7 +202,7 @@ pub struct CheckpointKeeper {
     record: Option<u64>,
     /// The head at which the state was last submitted. A host's write that fails is tried again after the next entry.
     submitted_at: Option<Head>,
-    /// The stored checkpoint when it was last offered.
+    /// The file stamp of the stored checkpoint when it was last examined.
     offered: Option<Stamp>,
 }
 
@@ -209,7 +216,8 @@ impl CheckpointKeeper {
         }
     }
 
-    /// Does what is due. While nothing changes, this only looks at the metadata of a few files.
+    /// Records the state after a change of members, and keeps the checkpoints that cover it. While nothing changes,
+    /// this only reads the metadata of a few files.
     pub fn step(&mut self, node: &Node) -> Result<(), NodeError> {
         let Some(view) = node.ledger.last_view() else {
             return Ok(());
@@ -220,6 +228,7 @@ impl CheckpointKeeper {
         let Some(change) = self.change else {
             return Ok(());
         };
+
         // A cluster node needs no server, so its own process does the work.
         if self.node_started_at.is_none() && node.role() == Role::ClusterNode {
             return Ok(());
@@ -233,6 +242,7 @@ impl CheckpointKeeper {
                 None => self.record_as_host(node, &view),
             };
         };
+
         let stored = stamp(&CHECKPOINT.path(node.dir()));
         if stored != self.offered {
             self.offered = stored;
@@ -260,7 +270,8 @@ impl CheckpointKeeper {
         Ok(())
     }
 
-    /// Every node asks, so that no single one has to be running. The cluster never records the state twice in a row.
+    /// Asks the cluster to record the state. Every node asks, so that no single one has to be running. The cluster
+    /// never records the state twice in a row.
     fn record_in_cluster(
         &mut self,
         node: &Node,
@@ -271,11 +282,14 @@ impl CheckpointKeeper {
             return Ok(());
         };
         let nodes = status.nodes;
-        // The first state record ends the first protocol. An upgrade alone must not do that, or it couldn't be undone.
+
+        // The first state record switches a cluster off its original protocol. An upgrade alone must not do that, or it
+        // couldn't be rolled back.
         if !nodes.uses_role && !is_new_change {
             self.submitted_at = Some(view.head);
             return Ok(());
         }
+
         let can_decide = match nodes.uses_role {
             true => nodes.count(&view.state).has_quorum(),
             false => nodes.check_upgrade(&view.state).is_ok(),
@@ -290,6 +304,7 @@ impl CheckpointKeeper {
         Ok(())
     }
 
+    /// Catches up with the ledger: finds the last change of members, and the first state record after it.
     fn read_on(&mut self, node: &Node, view: &LedgerView) -> Result<(), NodeError> {
         let change = Change::last(&view.state);
         if change != self.change {
@@ -299,6 +314,7 @@ impl CheckpointKeeper {
                 ..Self::default()
             };
         }
+
         if let (Some(change), None) = (change, self.record) {
             let first = self.head.map_or(change.entry, |head| head.seq) + 1;
             for raw in node.files().range(first, view.head.seq)? {
@@ -310,6 +326,7 @@ impl CheckpointKeeper {
                 }
             }
         }
+
         self.head = Some(view.head);
         self.offered = None;
         Ok(())

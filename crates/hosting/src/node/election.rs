@@ -22,7 +22,7 @@ use althing::rules::statements::HostElection;
 use althing::values::label::Label;
 use althing::{Command, State};
 
-/// An election as far as it has come.
+/// An election and its result so far.
 #[derive(Debug)]
 pub struct Election {
     /// The change of host, with its signatures.
@@ -43,6 +43,7 @@ impl Elections<'_> {
             // Members who join to sign need a signed head, and a candidate's key signs none.
             let _ = self.node.checkpoint(None);
         }
+
         let (view, dir, now) = (
             self.node.ledger.view()?,
             self.node.dir(),
@@ -52,12 +53,13 @@ impl Elections<'_> {
             Candidacy::stand(dir, &view, url, key),
             restored::missing(dir, &view)?,
         ) {
-            // The journal knows the missing entries too, but not the way out.
+            // The journal refuses because of the missing entries. This error also says how to recover.
             (Err(CopyError::Sign(_)), Some(seen)) => {
                 Err(restored::still_waiting(&[Awaited::Entries(seen.entries)]))
             }
             (election, _) => election,
         }?;
+
         for member in view.state.head_signers() {
             if let Some(keys) = self
                 .node
@@ -71,6 +73,7 @@ impl Elections<'_> {
             }
         }
         Candidacy::add(dir, &election, &view.state)?;
+
         let is_won = Candidacy::is_won(&election, &view.state, now);
         if is_won {
             self.node.with(&mut self.node.replica(), |replica| {
@@ -90,8 +93,8 @@ impl Elections<'_> {
         Ok(Candidacy::of(self.node.dir())?)
     }
 
-    /// What the candidate at `url` asks signatures for. It has to answer at the address in the election too, since
-    /// every member is sent there.
+    /// Fetches the election for which the candidate at `url` collects signatures. The candidate must also answer at the
+    /// address in the election, since every member will follow that address.
     pub fn candidacy_at(&self, url: &str) -> Result<HostElection, NodeError> {
         let election = self.node.settings.connect(url)?.candidacy()?;
         let signed = election
@@ -102,6 +105,7 @@ impl Elections<'_> {
             .as_ref()
             .map_or("", Label::as_str);
         check_address(signed)?;
+
         let answers_there = || {
             Ok::<_, CopyError>(
                 self.node.settings.connect(signed)?.candidacy()?.statement == election.statement,
@@ -143,14 +147,15 @@ impl Elections<'_> {
                 synced,
             })
         })?;
+
         if supported.is_won {
             self.node.gossip(true);
         }
         Ok(supported)
     }
 
-    /// Makes this directory the host's again, on the operator's word that no other machine hosts and that no replica
-    /// will return missing entries. Fails while the installation waits after a restore.
+    /// Makes this directory the host's again. The operator asserts that no other machine is hosting, and that no
+    /// replica will return missing entries. Fails while the installation waits after a restore.
     pub fn resume_hosting(&self) -> Result<(), NodeError> {
         Replication::of(self.node).check_not_restored()?;
         self.resume_discarding_history()
@@ -179,6 +184,7 @@ impl Elections<'_> {
             Reason::OtherCandidacy
                 .because("these signatures are for no open candidacy of this member")
         };
+
         let own = Candidacy::of(self.node.dir())?;
         match respond(given, own.as_ref(), Facts::new(&current.state, now)) {
             Response::Refuse => return Err(other()),
@@ -188,11 +194,13 @@ impl Elections<'_> {
             }
             Response::Collect => {}
         }
+
         let mut replica = self.node.replica();
         let state = self
             .node
             .with(&mut replica, |replica| replica.electorate(given))?;
         let election = Candidacy::add(self.node.dir(), given, &state)?.ok_or_else(other)?;
+
         if Candidacy::is_won(&election, &state, now) {
             if self.node.is_cache {
                 let change = [Command::ChangeHost(Box::new(election.clone()))];
@@ -204,7 +212,8 @@ impl Elections<'_> {
                 self.node
                     .with(&mut replica, |replica| replica.take_over(&election, now))?;
             }
-            // Nobody can be ahead in a new term. The wait after a restore goes on all the same.
+            // No replica can be ahead in a new term, so skip the wait at the start. The wait after a restore still
+            // applies.
             self.node.start_hosting(&*self.node.ledger.view()?, false);
         }
         Ok(election)

@@ -27,7 +27,7 @@ pub enum NodeError {
     /// Replication failed, or the host refuses a statement. See also [`is_kept`](Self::is_kept).
     #[error(transparent)]
     Copy(#[from] CopyError),
-    /// The ledger contradicts a pinned head, or that can't be read.
+    /// The ledger contradicts a pinned head, or the pinned head can't be read.
     #[error(transparent)]
     Pinned(#[from] HeadError),
     /// This installation can't tell whether a subject may act.
@@ -107,7 +107,7 @@ impl NodeError {
         }
     }
 
-    /// The same failure for the functions that predate this type.
+    /// Converts the error for the released functions that return a [`CopyError`].
     #[doc(hidden)]
     #[must_use]
     pub fn into_copy_error(self) -> CopyError {
@@ -121,7 +121,7 @@ impl NodeError {
         }
     }
 
-    /// Says that the statements are kept because of this error.
+    /// Wraps this error as the reason why the statements were kept instead of recorded.
     pub(super) fn kept(&self) -> Self {
         CopyError::Kept(self.as_local_refusal()).into()
     }

@@ -39,9 +39,11 @@ impl Replication<'_> {
         if !is_for_cluster && !self.node.speaks_for(header.to, state) {
             return Err(for_another());
         }
+
         self.node.heard_from(header.from, header.at, &view);
         self.node.unpack(&message);
         lock(&self.node.peers.terms).insert(header.from, message.summary.term);
+
         let view = self.node.ledger.view()?;
         if !self.node.speaks_for(header.from, &view.state) {
             let seen = message.seen.unwrap_or(Seen {
@@ -50,12 +52,13 @@ impl Replication<'_> {
                 hash: SeenHash::LastEntry(message.summary.head),
             });
             let replica = ReplicaId::Member(header.from);
-            // This comes first, so that the size alone never ends a restored host's wait.
+            // Note the exact claim before the size, so that the size alone never ends a restored host's wait.
             lock(&self.node.gate).claims.note_exact(&replica, seen);
             let entries = (seen.term <= view.state.term).then_some(seen.entries);
             self.node
                 .note_replica(&replica, Some(header.version.as_str()), entries);
         }
+
         if self.node.is_host() {
             self.node.collect(&message.ballots)?;
             self.node.note_delivery(header.from);
@@ -64,6 +67,7 @@ impl Replication<'_> {
                 self.node.note_contact(header.from, message.summary.term);
             }
         }
+
         self.node.refresh_stop_news();
         Ok(SyncMessage {
             visitors: lock(&self.node.gate).roster.peers(&view.state),
@@ -75,7 +79,8 @@ impl Replication<'_> {
         })
     }
 
-    /// What this installation has, for a member that has made an exchange with this process.
+    /// This installation's summary, for a member that polls with the `ticket` from an earlier exchange with this
+    /// process.
     pub fn news(&self, member: NodeId, ticket: Digest) -> Result<Summary, NodeError> {
         let is_member = self
             .node
@@ -99,6 +104,7 @@ impl Replication<'_> {
         let statements = stops.feed(&view.state, |vote| {
             recorded_statements(vote, &self.node.files())
         });
+
         let upstream = match self.node.stored_book().upstream.clone() {
             Some((_, upstream)) => Some(upstream),
             None => self.node.sign_announcement(None, &view.state),
@@ -124,7 +130,7 @@ impl Replication<'_> {
 }
 
 impl Node {
-    /// The message of a request that a current member has signed for this ledger lately.
+    /// Verifies that a current member recently signed the request for this ledger, and returns its message.
     pub(super) fn open_request(
         &self,
         request: &PeerRequest,
@@ -142,6 +148,7 @@ impl Node {
         if header.ledger != state.ledger {
             return Err(for_another());
         }
+
         if seconds(header.at).abs_diff(seconds(self.now())) > REQUEST_WINDOW {
             return Err(Reason::RequestClock.because(format!(
                 "the request is dated {}: it is old, or one clock is wrong",
@@ -151,13 +158,15 @@ impl Node {
         serde_json::from_str(request.parcel.get()).map_err(|error| Reason::Malformed.because(error))
     }
 
+    /// The credential with which a member polls this server process.
     fn ticket(&self, member: NodeId) -> Option<Digest> {
         Some(Digest::of(
             format!("{member} {}", self.server.as_ref()?.secret).as_bytes(),
         ))
     }
 
-    /// A message for the member `to`, whose last one was `theirs`. Without that, it holds only the pending stops.
+    /// Builds a message for the member `to`, with what its last message `theirs` shows that it lacks. A first message,
+    /// without `theirs`, carries no entries or confirmations.
     pub(super) fn pack(
         &self,
         view: &LedgerView,
@@ -193,6 +202,7 @@ impl Node {
             ticket: None,
             answered: None,
         };
+
         let their_term = theirs.map_or(state.term, |theirs| theirs.summary.term);
         let later = book
             .elections
@@ -203,10 +213,12 @@ impl Node {
             .filter(|election| budget.fits(election))
             .cloned()
             .collect();
+
         if state.members.present(to).is_none() && !self.follows_cluster(state) {
             // A former host that has left the group needs to learn of its successor, and nothing else.
             return message;
         }
+
         let ids = pooled
             .ids
             .iter()
@@ -214,6 +226,8 @@ impl Node {
             .chain(book.addresses(state).map(id_of));
         message.has = ids.take(8_000).filter(|id| budget.fits(id)).collect();
         let is_new = |id: String| theirs.is_none_or(|theirs| !theirs.has.contains(&id));
+
+        // If the histories have forked, assume that the peer has none of this ledger's entries.
         let mut common = view.head.seq;
         if let Some(theirs) = theirs {
             let summary = theirs.summary;
@@ -222,6 +236,7 @@ impl Node {
             let has_forked = message.is_diverged || theirs.is_diverged;
             common = if has_forked { 0 } else { summary.entries };
         }
+
         let offer = pooled.offer(common, state, |vote| {
             recorded_statements(vote, &self.files())
         });
@@ -231,9 +246,11 @@ impl Node {
                 .filter(|command| is_new(id_of(command)));
             new.filter(|command| budget.fits(command)).collect()
         };
+
         message.complete = pooled.complete();
         message.complete.retain(|hash| budget.fits(hash));
         message.stops = fitting(offer.urgent, &mut budget);
+
         if let Some(theirs) =
             theirs.filter(|theirs| !message.is_diverged && theirs.summary.entries < view.head.seq)
         {
@@ -248,6 +265,7 @@ impl Node {
             });
             message.entries = entries.filter(|entries| budget.fits(entries));
         }
+
         message.stops.extend(fitting(offer.others, &mut budget));
         if to == state.host.node && !self.is_host() {
             let kept = sent(self.dir())
@@ -258,6 +276,7 @@ impl Node {
                 .filter(|command| matches!(command, Command::Vote(_)) && budget.fits(command))
                 .collect();
         }
+
         let is_own = |signed: &Signed<Announcement>| self.speaks_for(signed.content().node, state);
         let addresses = book
             .addresses(state)
@@ -266,6 +285,7 @@ impl Node {
             .filter(|signed| is_new(id_of(*signed)) && budget.fits(signed))
             .cloned()
             .collect();
+
         if !is_urgent
             && let Some(theirs) = theirs
             && theirs.summary.confirmations != confirmations
@@ -299,7 +319,8 @@ impl Node {
         Some(signed)
     }
 
-    /// Takes whatever verifies. Anything else is ignored and blames nobody: it may only be out of date.
+    /// Stores the parts of a message that verify. The rest is ignored without blaming the sender, who may only be out
+    /// of date.
     pub(super) fn unpack(&self, message: &SyncMessage) {
         // Stops go first, so that no denial waits for entries to be verified and stored.
         self.receive_stops(&message.stops, &message.complete);
@@ -310,6 +331,7 @@ impl Node {
             // The entries may have brought a ballot's proposal, or its signer.
             self.receive_stops(&message.stops, &message.complete);
         }
+
         self.receive_confirmations(&message.confirmations);
         if let Some(view) = self
             .ledger
@@ -347,8 +369,10 @@ impl Node {
         let Some(election) = newest_won(elections, known, facts) else {
             return Ok(());
         };
+
         let change = election.statement.content();
-        // A replica that follows a working relay stays there, and the winner's other machines are told by their operator.
+        // Switch only if this installation hosts, follows the old host, or can't reach its server. A replica that
+        // follows a working relay stays there, and the winner's other machines are redirected by their operator.
         let follows_loser = followed_host(self.dir())?.is_none_or(|followed| {
             self.local().has(Fault::Unreachable)
                 || view
@@ -365,6 +389,7 @@ impl Node {
         {
             self.follow_winner(url.as_str())?;
         }
+
         Ok(AddressBook::update(self.dir(), |book| {
             drop(book.elections.insert(change.term, election.clone()))
         })?)
@@ -379,11 +404,12 @@ impl Node {
         else {
             return Ok(());
         };
+
         let followed = followed_host(self.dir())?;
         self.with(&mut lock(&self.receiver), |replica| {
             replica.copy.store(view.head, lines)?;
             let stored = replica.copy.current()?;
-            // A removal that arrives this way counts like any other.
+            // If the entries remove this member, this reports the fault, as a sync with the host would.
             let _ = replica.copy.check_membership(&stored);
             let at = vouched_at(&signed, &stored.state, &MlDsaVerifier).unwrap_or(u64::MAX);
             if contains(&stored, &replica.copy.files(), signed.head().tree)?
@@ -399,6 +425,7 @@ impl Node {
             }
             Ok(())
         })?;
+
         let followed_loser = followed
             .zip(view.state.host.url.as_ref())
             .is_some_and(|(followed, old)| is_same_url(old.as_str(), &followed));

@@ -1,4 +1,5 @@
-//! Keeping the [`Contacts`] by which a host, and whoever follows it, knows that it has missed no revocation.
+//! Tracks when the host last heard from each member's server. From these [`Contacts`], the host and its replicas know
+//! for how long they could have missed a revocation.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -14,12 +15,12 @@ use althing::{Head, NodeId, Seconds, Timestamp};
 
 /// The longest time between two syncs or polls.
 pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
-/// The shortest one, however fresh a grant wants its answers.
+/// The shortest time between two syncs or polls, however strict a grant's freshness limit is.
 const MIN_HEARTBEAT: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
 pub(super) struct Freshness {
-    /// The strictest limit of the grants that were live at a head.
+    /// A cache of the strictest freshness limit among the live grants, with the head that it was computed for.
     strictest: Mutex<Option<(Head, Option<Seconds>)>>,
     /// The contacts that have not been stored yet.
     unstored: Mutex<BTreeMap<NodeId, Timestamp>>,
@@ -38,7 +39,8 @@ impl Replication<'_> {
 }
 
 impl Node {
-    /// A quarter of the strictest freshness limit, so that a healthy group never misses one.
+    /// The time between two syncs or polls: a quarter of the strictest freshness limit, so that a healthy group never
+    /// exceeds it.
     pub(crate) fn heartbeat(&self) -> Duration {
         let limits = self
             .strictest_grant()
@@ -69,7 +71,7 @@ impl Node {
         limit
     }
 
-    /// Notes that a member's server, which is in `term`, has shown which stops it has.
+    /// On a host, notes that a member's server has just reported its stops. `term` is the term that the server is in.
     pub(crate) fn note_contact(&self, member: NodeId, term: u64) {
         // A server that follows a later host no longer brings this one the group's decisions.
         if self.is_host()
@@ -86,7 +88,8 @@ impl Node {
         !lock(&self.freshness.unstored).is_empty()
     }
 
-    /// Shows a host's contacts to every process of its directory. A server counts from when its address is first seen.
+    /// Stores a host's contacts, so that every process of its directory sees them. A new server counts as contacted
+    /// when its address is first seen.
     pub(crate) fn store_contacts(&self) {
         let mut unstored = lock(&self.freshness.unstored);
         let heard = std::mem::take(&mut *unstored);
@@ -132,11 +135,12 @@ impl Node {
             strictest,
             inherited: None,
         };
-        // If this fails, the earlier contacts stay, and the host counts as older than it is.
+        // If the write fails, the earlier contacts stay, so the host only looks more isolated than it is.
         let _ = CONTACTS.store(self.dir(), &contacts);
     }
 
-    /// Calls a host that is overdue, in case it can't open connections to the members' servers.
+    /// Starts an exchange with a host that reports itself isolated, in case it can't open connections to the members'
+    /// servers.
     pub(crate) fn reassure_host(&self) {
         if self.is_announced() && !self.is_host() && Replication::of(self).isolation().is_some() {
             self.exchange_with_followed();

@@ -1,4 +1,8 @@
-//! Gathering the facts that decide whether this installation may write. [`admit`] decides.
+//! Gathers the facts from which [`admit`] decides whether this installation may write.
+//!
+//! Entries can't be taken back, so a host writes only if it has its key, its history is not known to be incomplete, its
+//! clock is trusted, and it has waited for its replicas after starting. This file tracks each of these. It has nothing
+//! to do with the server's route `/v1/gate`.
 
 use std::path::Path;
 use std::sync::atomic::Ordering::SeqCst;
@@ -33,18 +37,19 @@ pub(super) struct Gate {
     pub(super) claims: Claims,
     /// True if the wait after a restore was going on when this process last looked.
     was_restored: bool,
-    /// Tells commands in other processes that the kept ballots are in. It is marked while replicas may be ahead.
+    /// The lock that tells commands in other processes that this server has collected the kept ballots. It is marked
+    /// while replicas may still be ahead.
     serving: Option<Lock>,
-    /// `None` for a host whose clock no replica has confirmed.
+    /// When the clock was last trusted; `None` for a host whose clock no replica has confirmed.
     trusted_at: Option<Timestamp>,
-    /// The last verdict on the clock.
+    /// The result of the last check of the clock.
     is_trusted: Option<bool>,
     /// Loaded by a server only.
     pub(super) roster: Roster,
 }
 
 impl Gate {
-    /// A wait for every known replica.
+    /// Begins the wait at a host's start, for every known replica that can still report.
     fn new_start(&self, dir: &Path, state: &State, at: Timestamp) -> Start {
         let tokens = Tokens::load(dir);
         let known = || {
@@ -70,7 +75,8 @@ impl Replication<'_> {
         gate.roster.note_unversioned(self.node.dir(), replica, now);
     }
 
-    /// Takes the time at a token replica as confirmation of this host's clock, unless members replicate it.
+    /// Accepts the time at a replica with a token as confirmation of this host's clock, unless members replicate the
+    /// host too.
     pub fn heard_from_fleet(&self, at: Timestamp) {
         if let Some(view) = self.node.ledger.last_view()
             && !lock(&self.node.gate).roster.has_members(&view.state)
@@ -90,6 +96,7 @@ impl Node {
         roster.forget_silent(self.dir(), now, now);
         lock(&self.gate).roster = roster;
         self.announce();
+
         if !self.is_host() {
             return Ok(());
         }
@@ -97,7 +104,8 @@ impl Node {
             Admission::Refuse(reason) if !reason.is_temporary() => {
                 Err(self.declined(reason, &view.state))
             }
-            // Serving a copy joins its host. The host's own directory never gets here, whatever keys are given.
+            // A server that is started on a copy begins to follow the host. The host's own directory never gets here,
+            // whatever keys are given.
             Admission::Forward => match &view.state.host.url {
                 Some(url) => self.follow_winner(url.as_str()),
                 None => Err(self.declined(Reason::Copy, &view.state)),
@@ -124,7 +132,8 @@ impl Node {
         state.host.url.is_some() || guards::has_replicas(self.dir())
     }
 
-    /// What happens to `commands` now. This also lets a server's writer record deadlines, or keeps it from doing so.
+    /// Decides whether `commands` are recorded, forwarded, kept or refused now. As a side effect, this pauses or
+    /// resumes the recording of deadlines by a server's writer.
     pub(super) fn admission(&self, commands: &[Command]) -> Result<Admission, NodeError> {
         self.check_not_moved()?;
         let (role, view) = (self.role(), self.ledger.view());
@@ -135,6 +144,7 @@ impl Node {
                 .filter(|_| role == Role::Replica)
                 .ok_or(error)
         })?;
+
         let mut facts = WriteFacts {
             role,
             is_offline: self.options.is_offline,
@@ -144,6 +154,7 @@ impl Node {
             doubt: None,
             phase: Phase::Running,
         };
+
         if matches!(role, Role::Host | Role::Copy)
             && !facts.is_offline
             && self.claim(role, &view.state)?
@@ -163,12 +174,14 @@ impl Node {
                 );
             }
         }
+
         let is_anchor = commands
             .iter()
             .any(|command| matches!(command, Command::AnchorRecords(_)));
         Ok(admit(facts, is_anchor))
     }
 
+    /// The error for a request that is refused for `reason`.
     pub(super) fn declined(&self, reason: Reason, state: &State) -> NodeError {
         let host = state.members.name_of(state.host.node);
         reason.because(match reason {
@@ -189,7 +202,8 @@ impl Node {
         })
     }
 
-    /// Returns whether this process may write as the host. Writing to the host's own export or import resumes it.
+    /// Returns whether this process may write as the host. An export or import that has the host's key becomes the
+    /// host's directory here.
     fn claim(&self, role: Role, state: &State) -> Result<bool, CopyError> {
         let Some(keys) = &self.settings.keys else {
             return Ok(role == Role::Host);
@@ -204,6 +218,8 @@ impl Node {
         Ok(self.is_entitled.load(SeqCst) || role == Role::Host && restored::is_waiting(self.dir()))
     }
 
+    /// Why the host must not write now, if there is a reason. A member's signature among `commands` may confirm the
+    /// clock first.
     fn doubt(&self, commands: &[Command], view: &LedgerView) -> Result<Option<Reason>, NodeError> {
         if !self.trusts_clock(view) && guards::has_replicas(self.dir()) {
             let roster = Roster::load(self.dir());
@@ -215,6 +231,7 @@ impl Node {
                 self.heard_from(member, at, view);
             }
         }
+
         Ok(if let Some(reason) = self.missing_history(&view.state) {
             Some(reason)
         } else if !self.trusts_clock(view) {
@@ -243,7 +260,7 @@ impl Node {
         }
     }
 
-    /// Ends a restored host's wait if the rule says so, and notices if the operator has ended it.
+    /// Ends a restored host's wait once nothing is awaited any more, and notices if the operator has ended it.
     fn review_restore(&self, view: &LedgerView) -> std::io::Result<()> {
         // A file that can't be read leaves the fault in place, and must not refuse a stop.
         let Ok(wait) = Wait::load(self.dir()) else {
@@ -251,15 +268,17 @@ impl Node {
         };
         if let Some(wait) = &wait {
             lock(&self.gate).was_restored = true;
-            // Likewise if the fault's description can't be stored.
+            // The wait also goes on if the fault's description can't be stored.
             if !self.is_wait_over(wait, view).unwrap_or(false) {
                 return Ok(());
             }
         }
+
         let mut gate = lock(&self.gate);
         if !std::mem::take(&mut gate.was_restored) {
             return Ok(());
         }
+
         if self.server.is_some() && guards::has_replicas(self.dir()) {
             // The replicas could not deliver their kept ballots meanwhile, so the usual start begins only now.
             let mut start = gate.new_start(self.dir(), &view.state, self.now());
@@ -267,6 +286,7 @@ impl Node {
             gate.start = Some(start);
         }
         drop(gate);
+
         if wait.is_some() {
             restored::end(self.dir())?;
         }
@@ -274,6 +294,8 @@ impl Node {
         Ok(())
     }
 
+    /// The phase of this host's wait at its start. A server also publishes it through [`HOSTING_LOCK`], where commands
+    /// read it.
     pub(super) fn phase(&self, state: &State) -> Phase {
         let (mut gate, now) = (lock(&self.gate), self.now());
         let is_overdue = is_overdue(state, now);
@@ -290,9 +312,10 @@ impl Node {
                 _ => Phase::Running,
             };
         }
+
         if let Some(start) = &mut gate.start {
             if state.now > start.at {
-                // Somebody has written since, so there is nothing left to protect.
+                // An entry has been added since the start, so it is too late to wait for replicas that are ahead.
                 start.unreported.clear();
             }
             let is_confirmed = TrustedClock::load(self.dir(), state)
@@ -301,10 +324,12 @@ impl Node {
                 gate.start = None;
             }
         }
+
         let phase = gate
             .start
             .as_ref()
             .map_or(Phase::Running, |start| start.phase(is_overdue, now));
+
         if phase == Phase::Collecting {
             gate.serving = None;
         } else if gate.serving.is_none() && REPLICAS.exists(self.dir()) {
@@ -323,6 +348,8 @@ impl Node {
         }
     }
 
+    /// Sets up the clock guard when this process first acts as the host. If `waits`, a server also begins to wait for
+    /// its replicas; otherwise any such wait ends.
     pub(super) fn start_hosting(&self, view: &LedgerView, waits: bool) {
         let mut gate = lock(&self.gate);
         if std::mem::replace(&mut gate.is_hosting, true) {
@@ -332,7 +359,9 @@ impl Node {
             }
             return;
         }
-        // Without replicas only a long silence needs confirming. A command asks its user, but a server can't.
+
+        // Without replicas, the clock needs confirming only after a long time without entries. A command asks its user,
+        // but a server can't.
         let stored =
             TrustedClock::load(self.dir(), &view.state).filter(|clock| clock.counts(self.now()));
         let needs_word = (self.server.is_some() || stored.is_some())
@@ -340,11 +369,13 @@ impl Node {
         let trusted = stored.filter(|clock| !clock.is_lone).map(|clock| clock.at);
         (gate.trusted_at, gate.is_trusted) =
             (trusted.or(needs_word.then_some(view.state.now)), None);
+
         let has_replicas = guards::has_replicas(self.dir());
         let start = gate.new_start(self.dir(), &view.state, self.now());
         gate.claims = Claims::default();
         gate.start = (waits && has_replicas && self.server.is_some()).then_some(start);
         drop(gate);
+
         // A server without replicas would otherwise answer and mail from a restored ledger until it first signs.
         if has_replicas || self.server.is_some() {
             self.consult_journal(view);
@@ -355,12 +386,14 @@ impl Node {
         }
     }
 
-    /// After a restore, only the journal may know that the host signed more.
+    /// Reports a fault if the signing journal shows that this host signed more than its ledger has. After a restore,
+    /// the journal may be the only evidence of that.
     fn consult_journal(&self, view: &LedgerView) {
         if restored::is_waiting(self.dir()) {
-            // The wait covers what the journal knows, and names the way out.
+            // The wait after a restore already covers what the journal knows, and says how to recover.
             return;
         }
+
         let signed = self
             .settings
             .keys
@@ -370,16 +403,19 @@ impl Node {
             // If another process has appended and signed meanwhile, the fault no longer applies.
             self.local().report(Fault::HostBehind, &signed, &detail);
         }
+
         if self.server.is_none() || !guards::has_replicas(self.dir()) {
             return;
         }
-        // Signing shows whether the journal knows a fork or an election. The old date leaves room for kept ballots.
+        // Sign the head, because the journal refuses if it knows of a fork or an election. If a deadline has passed,
+        // reuse the last signature's date, so that kept ballots can still be recorded at their own dates.
         let at = place::last_signed(self.dir(), &view.state).unwrap_or(view.state.now);
         let at = if is_overdue(&view.state, self.now()) {
             at
         } else {
             self.now()
         };
+
         if let Err(NodeError::Copy(CopyError::Sign(SignError::Journal(JournalError::Promised {
             term,
         })))) = self.sign_head(None, at)
@@ -403,7 +439,8 @@ impl Node {
         }
     }
 
-    /// Notes that a replica has synced, with its version if it reports one. With `entries`, it has no more than that.
+    /// Notes that a replica has synced, with its version if it reports one. `entries` is the size of its ledger, if
+    /// known.
     pub(super) fn note_replica(
         &self,
         replica: &ReplicaId,
@@ -412,6 +449,7 @@ impl Node {
     ) {
         let (mut gate, now) = (lock(&self.gate), self.now());
         gate.roster.note(self.dir(), replica, version, now);
+
         let here = self.ledger.last_view().map(|view| view.head.seq);
         let Some(size) = entries else {
             return;
@@ -432,7 +470,7 @@ impl Node {
         }
     }
 
-    /// Takes a verified signature of a member, dated `at`, as confirmation of this host's clock.
+    /// Accepts a member's verified signature, dated `at`, as confirmation of this host's clock if the two agree.
     pub(super) fn heard_from(&self, member: NodeId, at: Timestamp, view: &LedgerView) {
         if member != view.state.host.node {
             self.confirm_clock(at, view);
@@ -463,6 +501,8 @@ impl Node {
         }
     }
 
+    /// Returns whether the host's clock is trusted: it is at most a day past the last entry or the last trusted time,
+    /// or it is not guarded. Reports or clears the fault accordingly.
     pub(super) fn trusts_clock(&self, view: &LedgerView) -> bool {
         let (mut gate, now) = (lock(&self.gate), self.now());
         let Some(last) = gate
@@ -472,11 +512,13 @@ impl Node {
         else {
             return true;
         };
+
         let is_recent = |at: Timestamp| now <= at.saturating_add(Seconds::DAY);
         if is_recent(last) {
             self.trust(&mut gate, now);
             return true;
         }
+
         // The operator, or a server beside this command, confirms through the file.
         if let Some(stored) =
             TrustedClock::load(self.dir(), &view.state).filter(|stored| is_recent(stored.at))
@@ -491,6 +533,7 @@ impl Node {
             }
             return true;
         }
+
         if gate.is_trusted.replace(false) != Some(false) && self.server.is_some() {
             drop(gate);
             let refusal = self.declined(Reason::Clock, &view.state);

@@ -1,4 +1,7 @@
-//! Whom this installation exchanges with, and one exchange with each.
+//! Chooses the peers, and runs the exchanges with them. `exchange` builds and reads the messages.
+//!
+//! This file also announces the server's address, publishes the summary that peers poll, and caches the machine keys
+//! that sign for both.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
@@ -29,13 +32,13 @@ use althing::rules::statement::StatementContent;
 use althing::side_files::{PEERS, PEERS_LOCK};
 use althing::{Digest, NodeId, Signed, SigningKey, State, Statement};
 
-/// How long someone who is waiting for an answer gives a peer.
+/// The timeout for a peer while a user is waiting for the result.
 pub(super) const TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// The most requests of one exchange. A long history takes several exchanges.
+/// The maximum number of requests in one exchange. A long history takes several exchanges.
 const MAX_ROUNDS: usize = 6;
 
-/// A process that polls the peers touches its lock every second.
+/// The age at which the poller's lock counts as abandoned. A process that polls the peers touches it every second.
 const POLLER_SILENCE: Duration = Duration::from_secs(3);
 
 type MachineKeys = Arc<Vec<(NodeId, SigningKey)>>;
@@ -49,14 +52,14 @@ pub(super) struct Peers {
     /// Followed addresses that turned out to be another member's server than the host's.
     relays: Mutex<BTreeSet<(NodeId, String)>>,
     has_announced: AtomicBool,
-    /// True if this process polls in the background, where a hung peer delays nobody.
+    /// True if this process polls in the background, where a hung peer delays no user.
     is_relaying: AtomicBool,
     /// The members that each peer serves, or why it could not be asked.
     pub(super) answers: Mutex<BTreeMap<Peer, Result<Vec<NodeId>, String>>>,
     /// The summary, and the tag of the stop feed.
     news: Mutex<Option<(Summary, Digest)>>,
     has_received: AtomicBool,
-    /// The term that each member was last in, by its own word.
+    /// The term that each member last reported, which is not verified.
     pub(super) terms: Mutex<BTreeMap<NodeId, u64>>,
 }
 
@@ -106,6 +109,7 @@ impl Node {
                 .map(|feed| self.receive_feed(&url, feed));
             return;
         }
+
         let mut asked = BTreeSet::new();
         // The first answers may name more peers.
         for _ in 0..2 {
@@ -118,6 +122,7 @@ impl Node {
                 .executor
                 .map(&peers, |peer| self.exchange_once(peer));
         }
+
         self.store_contacts();
     }
 
@@ -134,7 +139,7 @@ impl Node {
         self.peers.is_relaying.store(true, SeqCst);
     }
 
-    /// The outcome is noted for `status`.
+    /// Runs one exchange with a peer, and notes the outcome for `status`.
     pub(super) fn exchange_once(&self, peer: &Peer) {
         match self.connect_to_peer(peer, TIMEOUT) {
             Ok(connection) => drop(self.exchange_with(peer, &connection, None, false)),
@@ -170,7 +175,7 @@ impl Node {
         self.peers.has_announced.load(SeqCst)
     }
 
-    /// The server that a replica without the key of a current member follows.
+    /// Connects to the followed server, if this is a replica without the key of a current member.
     pub(crate) fn upstream(&self, timeout: Duration) -> Option<(String, Connection)> {
         let url = self.followed_url()?;
         if self.own_member(&self.ledger.last_view()?.state).is_some() {
@@ -203,11 +208,12 @@ impl Node {
         if !has_peers || self.own_member(state).is_none() {
             return Vec::new();
         }
+
         let book = self.book(&view);
         let announced = book.servers(state);
         let former = book.former_hosts().filter(|_| with_former_hosts);
-        // What it follows is the host's server, unless that has said otherwise. A cluster's nodes ask the former host's,
-        // which is told of an election that they did not sign.
+        // The followed server counts as the host's, unless it has turned out to be a relay. Cluster nodes also contact
+        // the former host's server, which is told of an election that they did not sign.
         let asks_former =
             self.role() == Role::ClusterNode && !self.speaks_for(state.host.node, state);
         let named = state
@@ -223,6 +229,7 @@ impl Node {
             .filter(|url| !is_relay(url))
             .or(named)
             .map(|url| (state.host.node, url));
+
         let own = self
             .server
             .as_ref()
@@ -264,19 +271,22 @@ impl Node {
             .as_ref()
             .and_then(|server| server.url.clone())
             .filter(|_| self.is_host());
+
         let is_local =
             |url: String| transport::parse(&url).is_ok_and(|uri| transport::is_loopback(&uri));
         let is_host_local = named
             .or_else(|| self.followed_url())
             .or(own)
             .is_some_and(is_local);
+
         let allows_private = self.options.allows_private_peers || peer.is_followed || is_host_local;
         self.settings
             .within(timeout)
             .connect_to_peer(&peer.url, allows_private)
     }
 
-    /// Trades with one peer until neither has more for the other. `theirs` is its last message; returns the new one.
+    /// Exchanges messages with one peer until neither side has more to send. `theirs` is the peer's last message from
+    /// an earlier exchange. Returns its new last message.
     pub(crate) fn exchange_with(
         &self,
         peer: &Peer,
@@ -290,6 +300,7 @@ impl Node {
         if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
             lock(&self.peers.terms).insert(peer.member, summary.term);
             self.note_contact(peer.member, summary.term);
+
             let is_former =
                 |book: &AddressBook| book.former_hosts().any(|(_, url)| url == peer.url);
             if peer.is_followed || is_former(&self.stored_book()) {
@@ -306,8 +317,8 @@ impl Node {
         outcome
     }
 
-    /// Warns of a member who is in a later term whose election can't be verified here, as when a key rotation or a change
-    /// of members was recorded during the election. One member's word must not depose a host, so the operator decides.
+    /// Warns if a member reports a later term whose election can't be verified here, as when a key rotation or a change
+    /// of members was recorded during the election. One member's claim must not depose a host, so the operator decides.
     pub(super) fn unconfirmed_term(&self) -> Option<CopyError> {
         let state = &self.ledger.last_view()?.state;
         let (member, term) = lock(&self.peers.terms)
@@ -317,6 +328,7 @@ impl Node {
             })
             .map(|(member, term)| (*member, *term))
             .max_by_key(|(_, term)| *term)?;
+
         let is_verified = self.stored_book().elections.contains_key(&term);
         let detail = format!(
             "{} reports a failover to term {term}, which the members and keys in this ledger don't confirm; if the group has \
@@ -340,6 +352,7 @@ impl Node {
             peer.member,
             is_urgent,
         );
+
         let mut rounds = 1..MAX_ROUNDS;
         let mut last = None;
         loop {
@@ -351,16 +364,18 @@ impl Node {
                     }
                 })?;
             self.unpack(&reply);
+
             let next = self.pack(&*self.ledger.view()?, Some(&reply), peer.member, is_urgent);
             let has_gained = reply.has_content()
                 && next.summary != message.summary
                 && next.summary != reply.summary;
-            // A peer that takes nothing of what it is sent would be sent the same again.
+            // If the peer's summary has not changed, it refused what it was sent, and another round would send the
+            // same.
             let is_stuck = last.replace(reply.summary) == Some(reply.summary);
             let has_more = next.has_content() || next.is_diverged || next.confirmed.is_some();
             let owes = has_more && !is_stuck;
             if !(has_gained || owes) || rounds.next().is_none() {
-                // Only what describes the peer is worth keeping.
+                // The caller keeps the reply as a description of the peer, so drop its payload.
                 (reply.elections, reply.entries, reply.addresses, reply.stops) = Default::default();
                 (reply.confirmed, reply.confirmations) = Default::default();
                 let has_left_out =
@@ -371,11 +386,13 @@ impl Node {
                 }
                 return Ok(reply);
             }
+
             message = next;
         }
     }
 
-    /// At least what the host's clock is ahead of this one, in microseconds, and at most a round trip more.
+    /// Measures how far the host's clock is ahead of this one, in microseconds. The result is too high by at most a
+    /// round trip.
     pub(super) fn clock_offset(&self) -> Option<i64> {
         if self.is_host() {
             return Some(0);
@@ -383,6 +400,7 @@ impl Node {
         let view = self.ledger.last_view()?;
         let mut peers = self.peer_list(false);
         peers.retain(|peer| peer.member == view.state.host.node);
+
         peers.iter().find_map(|peer| {
             let connection = self.connect_to_peer(peer, TIMEOUT).ok()?;
             let request =
@@ -393,7 +411,7 @@ impl Node {
                 let host_time = connection.exchange(&request).ok()?.host_time?;
                 Some(difference(host_time, sent_at))
             };
-            // The first includes the handshake.
+            // Take two samples, because the first includes the handshake.
             (0..2).map_while(sample).min()
         })
     }
@@ -407,9 +425,11 @@ impl Node {
             self.ledger.view()?,
             to_raw_value(message).map_err(std::io::Error::from)?,
         );
+
         let from = self
             .own_member(&view.state)
             .ok_or(SignError::NoMember { was_known: false })?;
+
         let header = peers::VERSION.parse().ok().and_then(|version| {
             let digest = Digest::of(message.get().as_bytes());
             self.sign(
@@ -425,6 +445,7 @@ impl Node {
                 },
             )
         });
+
         Ok(PeerRequest {
             header: header.ok_or(SignError::NoMember { was_known: true })?,
             parcel: message,
@@ -435,6 +456,7 @@ impl Node {
     pub(crate) fn receive_feed(&self, url: &str, feed: StopFeed) -> Result<Digest, NodeError> {
         let complete: Vec<_> = feed.statements.iter().filter_map(proposal_of).collect();
         self.receive_stops(&feed.statements, &complete);
+
         let view = self.ledger.view()?;
         if let Some(upstream) = feed
             .upstream
@@ -450,16 +472,17 @@ impl Node {
             })?;
             self.replica().copy.check_membership(&view)?;
         }
+
         if feed.confirmations.is_some() && feed.confirmations != self.confirmations_tag() {
-            // The next feed is another chance.
+            // If this fails, the next feed triggers another attempt.
             let _ = self.fetch_confirmations(&self.compared_stops());
         }
         Ok(feed.tag)
     }
 
-    /// Works out what this installation has, and tells the server if that has changed.
+    /// Recomputes this installation's summary, and wakes the server's long polls if it has changed.
     pub(crate) fn refresh_news(&self) -> Option<Summary> {
-        // Listed before the lock is taken, so that news of a stop never waits for that.
+        // List the confirmations before taking the lock, so that news of a stop never waits for the listing.
         let confirmations = self.confirmations_tag();
         self.publish(|_| confirmations)
     }
@@ -487,6 +510,7 @@ impl Node {
         let stops = self.shared_stops(&view);
         let confirmations = confirmations(known.map(|(summary, _)| summary));
         let summary = summary(&view, &stops, &self.stored_book(), confirmations);
+
         let news = (summary, summary.with_confirmations(stops.complete_tag));
         if known.replace(news) != Some(news)
             && let Some(notify) = self
@@ -507,28 +531,33 @@ impl Node {
             .url
             .as_deref()
             .filter(|url| transport::parse(url).is_ok())?;
+
         let view = self.ledger.last_view()?;
         let known = self
             .stored_book()
             .address_of(self.own_member(&view.state)?)
             .cloned();
         let is_current = |known: &Signed<Announcement>| {
-            // Another server of this member may have announced itself since; the two must not take turns.
+            // Another server of this member may have announced itself since. Don't announce again, or the two would
+            // keep replacing each other.
             let is_meant = known
                 .content()
                 .address()
                 .is_some_and(|known| known == url || self.is_announced());
             is_meant && Announcement::is_valid(known, &view.state)
         };
+
         if !known.as_ref().is_some_and(is_current) {
             let signed = self.sign_announcement(Some((url, known.as_ref())), &view.state)?;
             AddressBook::update(self.dir(), |book| book.learn(&signed, &view.state)).ok()?;
         }
+
         self.peers.has_announced.store(true, SeqCst);
         Some(())
     }
 
-    /// With an address, it is dated after the announcement that it replaces.
+    /// Signs an announcement. `address` is the new address with the announcement that it replaces, after which it is
+    /// dated. Without an address, the announcement only says whose server this is.
     pub(super) fn sign_announcement(
         &self,
         address: Option<(&str, Option<&Signed<Announcement>>)>,
@@ -537,8 +566,10 @@ impl Node {
         let node = self
             .own_member(state)
             .or_else(|| Some(self.machine_keys(state).first()?.0))?;
+
         let previous = address.and_then(|(_, known)| Some(known?.content().at.next()));
         let url = address.map(|(url, _)| url.parse()).transpose().ok()?;
+
         self.sign(
             node,
             state,
@@ -551,7 +582,7 @@ impl Node {
         )
     }
 
-    /// The book, with the elections that the ledger has.
+    /// The address book, after adding any elections that only the ledger has.
     pub(super) fn book(&self, view: &LedgerView) -> Arc<AddressBook> {
         if self.stored_book().is_outdated(&view.state) {
             let _ = AddressBook::read_elections(self.dir(), view);
@@ -614,6 +645,7 @@ impl Node {
         {
             return Arc::clone(keys);
         }
+
         let stored = self.settings.keys.iter().flat_map(keyring::login_keys);
         let owned = stored.filter_map(|key| {
             let (member, _) = state

@@ -20,7 +20,7 @@ use althing::{Action, Checkpoint, Digest, MlDsaVerifier, NodeId, PublicKey, Sign
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
-/// A node that lacks more entries is still catching up, and can't take part yet.
+/// A node that lacks more entries than this is still catching up, and can't take part yet.
 const MAX_LAG: u64 = 100;
 
 /// Room for a few signatures of the largest kind.
@@ -79,6 +79,7 @@ impl Heartbeats {
             return None;
         }
         self.sent = Some((Instant::now(), head));
+
         let mut checkpoint =
             (self.cosign(node, view)).or_else(|| Checkpoint::unsigned(head).ok())?;
         let (signer, posix_seconds) = (attestor(member), seconds(node.now()));
@@ -99,12 +100,14 @@ impl Heartbeats {
                 let _ = checkpoint.sign(&attestation, public);
             }
         }
+
         let text = checkpoint.to_string();
         self.receive(&text, node, view);
         Some(text)
     }
 
-    /// `None` if the key is not here or its journal refuses, as during an election. The node still takes part.
+    /// Signs the head with the machine key. Returns `None` if the key is not here or its journal refuses, as during an
+    /// election. The node still takes part in the cluster.
     fn cosign(&mut self, node: &Node, view: &LedgerView) -> Option<Checkpoint> {
         let public = view.state.members.present(self.member)?.head_key()?;
         let open = (self.machine_key.take()).filter(|key| key.key.public_key() == public);
@@ -117,7 +120,7 @@ impl Heartbeats {
         Some(signed)
     }
 
-    /// Takes a heartbeat, which anyone may have sent. Returns whether its node was not heard from lately.
+    /// Processes an untrusted heartbeat. Returns whether it comes from a node that is new or has been silent.
     pub(super) fn receive(&mut self, text: &str, node: &Node, view: &LedgerView) -> bool {
         let parsed = (text.len() <= MAX_BYTES).then(|| Checkpoint::parse(text.as_bytes()));
         let Some(Ok(checkpoint)) = parsed else {
@@ -127,13 +130,14 @@ impl Heartbeats {
         if head.origin != view.tree_head().origin || head.tree.size + MAX_LAG < view.head.seq {
             return false;
         }
+
         let mut is_back = false;
         for (member, key) in node_keys(&view.state) {
             let Some(signed) = checkpoint.cosignature_of(attestor(member), key) else {
                 continue;
             };
             let (stated, last) = (signed.posix_seconds, self.heard.get(&key.fingerprint()));
-            // After the clock was set back, the last time is no bound.
+            // If this clock was set back, the last accepted time is in the future, and must not block newer heartbeats.
             let last = last.copied().filter(|(last, _)| *last <= now + TOLERANCE);
             if stated.abs_diff(now) > TOLERANCE
                 || last.is_some_and(|(last, _)| stated < last)
@@ -141,11 +145,13 @@ impl Heartbeats {
             {
                 continue;
             }
-            // A replay must not keep a dead node alive.
+
+            // Only a newer time counts, so that a replayed heartbeat can't make a dead node look alive.
             if last.is_none_or(|(last, _)| stated > last) {
                 is_back |= last.is_none_or(|(_, at)| at.elapsed() > INTERVAL * 2);
                 (self.heard).insert(key.fingerprint(), (stated, Instant::now()));
             }
+
             let size = |known: &Checkpoint| known.head().tree.size;
             if last.is_none_or(|(last, _)| stated > last)
                 || self.latest.get(&member).map(size) < Some(head.tree.size)
@@ -153,6 +159,7 @@ impl Heartbeats {
                 self.latest.insert(member, checkpoint.clone());
             }
         }
+
         self.store(node, view);
         is_back
     }
@@ -167,7 +174,7 @@ impl Heartbeats {
         let merged = self.merged.insert(merged);
         let at = quorum_time(merged, state, &UncheckedSignatures)?;
         let summary = Some((head, at, merged.note().signatures().len()));
-        // If this fails, answers age, and that is reported.
+        // If the write fails, the stored checkpoint ages, which the health report shows.
         if self.stored != summary && CHECKPOINT.write(node.dir(), &merged.to_string()).is_ok() {
             self.stored = summary;
         }

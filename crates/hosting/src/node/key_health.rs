@@ -10,7 +10,8 @@ use althing::authorization::Fault;
 use althing::side_files::HOST_TOKEN;
 
 impl Node {
-    /// Call this after a sync, which has noted whether the login was refused.
+    /// Reports or clears the faults about this replica's keys. Call it after a sync, which has noted whether the login
+    /// was refused.
     pub(super) fn review_keys(&self, has_synced: bool) {
         let Some(view) = self.ledger.last_view() else {
             return;

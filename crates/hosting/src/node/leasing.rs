@@ -22,11 +22,11 @@ use althing::{GrantId, Subject, Timestamp};
 pub struct OpenLease {
     /// The start of its id. The whole id would let a reader end it.
     pub id: String,
-    /// What holds it.
+    /// The kind of enforcement point that holds the lease.
     pub point: Point,
     /// The model or agent.
     pub subject: Subject,
-    /// The grant that allowed it last.
+    /// The grant that most recently allowed the work.
     pub grant: Option<GrantId>,
     /// The context of its checks.
     pub context: BTreeMap<String, String>,
@@ -34,7 +34,7 @@ pub struct OpenLease {
     pub machine: String,
     /// When it started.
     pub started_at: Timestamp,
-    /// True if it no longer renews the lease, so that nobody knows whether it runs.
+    /// True if the point no longer renews the lease, so that it is unknown whether it still runs.
     pub lost: bool,
     /// Its last renewal, if it is lost.
     pub lost_since: Option<Timestamp>,
@@ -95,7 +95,8 @@ impl EnforcementPoints<'_> {
         if let Some(known) = &known {
             (lease.started_at, lease.entry) = (known.started_at, known.entry);
         } else if is_killed && last_seen.is_none() {
-            // The proof can come months after the operator has cleared the lease.
+            // An unknown lease is not stored for this: the proof that its process was killed can come months after the
+            // operator has cleared it.
             return Ok(());
         } else if self.node.confirming.lease_count.fetch_add(1, Relaxed) >= MAX_LEASES {
             let message = "this installation has too many leases; run `althing leases`";

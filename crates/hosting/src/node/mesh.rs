@@ -1,4 +1,5 @@
-//! What cluster nodes tell each other besides consensus: heartbeats, and the sync messages that other peers exchange over HTTP.
+//! What cluster nodes tell each other besides consensus: heartbeats, and the sync messages that other peers exchange
+//! over HTTP.
 //!
 //! It is broadcast over the nodes' own connections, so pending stops and confirmations need neither a quorum nor a
 //! server that the others can reach.
@@ -42,11 +43,12 @@ pub struct Mesh {
     node: Arc<Node>,
     member: NodeId,
     heartbeats: Heartbeats,
-    /// The head, the files and the count of unsaved changes at the last look.
+    /// The head, the file stamps and the count of unsaved changes at the last poll.
     seen: Option<(Head, [Option<Stamp>; 3], u64)>,
-    /// What was last broadcast unasked, and when.
+    /// The tags in the last unprompted broadcast, and when it was sent.
     told: Option<(Shared, Instant)>,
-    /// Both sides at the last reply to each member. They may stay different, if one has what the other refuses.
+    /// For each member: this node's tags and the member's at the last reply, and whether it listed its confirmations.
+    /// The tags may stay different if one side refuses something, so the same reply is not sent twice.
     answered: BTreeMap<NodeId, (Shared, Shared, bool)>,
 }
 
@@ -93,7 +95,7 @@ impl Mesh {
             .collect()
     }
 
-    /// Takes a message, which anyone may have sent, and returns the reply.
+    /// Processes an untrusted message, and returns the reply.
     pub fn receive(&mut self, text: &str) -> Option<String> {
         let view = self.node.ledger.view().ok()?;
         match serde_json::from_str(text).ok()? {
@@ -117,15 +119,17 @@ impl Mesh {
         let before = self.seen.replace(seen);
         if before.is_none_or(|(head, ..)| head != view.head) {
             self.node.refresh_stops();
-            // It reports a fault, which every answer shows.
+            // A removal is reported as a fault, which every answer shows, so the error can be ignored.
             let _ = self.node.replica().copy.check_membership(view);
         }
+
         if self.told.is_none_or(|(_, at)| at.elapsed() >= REPEAT) {
             self.told = None;
             self.answered.clear();
         } else if before == Some(seen) {
             return None;
         }
+
         let mine = shared(&self.node.refresh_news()?);
         if self.told.is_some_and(|(told, _)| told == mine) {
             return None;
@@ -137,6 +141,7 @@ impl Mesh {
     fn reply(&mut self, request: &PeerRequest, view: &LedgerView) -> Option<Message> {
         let mut theirs = self.node.open_request(request, &view.state).ok()?;
         self.node.unpack(&theirs);
+
         let mine = self.node.refresh_news()?;
         let sides = (
             shared(&mine),
@@ -147,11 +152,13 @@ impl Mesh {
         if sides.0 == sides.1 || self.answered.insert(from, sides) == Some(sides) {
             return None;
         }
+
+        // Consensus delivers the entries, so treat the peer as having all of them.
         (theirs.summary.entries, theirs.summary.head) = (view.head.seq, view.head.hash);
         self.sync_message(view, Some(&theirs))
     }
 
-    /// A broadcast is addressed to its own sender.
+    /// Builds and signs a sync message. A broadcast has no single recipient, so it is addressed to its own sender.
     fn sync_message(&self, view: &LedgerView, theirs: Option<&SyncMessage>) -> Option<Message> {
         let mut message = self.node.pack(view, theirs, self.member, false);
         message.ballots.clear();

@@ -20,7 +20,7 @@ use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::{GrantId, ProposalId, Signed, State, Timestamp};
 
-/// About how many confirmations peers compare in the background. Older ones are fetched when a report needs them.
+/// Roughly how many confirmations peers compare in the background. Older ones are fetched when a report needs them.
 const COMPARED: usize = 2_000;
 
 /// A freeze or revocation, and what the members have confirmed.
@@ -38,7 +38,7 @@ pub struct ConfirmedStop {
     pub recorded: bool,
     /// The outcome in words.
     pub sentence: String,
-    /// The outcome at each of those who were members then.
+    /// The outcome for each member at the time of the stop.
     pub members: GroupOutcome,
     /// The subject's grants that this installation allows now: later ones, or those that the stop did not cover.
     pub remaining_grants: Vec<GrantId>,
@@ -59,7 +59,7 @@ impl EnforcementPoints<'_> {
         self.node.outcomes(Stop::recent(authorizer), authorizer)
     }
 
-    /// The recorded stops that `is_wanted` accepts by id and time. A replica first fetches what it lacks of them.
+    /// The recorded stops that `is_wanted` accepts by id and time. A replica first fetches their missing confirmations.
     #[must_use]
     pub fn stops_where(
         &self,
@@ -69,14 +69,14 @@ impl EnforcementPoints<'_> {
         let is_wanted = |stop: &Stop| stop.entry.is_some() && is_wanted(stop.proposal, stop.at);
         let stops: Vec<_> = Stop::all(authorizer).filter(is_wanted).collect();
         let ids: Vec<_> = stops.iter().map(|stop| stop.proposal).collect();
-        // What can't be fetched shows as not confirmed.
+        // A confirmation that can't be fetched shows as not confirmed.
         let _ = ids
             .chunks(100)
             .try_for_each(|some| self.node.fetch_confirmations(some));
         self.node.outcomes(stops, authorizer)
     }
 
-    /// These stops, with the confirmations that are here already. It never waits for another server.
+    /// The stops in `ids`, with the confirmations that are already stored. This never waits for another server.
     #[must_use]
     pub fn known_stops(
         &self,
@@ -132,6 +132,7 @@ impl Node {
         let store = ConfirmationStore::open(self.dir());
         let enrolments = self.verified(&store, store.names_of(ENROLMENTS), state);
         let host_start = self.confirms_since();
+
         let outcome = |stop: Stop| {
             let statements = self.verified(&store, store.names_of(stop.proposal), state);
             let members = state.members.ever().filter(|(_, member)| match stop.entry {
@@ -145,6 +146,7 @@ impl Node {
                 name: member.name.to_string(),
                 has_machine_key: member.machine_key.is_some(),
             });
+
             let decided = DecidedStop {
                 proposal: stop.proposal,
                 at: stop.at,
@@ -153,6 +155,7 @@ impl Node {
             let statements: Vec<_> = statements.iter().chain(&enrolments).collect();
             let members = GroupOutcome::of(decided, members, &statements, host_start)
                 .timed_from(stop.signed_at(state));
+
             ConfirmedStop {
                 remaining_grants: match &stop.target {
                     FreezeTarget::Subject(subject) => remaining_grants(subject, authorizer),
@@ -170,7 +173,8 @@ impl Node {
         stops.into_iter().map(outcome).collect()
     }
 
-    /// The statements in these files whose signatures verify under the current keys, the oldest of an installation first.
+    /// Reads the confirmations in the files `names`, and returns those that verify under the current keys. Of one
+    /// installation's, the oldest comes first.
     pub(super) fn verified<'a>(
         &self,
         store: &ConfirmationStore,
@@ -181,6 +185,7 @@ impl Node {
             let member = state.members.get(statement.member)?;
             Some(member.head_key()?.fingerprint())
         };
+
         let mut known = lock(&self.confirming.verified);
         let verify = |name: &String| {
             let cached = known.get(name);
@@ -195,7 +200,7 @@ impl Node {
         names.filter_map(verify).collect()
     }
 
-    /// What this installation has on the latest stops.
+    /// The ids of the stored confirmations of the latest stops.
     pub(super) fn holdings(&self) -> Holdings {
         ConfirmationStore::open(self.dir()).holdings(self.compared_stops().into_iter())
     }
@@ -225,7 +230,7 @@ impl Node {
         missing.take_while(|signed| budget.fits(signed)).collect()
     }
 
-    /// Asks the followed server for what is missing here on these stops.
+    /// Fetches the missing confirmations of these stops from the followed server.
     pub(super) fn fetch_confirmations(&self, stops: &[ProposalId]) -> Result<(), NodeError> {
         let Some(url) = self.followed_url().filter(|_| !self.options.is_offline) else {
             return Ok(());

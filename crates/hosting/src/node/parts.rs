@@ -1,5 +1,5 @@
-//! The jobs that Althing's own programs do on a [`Node`] and embedders don't. Their messages and types still change
-//! between releases, so they are not methods of `Node`, all of whose methods are stable.
+//! Operations that only Althing's own programs need, as thin wrappers around a [`Node`]. Their messages and types still
+//! change between releases, so they are not methods of `Node`, all of whose methods are stable.
 //!
 //! None of them is a second way into the ledger: what they sign goes through [`Node::submit`].
 
@@ -12,7 +12,7 @@ use crate::history::RestoredEntries;
 use crate::store::installation::roster::ReplicaId;
 use althing::State;
 
-/// The directory of `node`, which also has the side files that it knows nothing of.
+/// The ledger directory of `node`, for programs that keep side files of their own there.
 #[must_use]
 pub fn ledger_dir(node: &Node) -> &Path {
     node.dir()
@@ -25,7 +25,7 @@ pub struct Replication<'a> {
 }
 
 impl<'a> Replication<'a> {
-    /// That of `node`.
+    /// Wraps `node` to answer replicas and peers.
     #[must_use]
     pub const fn of(node: &'a Node) -> Self {
         Self { node }
@@ -54,16 +54,17 @@ impl<'a> Replication<'a> {
         self.node.gossip(asks_everyone);
     }
 
-    /// Takes back entries that this host signed and lost. Returns how many entries it has now.
+    /// Accepts entries that this host signed and then lost. Returns how many entries it has now.
     pub fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
         self.node.restore(offered)
     }
 
-    /// Notes that a replica has synced, with its version if it reports one. With `entries`, it has no more than that.
+    /// Notes that a replica has synced, with its version if it reports one. `entries` is the size of its ledger, if
+    /// known.
     pub fn note_replica(&self, replica: &ReplicaId, version: Option<&str>, entries: Option<u64>) {
         self.node.note_replica(replica, version, entries);
         if let Some(entries) = entries {
-            // Until this is stored, the member is only not confirmed.
+            // If this can't be stored, the member just stays unconfirmed.
             let _ = self.node.note_fetched(replica, entries);
         }
     }
@@ -76,7 +77,7 @@ pub struct Elections<'a> {
 }
 
 impl<'a> Elections<'a> {
-    /// That of `node`.
+    /// Wraps `node` to take part in a failover.
     #[must_use]
     pub const fn of(node: &'a Node) -> Self {
         Self { node }
@@ -90,7 +91,7 @@ pub struct ClusterRole<'a> {
 }
 
 impl<'a> ClusterRole<'a> {
-    /// That of `node`.
+    /// Wraps `node` to work with its cluster.
     #[must_use]
     pub const fn of(node: &'a Node) -> Self {
         Self { node }
@@ -112,7 +113,7 @@ pub struct EnforcementPoints<'a> {
 }
 
 impl<'a> EnforcementPoints<'a> {
-    /// That of `node`.
+    /// Wraps `node` to manage its leases and confirmations.
     #[must_use]
     pub const fn of(node: &'a Node) -> Self {
         Self { node }

@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 const POLL: Duration = Duration::from_millis(250);
 
-/// The age after which a stop's missing confirmations are no longer taken to be on their way.
+/// The age of a stop after which a receipt no longer waits for its missing confirmations.
 const RECENT: Seconds = Seconds::FIVE_MINUTES;
 
 const PENDING: Reason = Reason::Guarded {
@@ -57,7 +57,7 @@ pub enum CompletionError {
 }
 
 impl<'a> Receipts<'a> {
-    /// That of `node`.
+    /// Wraps `node` to make receipts.
     #[must_use]
     pub const fn of(node: &'a Node) -> Self {
         Self { node }
@@ -99,7 +99,8 @@ impl<'a> Receipts<'a> {
         })
     }
 
-    /// Those that the followed server has kept, not verified. A member that joined later, or has no server, lacks some.
+    /// Fetches the checkpoints that the followed server has kept, without verifying them. A member that joined later,
+    /// or has no server, lacks some of its own.
     fn fetch_kept_checkpoints(&self) -> Result<Vec<Checkpoint>, NodeError> {
         let node = self.node;
         let Some(url) = node.followed_url().filter(|_| !node.options.is_offline) else {
@@ -132,6 +133,7 @@ impl<'a> Receipts<'a> {
                 None
             });
         }
+
         let authorizer = node.authorizer()?;
         let recorded = EnforcementPoints::of(node).stops_where(&authorizer, |id, _| id == proposal);
         if !recorded.is_empty() {
@@ -141,6 +143,7 @@ impl<'a> Receipts<'a> {
                 started,
             });
         }
+
         let id = proposal.short();
         if authorizer
             .pending()
@@ -184,12 +187,14 @@ impl RecordedStop<'_> {
         let remaining = TIMEOUT.saturating_sub(self.started.elapsed());
         // The receipt's state record lists the keys of this state, whatever is rotated during the wait.
         let view = self.node.ledger.view()?;
+
         threads::retry(remaining, POLL, || {
             if !self.expects_more() {
                 return Some(());
             }
             catch_up(self.node);
-            // Without a server, nobody else confirms for this member. If this fails, the receipt names the member.
+            // Without a server, no other process confirms for this member. If this fails, the receipt lists the member
+            // as not confirmed.
             let _ = points.confirm();
             None
         });
@@ -214,7 +219,7 @@ impl RecordedStop<'_> {
 }
 
 fn catch_up(node: &Node) {
-    // What can't be fetched is reported as missing when the time is up.
+    // Anything that can't be fetched is reported as missing when the time is up.
     let _ = node.sync_with(SyncOptions {
         is_brief: true,
         asks_everyone: false,

@@ -1,4 +1,5 @@
-//! The host's one way into its ledger. The queue orders what goes in and applies the guards, whatever route brought it.
+//! The only path by which the host writes to its ledger. However a statement arrived, the queue applies the guards to
+//! it and decides what has to be recorded first.
 
 use std::slice;
 
@@ -21,12 +22,13 @@ use althing::authorization::Role;
 use althing::rules::evidence::{ContradictingBallots, Evidence};
 use althing::{Command, LedgerError, Refusal, Seconds, State, Timestamp};
 
-/// The most evidence that is kept against a member whose statements for the day are used up.
+/// The maximum number of pieces of evidence that are kept against a member who has used up the day's statements.
 const MAX_EVIDENCE: usize = 10;
 
 impl Node {
     /// Records the deadlines that have passed and then the commands that the guards let through, in one write. With
-    /// `at`, the entries get that date. A refusal is an outcome, and anything else that goes wrong is an error.
+    /// `at`, the entries get that date. A refused command gets an error among the outcomes; any other failure fails the
+    /// whole call.
     pub(super) fn write(
         &self,
         commands: &[Command],
@@ -39,6 +41,7 @@ impl Node {
             .iter()
             .map(|it| queue.objection(it, facts))
             .collect();
+
         let accepted = commands.iter().zip(&objections);
         let accepted = accepted.filter(|(_, objection)| objection.is_none());
         let accepted: Vec<_> = accepted.map(|(command, _)| command.clone()).collect();
@@ -69,14 +72,14 @@ impl Node {
         self.write(&[], &Queue::default(), at).map(drop)
     }
 
-    /// Tries to record the deadlines that have passed. Returns `None` if there are none, or this is no host.
+    /// Tries to record the deadlines that have passed. Returns `None` if there are none, or this is not the host.
     pub(super) fn record_deadlines_for_subscriber(&self) -> Option<()> {
         let view = self.ledger.view().ok()?;
         if !is_overdue(&view.state, self.ledger.now()) || self.role() != Role::Host {
             return None;
         }
-        // Nobody has asked for this write, so the clock is checked first. A subscriber that can't write must keep
-        // reading what other processes record.
+        // No user has asked for this write, so the clock is checked first. Errors are ignored, because a subscriber
+        // that can't write must keep reading what other processes record.
         let _ = self.check_writable().and_then(|()| self.record_deadlines());
         Some(())
     }
@@ -92,6 +95,7 @@ impl Node {
             // Their signers' own installations report what the rules refuse.
             self.write(&before, &queue, at)?;
         }
+
         let outcomes = self.write(commands, &queue, at)?;
         if !before.is_empty() {
             let now = self.ledger.now();
@@ -100,6 +104,7 @@ impl Node {
                 replica.copy.reconcile(now, now)
             });
         }
+
         let outcomes = commands.iter().zip(outcomes);
         let outcomes = outcomes
             .map(|(command, outcome)| outcome.map_err(|it| self.keep_evidence(command, it)));
@@ -113,8 +118,8 @@ impl Node {
         state: &State,
     ) -> Option<Timestamp> {
         let given = self.options.given_time?;
-        // Of two ballots with one given time the second is dated a microsecond later, and so is what follows. Any other
-        // time before the head is for the rules to refuse.
+        // With a given time, a member's second ballot is dated a microsecond after its first, so the entries may have
+        // to be slightly later too. A given time well before the head is left for the rules to refuse.
         let earliest = commands
             .filter_map(Command::dated)
             .fold(state.now, Timestamp::max);
@@ -124,8 +129,8 @@ impl Node {
         Some(given)
     }
 
-    /// Evidence counts against the accused member's daily limit (CON-16), and must not be lost for that. Returns the
-    /// error to give in place of `refusal`.
+    /// Queues evidence that was refused only because of the accused member's daily limit (CON-16), so that it is
+    /// recorded the next day. Returns the error to report in place of `refusal`.
     fn keep_evidence(&self, command: &Command, refusal: NodeError) -> NodeError {
         let is_over_budget = matches!(&refusal, NodeError::Ledger(error)
             if matches!(**error, LedgerError::Refused(Refusal::BudgetSpent { .. })));
@@ -135,6 +140,7 @@ impl Node {
         let Some(evidence) = evidence_in(command, &view.state) else {
             return refusal;
         };
+
         let accused = evidence.node();
         let accusation = [Command::Accuse(Box::new(evidence))];
         let kept = queue::change(self.dir(), |queue| {
@@ -150,6 +156,7 @@ impl Node {
         if !matches!(kept, Ok(true)) {
             return refusal;
         }
+
         CopyError::Kept(HostError::Refused {
             url: String::new(),
             code: refusal.code().to_owned(),
@@ -165,8 +172,8 @@ impl Node {
         .into()
     }
 
-    /// Records what waits in this host's own queue. Anchors and other members' complete stops wait for `is_running`,
-    /// because a restored host must not write by itself.
+    /// Records the statements in this host's own queue. Anchors and other members' complete stops are recorded only if
+    /// `is_running`, because a host that may have been restored must not write by itself.
     pub(super) fn record_kept(
         &self,
         replica: &mut Replica,
@@ -178,6 +185,7 @@ impl Node {
         if outgoing.is_empty() {
             return Ok(());
         }
+
         let view = self.ledger.view()?;
         let queue = queue::load(self.dir());
         let pending = queue.recordable_stops(Facts::new(&view.state, now));
@@ -199,7 +207,8 @@ impl Node {
         Ok(())
     }
 
-    /// Stores what the rules would take, until the ballots from the outage are in.
+    /// Queues statements while a starting host collects the ballots from its outage. It always returns an error, which
+    /// says that the statements are kept if the rules would accept them all.
     pub(super) fn keep(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
         let view = self.ledger.view()?;
         let facts = Facts::new(&view.state, self.now());
@@ -219,8 +228,9 @@ impl Node {
         Err(waiting.kept())
     }
 
-    /// Keeps those of a member's ballots that were signed in time for a vote that has not been closed, unless the member
-    /// can simply send them. A host that takes no writes yet, as with an unconfirmed clock, may reach the deadline first.
+    /// Queues the ballots from a member's outbox that were signed in time, if the host can't record them now or a
+    /// deadline is overdue. Otherwise the host could record the deadline before the member gets to send them, as after
+    /// an unconfirmed clock.
     pub(super) fn collect(&self, ballots: &[Command]) -> Result<(), NodeError> {
         let view = self.ledger.view()?;
         let facts = Facts::new(&view.state, self.now());
@@ -230,6 +240,7 @@ impl Node {
         if !is_overdue(&view.state, facts.now) && self.admission(&[])? == Admission::Record {
             return Ok(());
         }
+
         queue::change(self.dir(), |queue| {
             for ballot in ballots
                 .iter()
@@ -242,7 +253,7 @@ impl Node {
         Ok(())
     }
 
-    /// Refuses while ballots are being collected, and records them once that is over.
+    /// Fails while a starting host is still collecting ballots. Afterwards, records those for overdue votes.
     pub(super) fn collect_ballots(&self) -> Result<(), NodeError> {
         let view = self.ledger.view()?;
         self.start_hosting(&view, true);
@@ -272,11 +283,13 @@ impl Node {
         {
             return Ok(());
         }
+
         let _collecting = lock(&self.collecting);
         let view = self.ledger.view()?;
         if !is_overdue(&view.state, self.ledger.now()) {
             return Ok(());
         }
+
         let queue = queue::load(self.dir());
         for (at, ballot) in self.overdue(&queue, &view.state) {
             self.stop_gathering();

@@ -51,7 +51,7 @@ pub struct NodeReport {
 pub struct Reach {
     /// The names of those that it would reach.
     pub reached: Vec<String>,
-    /// The names of the others.
+    /// The names of the members that a stop would not reach.
     pub not_reached: Vec<String>,
     /// Why announced servers could not be asked.
     pub problems: Vec<String>,
@@ -81,8 +81,8 @@ impl Replication<'_> {
         ))
     }
 
-    /// Returns whether the entry at `cursor` belongs to a history that this one has replaced. One beyond the head may
-    /// still arrive, but only if this installation knows that it may be behind.
+    /// Returns whether the entry at `cursor` belongs to a history that has been replaced. An entry beyond the head
+    /// counts as replaced too, unless this installation knows that it may be lagging.
     pub fn is_replaced(&self, cursor: Head) -> Result<bool, NodeError> {
         let lags = [Fault::Unreachable, Fault::LoginRefused, Fault::HostBehind];
         let may_arrive = cursor.seq > self.node.ledger.view()?.head.seq
@@ -111,6 +111,7 @@ impl Node {
         let sent = sent.filter(|sent| !is_recorded(&sent.command, state));
         let (evidence, outbox): (Vec<_>, _) =
             sent.partition(|sent| matches!(sent.command, Command::Accuse(_)));
+
         Ok(NodeReport {
             outbox,
             checkpoint: place::known_checkpoint(dir),
@@ -129,7 +130,8 @@ impl Node {
         })
     }
 
-    /// What is true of the stop whose proposal has this hash; `None` if it stops nothing and no longer can.
+    /// The progress of the stop whose proposal has this hash; `None` if it denies nothing and can no longer be
+    /// completed.
     pub(super) fn stop_progress(&self, proposal: &Digest) -> Option<StopProgress> {
         let view = self.latest_view().ok()?;
         let facts = Facts::new(&view.state, self.ledger.now());
@@ -168,6 +170,7 @@ impl Node {
         let Ok(authorizer) = self.authorizer() else {
             return stops;
         };
+
         for denial in authorizer.pending() {
             let is_its = |stop: &StopProgress| stop.proposal == denial.proposal;
             if !stops
@@ -178,6 +181,7 @@ impl Node {
                 stops.push(StopProgress::without_ballots(&denial, facts.state));
             }
         }
+
         for stop in &mut stops {
             note_remaining_grants(stop, &authorizer);
         }
@@ -193,6 +197,7 @@ impl Node {
         };
         // Finding the member means reading its keys, which a lone host can do without.
         let own = (is_shared && !self.options.is_offline).then(|| self.own_member(state))??;
+
         let (mut reached, mut problems) = (BTreeSet::from([own]), Vec::new());
         if self.server.is_some() && !self.is_host() {
             reached.extend(lock(&self.gate).roster.peers(state));
@@ -207,7 +212,9 @@ impl Node {
                 None => {}
             }
         }
-        // A member's recent visit to another server counts for less than its own server's silence.
+
+        // If none of a member's own servers answers, it counts as not reached, even if another server has heard from
+        // it.
         for (peer, _) in answers
             .iter()
             .filter(|(peer, answer)| answer.is_err() && peer.member != own)
@@ -219,6 +226,7 @@ impl Node {
                 reached.remove(&peer.member);
             }
         }
+
         let others = state.members.iter().filter(|(member, _)| *member != host);
         let (reached, not_reached): (Vec<_>, Vec<_>) =
             others.partition(|(member, _)| reached.contains(member));

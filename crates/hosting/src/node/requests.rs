@@ -41,6 +41,7 @@ impl Replication<'_> {
         if view.state.members.present(node).is_some() {
             return self.entries(after);
         }
+
         let removal = view.state.proposals.iter().rfind(|proposal| {
             proposal.status == ProposalStatus::Passed
                 && proposal.content.action == Action::RemoveNode { node }
@@ -97,6 +98,7 @@ impl Node {
             return known_checkpoint(self.dir())
                 .ok_or_else(|| Reason::NoCheckpoint.because(detail));
         }
+
         let signed = self
             .collect_ballots()
             .and_then(|()| self.sign_head(cosigned.clone(), self.now()));
@@ -116,6 +118,7 @@ impl Node {
                 }
             }
         }
+
         match signed {
             // A fresh signature would vouch for an outdated history, or rule out the ballots that are being collected.
             // The last one still lets a replica prove a fork.
@@ -135,7 +138,8 @@ impl Node {
         cosigned: Option<Checkpoint>,
         now: Timestamp,
     ) -> Result<Checkpoint, NodeError> {
-        // The view is read under the lock: a request with an older view would be refused by the journal.
+        // Read the view under the lock, because the journal would refuse to sign an older head than another request has
+        // signed.
         let mut heads = lock(&self.heads);
         loop {
             let view = self.ledger.view()?;
@@ -144,6 +148,7 @@ impl Node {
             if self.is_host() {
                 keyring::follow_host(&mut heads.key, self.settings.keys.as_ref(), &view.state)?;
             }
+
             let signed = match cosigned.clone() {
                 Some(given) => heads.add(given, &view, now),
                 None => heads.present(&view, now),
@@ -158,6 +163,7 @@ impl Node {
                 }
                 Err(error) => error,
             };
+
             if let SignError::Journal(
                 JournalError::CheckpointSigned { signed, .. }
                 | JournalError::NoConsistency { signed, .. },
@@ -173,6 +179,7 @@ impl Node {
                 );
                 self.check_history(&view.state)?;
             }
+
             if self.settings.keys.is_some() {
                 // Its journal may have been replaced: open it again next time.
                 heads.key = None;
@@ -194,7 +201,7 @@ impl Node {
         self.local().report(fault, signed, &detail);
     }
 
-    /// Takes back entries that this host signed and lost. Returns how many entries it has now.
+    /// Accepts entries that this host signed and then lost. Returns how many entries it has now.
     pub(super) fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
         let _changing = lock(&self.changing);
         let view = self.ledger.view()?;
@@ -210,6 +217,7 @@ impl Node {
         else {
             return Ok(view.head.seq);
         };
+
         // The lines may include this host's re-election, but another host's entries belong in a replica.
         let lines = offered
             .verified(&view)
@@ -218,12 +226,14 @@ impl Node {
         if lines.is_some() || host_signature(&shown, &view.state).is_some() {
             self.report_missing(shown.head(), &view);
         }
+
         if let Some(lines) = lines.filter(|_| !self.is_cache) {
             let mut replica = self.replica();
             self.with(&mut replica, |replica| {
                 Ok(replica.copy.store(view.head, lines)?)
             })?;
-            // What it signed since the restore is void, and its date would rule out the ballots from an outage.
+            // Go back to the offered checkpoint. One that was signed since the restore is void, and its later date
+            // would rule out the ballots from the outage.
             if self.ledger.view()?.tree_head() == *shown.head() {
                 lock(&self.heads).return_to(&shown)?;
             }

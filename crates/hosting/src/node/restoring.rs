@@ -16,7 +16,7 @@ use althing::NodeId;
 use althing::authorization::Fault;
 use althing::ledger::LedgerView;
 
-/// What each replica has last said of its ledger, by its key in the roster.
+/// What each replica has last reported about its ledger, by its key in the roster.
 #[derive(Debug, Default)]
 pub(super) struct Claims(BTreeMap<String, Claim>);
 
@@ -29,11 +29,11 @@ enum Claim {
 }
 
 impl Claims {
-    /// `here` is the size of the host's own ledger.
+    /// Notes that a replica has `entries` entries. `here` is the size of the host's own ledger.
     pub(super) fn note_size(&mut self, replica: &ReplicaId, entries: u64, here: u64) {
         let key = replica.key();
-        // A size adds to a member's message only if it shows entries that neither that message nor the host has. A
-        // restored member asks for the entries after its backup, although it has seen more.
+        // A size replaces a member's exact claim only if it shows entries that neither that claim nor the host has. A
+        // restored member requests the entries after its backup, although it has seen more.
         if !matches!(self.0.get(&key), Some(Claim::Exact(seen)) if seen.entries.max(here) >= entries)
         {
             self.0.insert(key, Claim::Size(entries));
@@ -67,7 +67,8 @@ impl Node {
         Ok(())
     }
 
-    /// Applies the rule on a host, and returns whether the wait is over.
+    /// On a host, returns whether the wait after a restore is over. If it is not, a server updates the fault's
+    /// description.
     pub(super) fn is_wait_over(&self, wait: &Wait, view: &LedgerView) -> io::Result<bool> {
         let heard = Heard::Peers(self.reports(wait, view));
         let awaited = wait.awaited(heard, view, self.dir());
@@ -83,7 +84,8 @@ impl Node {
         let was_elected = wait.spans_election(state);
         let tokens = Tokens::load(self.dir());
         let facts = Facts::new(state, self.now());
-        // A replica with a token can't say exactly what it has, as an elected host needs it to.
+
+        // A host that was elected during its wait needs exact claims, which a replica with a token can't make.
         let counts = |key: &str, member: Option<NodeId>| {
             tokens.is_awaited(key, member, facts) && (member.is_some() || !was_elected)
         };
@@ -100,6 +102,7 @@ impl Node {
                 }
             }
         }
+
         let gate = lock(&self.gate);
         // A replica that joined after the backup counts once it has been heard.
         for (key, member) in gate.roster.current(state) {
@@ -107,6 +110,7 @@ impl Node {
                 peers.insert(key.clone());
             }
         }
+
         let claim_of = |key: &String| gate.claims.0.get(key).copied();
         let claims: Vec<_> = peers
             .iter()

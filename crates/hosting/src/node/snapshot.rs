@@ -13,7 +13,7 @@ use althing::{Head, LedgerError};
 /// The shortest time between two updates of the snapshot while a node is open.
 const UPDATE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// A server first answers those who have waited for it, and then replays.
+/// The delay before the first replay, so that a starting server first answers the waiting requests.
 const REPLAY_DELAY: Duration = Duration::from_secs(3);
 
 const REPLAY_INTERVAL: Duration = Duration::from_secs(24 * 3_600);
@@ -57,14 +57,16 @@ impl Node {
     }
 }
 
-/// Replays a server's whole ledger soon after it has started, daily, and after a failover, until this is dropped. Nothing
-/// else finds bit rot in entries that a snapshot stands for. The node is unavailable while that replay fails.
+/// Replays a server's whole ledger soon after it has started, daily, and after a failover, until this is dropped.
+/// Nothing else detects corruption in the entries that the snapshot covers. The node is unavailable while that replay
+/// fails.
 pub struct BackgroundReplay {
     _threads: Threads,
 }
 
 impl BackgroundReplay {
-    /// `on_end` hears how each replay ended. A node without a state directory has no snapshot, and needs none of this.
+    /// Starts the thread, which calls `on_end` with the result of each replay. A node without a state directory has no
+    /// snapshot, so no thread is started for it.
     pub fn start(
         node: &Arc<Node>,
         on_end: impl Fn(Result<Head, &LedgerError>) + Send + 'static,
@@ -89,11 +91,13 @@ fn run(node: &Node, signal: &StopSignal, on_end: &dyn Fn(Result<Head, &LedgerErr
         {
             continue;
         }
+
         // A failover can replace the files during the first attempt.
         let outcome = replay(node, signal).or_else(|_| replay(node, signal));
         if signal.is_stopped() {
             return;
         }
+
         match outcome {
             Ok(view) => {
                 last_success = Some((view.state.term, Instant::now()));

@@ -1,4 +1,5 @@
-//! Having statements recorded, here, by the host or by the cluster.
+//! Submits signed statements. Depending on the node's role, they are recorded here, forwarded to the host or ordered by
+//! the cluster. Stops are also passed on to the peers.
 
 use std::time::Duration;
 
@@ -29,13 +30,14 @@ const STARTING: Duration = Duration::from_secs(4);
 pub(super) type Outcome = Result<Vec<Entry>, NodeError>;
 
 impl Node {
-    /// Has signed statements recorded, in order, and returns the entries that followed. The host records them in one
-    /// write, and a replica stores them all before it sends the first. Freezes and revocations also go to the peers, and
-    /// deny as soon as they have enough approvals.
+    /// Submits signed statements in order, and returns the entries that they produced. The host records them in one
+    /// write, and a replica stores them all before it sends the first. Freezes and revocations also go to the peers,
+    /// and deny as soon as they have enough approvals.
     ///
     /// # Errors
-    /// The first refusal by the rules or by the guards, which turn down what would not do what its voters mean, such as
-    /// removing the only member with a server. Or an error that [`is_kept`](NodeError::is_kept) if the host can't record them now.
+    /// The first refusal by the rules or by the guards. The guards refuse statements that would not do what their
+    /// voters intend, such as removing the only member with a server. If the host can't record the statements now, the
+    /// error [`is_kept`](NodeError::is_kept).
     pub fn submit(&self, commands: &[Command]) -> Result<Vec<Entry>, NodeError> {
         let outcomes = self.submit_each(commands)?.into_iter();
         Ok(outcomes.collect::<Result<Vec<_>, _>>()?.concat())
@@ -52,9 +54,12 @@ impl Node {
         self.check_given_time()?;
         self.await_date(commands);
         self.guard(commands)?;
+
+        // If the statements can't be recorded here at once, the stops among them count as pending stops meanwhile.
         let mut admission = self.admission(commands)?;
         let is_refused = matches!(admission, Admission::Refuse(reason) if !reason.is_temporary());
         let has_pooled = admission != Admission::Record && !is_refused && self.pool(commands, &[]);
+
         let mut deliver = || {
             admission = self.await_start(admission, commands)?;
             match admission {
@@ -70,9 +75,11 @@ impl Node {
         } else {
             deliver()
         };
+
         if admission == Admission::Record {
             let is_news = match &outcomes {
-                // The host's server may be down, and then nobody would fetch what a command has recorded.
+                // The host's server may be down, and then no replica would fetch the stop that this command has
+                // recorded.
                 Ok(_) => {
                     self.server.is_none()
                         && !self.is_alone()
@@ -85,12 +92,13 @@ impl Node {
                 self.spread();
             }
         }
+
         self.refresh_stops();
         self.pin_if_new();
         outcomes
     }
 
-    /// Checks that a statement would be accepted here, so that nobody signs in vain.
+    /// Checks that a statement would be accepted here, so that a member does not sign in vain.
     ///
     /// # Errors
     /// The reason for which [`submit`](Self::submit) would refuse any statement.
@@ -136,7 +144,7 @@ impl Node {
         }
     }
 
-    /// Takes the operator's word that the clock is right and that no replica needs to be waited for, as
+    /// Confirms, for the operator, that the host's clock is right and that it need not wait for any replica, as
     /// `althing host confirm-time` does.
     ///
     /// # Errors
@@ -149,6 +157,7 @@ impl Node {
         if !self.is_host() {
             return Err(self.declined(Reason::Copy, &view.state));
         }
+
         TrustedClock {
             at,
             by_operator: true,
@@ -156,6 +165,7 @@ impl Node {
                 && TrustedClock::load(self.dir(), &view.state).is_none_or(|clock| clock.is_lone),
         }
         .store(self.dir())?;
+
         if self.admission(&[])? == Admission::Keep {
             self.record_overdue()?;
             self.write_deadlines(Some(at.max(view.state.now)))?;
@@ -189,6 +199,7 @@ impl Node {
         if !must_wait(first) {
             return Ok(first);
         }
+
         let mut last = first;
         let limit = self.options.write_timeout.min(STARTING);
         let ready = threads::retry(limit, Duration::from_millis(100), || {
@@ -203,7 +214,8 @@ impl Node {
         ready.unwrap_or(Ok(last))
     }
 
-    /// The error for a write that this host turns down. A stop counts all the same, so it is kept and not refused.
+    /// The error for a write that this host refuses. If the reason is temporary and the statements are all pending
+    /// stops, they are kept instead, because they count without the host.
     fn refuse(&self, commands: &[Command], reason: Reason) -> Result<NodeError, NodeError> {
         let view = self.ledger.view()?;
         let facts = Facts::new(&view.state, self.now());
@@ -246,6 +258,7 @@ impl Node {
             })
             .into());
         }
+
         let is_down = self.local().has(Fault::Unreachable);
         let outcomes = self.with(&mut lock(&self.sender), |replica| {
             let host = match (place::followed_host(self.dir())?, &replica.copy.view) {
@@ -256,6 +269,7 @@ impl Node {
                     .connect(view.state.host.url.as_ref().map_or("", |url| url.as_str()))?,
                 _ => replica.followed()?.1,
             };
+
             if commands == [Command::RecordState] {
                 host.record_state()?;
                 return replica
@@ -263,6 +277,7 @@ impl Node {
                     .refresh(host.as_ref(), self.now())
                     .map(|_| vec![Ok(Vec::new())]);
             }
+
             let submitted = replica
                 .copy
                 .submit_each(host.as_ref(), commands, self.now());
@@ -271,7 +286,8 @@ impl Node {
         Ok(outcomes.into_iter().map(|outcome| Ok(outcome?)).collect())
     }
 
-    /// Tells the peers of new stops. A server's background thread does, so that no request waits for a peer.
+    /// Tells the peers about new stops. A server leaves that to its background thread, so that no request waits for a
+    /// peer.
     fn spread(&self) {
         if self.server.is_some() && self.settings.executor == Executor::Threads {
             self.refresh_stop_news();
@@ -297,6 +313,7 @@ impl Node {
         if !commands.iter().any(may_be_stop) {
             return false;
         }
+
         let facts = Facts::new(&view.state, self.ledger.now());
         queue::change_stops(self.dir(), facts, |queue| {
             queue.receive(commands, complete, facts)

@@ -22,7 +22,7 @@ use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::side_files::ELECTION;
 
-/// The timeout of a side question, which must not hold up a step for long.
+/// The timeout for auxiliary requests, which must not delay a step for long.
 const PROBE: Duration = Duration::from_secs(3);
 
 /// A sync that fetched and verified everything.
@@ -48,7 +48,8 @@ impl Node {
     /// Fetches and verifies the host's new entries, delivers kept statements, and trades pending stops with the peers.
     ///
     /// # Errors
-    /// If the host can't be reached or shows something invalid. The node still answers, and knows what its peers do.
+    /// If the host can't be reached or sends something invalid. The node still answers checks, and still has the stops
+    /// from its peers.
     pub fn sync(&self) -> Result<SyncReport, NodeError> {
         self.fetch_database()?;
         self.sync_with(SyncOptions::default())
@@ -71,6 +72,7 @@ impl Node {
                 self.sync_host(&mut Replica::new(self.settings.within(BRIEF / servers)))
             }
         };
+
         let followed = followed_host(self.dir()).ok();
         let stops = options.asks_everyone.then(|| self.compared_stops());
         let executor = match self.is_alone() {
@@ -82,8 +84,10 @@ impl Node {
                 self.gossip(options.asks_everyone);
             }
         });
+
         let has_more_to_send = self.peers.take_received() && synced.is_ok();
-        // It takes two signatures of different dates to end the wait, and a command should not have to be run twice.
+        // A restored replica needs two host signatures with different dates. Wait for the second, so that the user need
+        // not run the command twice.
         let awaits_signature = !options.is_brief && self.awaits_only_signature(&synced);
         if awaits_signature {
             threads::sleep(Duration::from_secs(1));
@@ -95,18 +99,23 @@ impl Node {
                 ..last
             });
         }
-        // A background process may have other keys than this command, and it is the one that has to hear of stops.
+
+        // Leave this to the background process if there is one. It may have other keys, and it is the process that has
+        // to receive stops.
         if self.role() == Role::Replica && !self.is_polled() {
             self.review_keys(synced.is_ok());
         }
         self.refresh_stops();
-        // The exchange ran beside the fetch, so it could not ask about a stop that the fetch has brought.
+
+        // The exchange ran concurrently with the fetch, so it could not ask for confirmations of a stop that the fetch
+        // has brought.
         if let Some(before) = stops.filter(|_| synced.is_ok() && !self.is_host()) {
             let mut new = self.compared_stops();
             new.retain(|stop| !before.contains(stop));
-            // What can't be fetched shows as not confirmed.
+            // A confirmation that can't be fetched shows as not confirmed.
             let _ = (!new.is_empty()).then(|| self.fetch_confirmations(&new));
         }
+
         // The caller sees a rollback in its answers, or asks `pin` itself.
         let _ = self.pin();
         synced.map(|report| SyncReport {
@@ -124,7 +133,7 @@ impl Node {
     }
 
     fn sync_host(&self, replica: &mut Replica) -> Result<SyncReport, NodeError> {
-        // Its key now cosigns elsewhere, with another journal.
+        // After a move, this key cosigns on another machine, with another journal.
         self.check_not_moved()?;
         Ok(self.with(replica, |replica| {
             let warning = replica.sync(self.now())?.warning;
@@ -170,6 +179,7 @@ impl Node {
                 self.with(&mut replica, |replica| replica.settle_candidacy(self.now()))?;
             }
         }
+
         let outcome = match (self.is_host(), &self.server) {
             (true, Some(_)) => self.host_step(&mut replica).map(|()| None),
             (true, None) => Ok(None),
@@ -177,10 +187,12 @@ impl Node {
             (false, _) => self.replica_step(&mut replica),
         };
         drop(replica);
+
         if let Err(NodeError::Copy(CopyError::Host(error))) = &outcome
             && error.is_waiting_after_restore()
         {
-            // A report can change while the summaries stay equal, as when this member gives its history up.
+            // The waiting host needs this member's report, which can change while the summaries stay equal, as after
+            // `--discard-history`. So force an exchange.
             self.exchange_with_followed();
         }
         self.refresh_stops();
@@ -202,8 +214,8 @@ impl Node {
         Ok(warning)
     }
 
-    /// A replica that was told to follow its own server would look healthy and never hear of a revocation. It returns to
-    /// the server that it followed before, or to the host.
+    /// Makes a replica that follows its own server return to the server that it followed before, or to the host. It
+    /// would otherwise look healthy and never receive a revocation.
     fn leave_self(&self, replica: &Replica) -> Result<(), CopyError> {
         let (Some(server), Some(url), Some(view)) = (
             &self.server,
@@ -215,11 +227,13 @@ impl Node {
         if lock(&server.other_url).as_ref() == Some(&url) || replica.has_host_key(&view.state) {
             return Ok(());
         }
+
         let answer = self.settings.within(PROBE).connect(&url)?.instance();
         if answer.as_ref() != Some(&server.instance) {
             *lock(&server.other_url) = answer.map(|_| url);
             return Ok(());
         }
+
         let named = view.state.host.url.as_ref().map(ToString::to_string);
         let mut earlier = lock(&server.other_url).clone().into_iter().chain(named);
         if let Some(other) = earlier.find(|other| !is_same_url(other, &url)) {
@@ -236,15 +250,16 @@ impl Node {
     }
 
     fn host_step(&self, replica: &mut Replica) -> Result<(), NodeError> {
-        // A sync that was under way during the takeover may have reported the old host.
+        // A sync that was still running during the takeover may have reported the old host as unreachable.
         replica.copy.local().clear(Fault::Unreachable);
         let view = self.ledger.view()?;
         if view.state.members.present(view.state.host.node).is_none() {
-            // It goes on recording, so that the others can still decide until they have failed over.
+            // A removed host goes on recording, so that the others can still decide until they have failed over.
             let _ = replica.copy.check_membership(&view);
         } else {
             self.check_key(replica, &view);
         }
+
         let admission = self.admission(&[])?;
         if admission == Admission::Record {
             self.record_kept(replica, self.phase(&view.state) == Phase::Running)?;
@@ -284,6 +299,7 @@ impl Node {
         else {
             return Ok(());
         };
+
         let is_self = |url: &str| {
             let server = self.settings.within(PROBE).connect(url);
             server.is_ok_and(|server| server.instance().as_deref() == Some(instance))
@@ -296,9 +312,10 @@ impl Node {
         {
             return Ok(());
         }
+
         match replica.check_can_host(self.now()) {
             Err(CopyError::Sign(SignError::Journal(JournalError::Promised { .. }))) => Ok(()),
-            // If the journal knows a longer history, the gate waits for it.
+            // If the journal knows a longer history, `gate` keeps the host from writing until those entries are back.
             _ => {
                 replica.stop_following()?;
                 guards::trust_clock(self.dir(), view.state.now)?;
@@ -326,7 +343,7 @@ impl Node {
         let followed = self.followed_url();
         let lines = server.entries(head.seq, wait).unwrap_or_default();
         if !lines.is_empty() && self.followed_url() == followed {
-            // The sync that follows fetches them again, and finds out what is wrong with them.
+            // On an error, the sync that follows fetches the entries again and diagnoses the problem.
             let _ = self.with(&mut lock(&self.follower), |replica| {
                 Ok(replica.copy.store(head, &lines)?)
             });

@@ -1,4 +1,4 @@
-//! What came of a plan.
+//! The result of committing a plan.
 
 use std::fmt;
 
@@ -17,9 +17,9 @@ pub struct Committed {
     pub proposals: Vec<ProposalId>,
     /// The statements that were signed.
     pub statements: Vec<Command>,
-    /// The entries that followed from them.
+    /// The entries that the statements produced.
     pub entries: Vec<Entry>,
-    /// Why they are not recorded yet, if they aren't. They are stored, and sent by a later sync.
+    /// Why the statements are not recorded yet, if they aren't. They are then stored, and sent by a later sync.
     pub kept: Option<NodeError>,
     /// What became of the plan's extra steps.
     pub also_signed: Vec<AlsoSigned>,

@@ -1,4 +1,4 @@
-//! The date of a new statement.
+//! Chooses the date of a new statement, and refuses to sign while the clock is known to be wrong.
 
 use crate::node::submit::BRIEF;
 use crate::node::{Node, NodeError};
@@ -26,6 +26,7 @@ impl Node {
         if self.options.given_time.is_some() || self.options.is_offline {
             return Ok(now);
         }
+
         let Some(url) = place::followed_host(self.dir())? else {
             return match self.admission(&[])? {
                 Admission::Refuse(Reason::Clock) => {
@@ -34,10 +35,12 @@ impl Node {
                 _ => Ok(now),
             };
         };
+
         let local = self.local();
         if local.has(Fault::Unreachable) || local.has(Fault::LoginRefused) {
             return Ok(now);
         }
+
         let host = self.settings.within(BRIEF).connect(&url)?;
         let offset = host.checkpoint().ok().and_then(|_| host.clock_offset());
         check_offset(offset)?;
@@ -49,18 +52,19 @@ impl Node {
         })
     }
 
-    /// As [`signing_time`](Node::signing_time), for a stop. Doubt about a clock must not prevent one, or a host could by
-    /// stating another time. This installation then goes by its own.
+    /// As [`signing_time`](Node::signing_time), but falls back to this installation's clock where that would fail.
+    /// Otherwise a host could prevent a stop by stating a different time.
     fn stop_time(&self) -> Result<Timestamp, NodeError> {
         let now = match self.signing_time() {
             Err(error) if error.code() == SKEWED || error.reason() == Some(Reason::Clock) => {
                 self.ledger.now()
             }
-            // Nor must a restore: the peer that it waits for may be the reason for the stop.
+            // A restore must not prevent a stop either: the peer that it waits for may be the reason for the stop.
             Err(error) if error.reason() == Some(Reason::Restored) => self.ledger.now(),
             time => time?,
         };
-        // With an earlier date, it would count as lifted already, or would spare the latest grant.
+        // Date the stop after the last entry. With an earlier date, it could count as already lifted, or miss the
+        // latest grant.
         match self.ledger.last_view() {
             Some(view) if !self.is_host() => Ok(now.max(view.state.now.next())),
             _ => Ok(now),
@@ -91,8 +95,8 @@ impl Node {
                 .saturating_add(Seconds::FIVE_MINUTES)
     }
 
-    /// An entry from the future closes the open votes, and nothing can follow it until then. That is a rehearsal only
-    /// on a ledger that nobody else uses.
+    /// Refuses a given time in the future, except for a rehearsal on a ledger that no other process or replica uses. An
+    /// entry with that time would close the open votes, and no entry could follow until then.
     pub(in crate::node) fn check_given_time(&self) -> Result<(), NodeError> {
         if !self.is_dated_ahead() {
             return Ok(());

@@ -37,6 +37,7 @@ impl Node {
         if self.is_dated_ahead() {
             plan.cautions.push(Caution::DatedAhead);
         }
+
         for step in plan.steps.iter().filter(|step| step.consequences.is_some()) {
             let risk = ClusterRole::of(self).cluster_risk(planner.signed(), &step.action);
             plan.cautions.extend(risk.map(Caution::Cluster));
@@ -78,8 +79,8 @@ impl Plans<'_> {
         Ok(work(&mut planner))
     }
 
-    /// Plans several intents in order, each on top of the earlier ones. It contacts nobody, because it is for a page,
-    /// and a browser dates the drafts itself.
+    /// Plans several intents in order, each on top of the earlier ones. This is for pages, so it contacts no other
+    /// server: the browser dates the drafts itself.
     pub fn prepare_each(
         self,
         member: NodeId,

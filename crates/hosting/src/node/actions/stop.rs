@@ -29,7 +29,7 @@ impl StopRequest {
         }
     }
 
-    /// Revokes all of its grants instead.
+    /// Revokes all grants of a model or agent. Everyone who can read the ledger sees `reason`.
     #[must_use]
     pub const fn revoke(subject: SubjectName, reason: Prose) -> Self {
         Self {
@@ -57,9 +57,9 @@ impl From<StopRequest> for Intent {
 }
 
 impl Node {
-    /// Prepares and commits a stop in one step: it approves the open vote on it, or proposes the stop and approves it.
-    /// Each member makes the same call, and the stop denies as soon as enough have, with or without the host.
-    /// [`sync`](Self::sync) first, to learn of the others'.
+    /// Prepares and commits a stop in one step: it approves the open vote on the stop, or proposes the stop and
+    /// approves it. Each member makes the same call, and the stop denies as soon as enough members have, with or
+    /// without the host. Call [`sync`](Self::sync) first, to receive the other members' approvals.
     ///
     /// # Errors
     /// If the name is ambiguous, the key is not a member's, or the statements can be neither recorded nor passed on.
@@ -114,7 +114,7 @@ impl Node {
         Ok((committed, outcome))
     }
 
-    /// Returns whether a stop travels to the peers, whatever became of its way to the host.
+    /// Returns whether a stop is among the pending stops, and so reaches the peers even if the host did not get it.
     pub(super) fn is_pending(&self, proposal: ProposalId) -> bool {
         let Ok(report) = self.report() else {
             return false;

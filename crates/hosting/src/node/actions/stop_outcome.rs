@@ -53,7 +53,7 @@ impl StopOutcome {
         self.stops.iter().map(|stop| (stop.proposal, stop.kind))
     }
 
-    /// The names of the members whom it may not have reached yet.
+    /// The names of the members whom the stop may not have reached yet.
     #[must_use]
     pub fn not_reached(&self) -> &[String] {
         &self.not_reached
@@ -73,7 +73,7 @@ impl fmt::Display for StopOutcome {
 }
 
 impl Node {
-    /// `stops` are the votes that the member has just approved.
+    /// Works out what to tell a member who has just approved the votes in `stops`.
     pub(super) fn stop_outcome(
         &self,
         kind: GrantKind,
@@ -111,6 +111,7 @@ impl Node {
         };
         let remaining = remaining_grants(&subject, &authorizer);
         let stopped = left.iter().all(is_complete) && remaining.is_empty();
+
         let has_only_votes = standing.grants.is_empty()
             && standing
                 .open_votes
@@ -144,6 +145,7 @@ impl Node {
                 change.at
             ));
         }
+
         let has_own_freeze = standing
             .freezes
             .iter()
@@ -193,7 +195,7 @@ impl Node {
     }
 }
 
-/// A stop that was completed in place of `stop`, and does as much for at least another day.
+/// Finds a complete pending stop that does the same as `stop`, and lasts for at least another day.
 fn complete_twin<'a>(
     stop: &StopProgress,
     report: &'a NodeReport,

@@ -12,11 +12,12 @@ use crate::protocol::leases::{ListedReplica, ReplicaReport, Stop, Stored};
 use althing::authorization::{Authorizer, Fault};
 use althing::side_files::{HOST_TOKEN, LEASES};
 
-/// The most leases that a server takes in one request.
+/// The maximum number of leases that a server accepts in one request.
 const BATCH: usize = 100;
 
 impl Node {
-    /// Sends the leases, and the stops that are known here. Returns whether that has to be done again soon.
+    /// Sends the leases, and a report of the stops that are known here. Returns whether another round should follow
+    /// soon.
     pub(super) fn forward_leases(
         &self,
         authorizer: &Authorizer,
@@ -27,7 +28,7 @@ impl Node {
     ) -> Result<bool, NodeError> {
         // A member's installation that lacks its new key must not have its points counted as the host's.
         let is_fleet = progress.key.is_none() || HOST_TOKEN.exists(self.dir());
-        // A replica that has never had a lease may be an auditor's, for which nobody has to wait.
+        // A replica that has never had a lease may be an auditor's, and the member should not wait for its reports.
         if !is_fleet || !LEASES.exists(self.dir()) || self.local().has(Fault::Moved) {
             return Ok(false);
         }

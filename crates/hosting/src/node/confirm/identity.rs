@@ -1,5 +1,5 @@
-//! Which installation a directory is. A copy or a restore is a new one, because it can't vouch for the leases that its
-//! original has taken since. Only a move keeps the identity.
+//! The id under which an installation signs confirmations. A copied or restored directory gets a new id, because it
+//! can't account for the leases that the original has taken since. Only a move keeps the id.
 
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -14,7 +14,7 @@ use althing::Digest;
 use althing::authorization::Authorizer;
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK};
 
-/// What the operator says of the installation that a backup was made of.
+/// What the operator says, at a restore, about the installation from which the backup was made.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Original {
@@ -36,8 +36,8 @@ pub(super) struct Identity {
 
 impl Identity {
     pub(super) fn of(dir: &Path, progress: &Progress) -> Option<Self> {
-        // The lock is never replaced, so a copy or a restore has another. A copy by hard links has the same lock, but
-        // in a newer directory.
+        // The lock file is never replaced, so its inode and creation time differ in a copy or a restore. A copy made
+        // with hard links shares the lock file, but its directory is newer.
         let lock = CONFIRMING_LOCK.path(dir).symlink_metadata().ok()?;
         let born = [&lock, &dir.metadata().ok()?].map(|file| {
             let created = file.created().ok();
@@ -55,7 +55,8 @@ impl Identity {
         Some(Self { id, directory })
     }
 
-    /// As [`of`](Self::of), and keeps it, so that a backup knows which installation it is of.
+    /// As [`of`](Self::of), and also stores the identity in `progress`, so that a backup knows which installation it
+    /// came from.
     pub(super) fn adopt(dir: &Path, progress: &mut Progress) -> Option<Self> {
         progress.identity = Some(Self::of(dir, progress)?);
         progress.original = Original::Unknown;
@@ -82,7 +83,8 @@ pub fn set_original(dir: &Path, original: Original) -> io::Result<Option<Uuid>> 
 }
 
 impl Signer<'_> {
-    /// Carries out what the operator said at the restore, when nothing could be signed yet.
+    /// Retires the original installation if the operator declared it gone at the restore, when nothing could be signed
+    /// yet.
     pub(super) fn succeed_original(
         &mut self,
         authorizer: &Authorizer,

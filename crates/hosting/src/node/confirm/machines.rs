@@ -24,7 +24,7 @@ const FIRST_REPORTING_VERSION: &str = "0.1.3";
 /// A machine that has to report on this member's stops.
 #[derive(Debug, Clone, Serialize)]
 pub struct OtherMachine {
-    /// What [`EnforcementPoints::retire`] takes.
+    /// The id to pass to [`EnforcementPoints::retire`].
     pub id: Uuid,
     /// True if it has the member's machine key, and so signs its own confirmations.
     pub signs: bool,
@@ -62,7 +62,8 @@ impl EnforcementPoints<'_> {
         let id = match (report, by_token) {
             (Some(report), _) => report.id,
             (None, Some(id)) if client.is_some_and(is_older_replica) => id,
-            // A wrapper asks this server for every decision, so it can't miss a stop and go on.
+            // The client is a wrapper. It asks this server for every decision, so it can't miss a stop and need not be
+            // listed.
             _ => return Ok(()),
         };
         listed_replicas::update(dir, id, |replica| {
@@ -173,7 +174,7 @@ impl Signer<'_> {
                 .stop
                 .get_or_insert_with(|| stop.count(&[], stop.start(None), authorizer));
 
-            // Nobody knows what a silent machine ran, so it counts as one point.
+            // It is unknown what a machine that never reported was running, so it counts as one point.
             let has_silent_replica = count.others.remove(&SILENT_REPLICA);
             count.running = count
                 .running
@@ -220,7 +221,8 @@ impl Node {
         Ok(listed)
     }
 
-    /// A replica that is listed under its token reports on a stop by fetching the entries after it.
+    /// Notes how many entries a replica of an earlier release has fetched. It sends no reports, so fetching a stop's
+    /// entry counts as one.
     pub(in crate::node) fn note_fetched(
         &self,
         replica: &ReplicaId,
