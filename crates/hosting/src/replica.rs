@@ -33,7 +33,7 @@ use althing::side_files::{ELECTION, HOST_TOKEN};
 use althing::storage::LockTimeout;
 use althing::{KeyStore, MlDsaVerifier, Timestamp};
 
-/// A read token is sent only to the server that issued it.
+/// A read token with the address of the server that issued it. The token is sent to no other server.
 #[derive(Serialize, Deserialize)]
 struct StoredToken<T> {
     url: T,
@@ -51,11 +51,11 @@ pub(crate) struct Settings {
     pub wait: LockTimeout,
     /// How long a server may stay silent.
     pub timeout: Duration,
-    /// Shortens that for a command.
+    /// Shortens the timeout while a command's user is waiting.
     pub breaker: Option<Arc<Breaker>>,
-    /// Replaces HTTP.
+    /// Connects by other means than HTTP, as in simulations.
     pub connector: Option<Connector>,
-    /// How to ask several servers.
+    /// Whether to contact several servers concurrently.
     pub executor: Executor,
     /// Opens the ledger, and keeps its snapshot.
     pub loader: ViewLoader,
@@ -201,6 +201,7 @@ impl Replica {
                 .connect_with(url, Some(Zeroizing::new(token.to_owned())))?,
             None => self.settings.connect(url)?,
         };
+
         let (dir, local) = (self.settings.dir.clone(), self.copy.local());
         if local.role() == Role::ClusterNode {
             // Only an election ends a cluster.
@@ -212,19 +213,23 @@ impl Replica {
             }
             change_role(&dir, Some(url))?;
         }
+
         restored::forget_signature(&dir)?;
         self.copy.discards_history = discard_history;
         let synced = self.copy.exchange(host.as_ref(), now);
         self.copy.discards_history = false;
-        // A wrong address says nothing about the server that this replica still follows.
+        // Return before the health is updated: a wrong address says nothing about the server that this replica still
+        // follows.
         let synced = synced?;
         AddressBook::forget_upstream(&dir, url)?;
         let mut synced = self.copy.report_health(Ok(synced), host.clock_offset())?;
+
         self.settings.store_token(url, token)?;
         change_role(&dir, Some(url))?;
         Candidacy::withdraw(&dir)?;
         ELECTION.remove(&dir)?;
         local.clear(Fault::Removed);
+
         if discard_history {
             if restored::is_waiting(&dir) {
                 let keys = self.settings.keys.as_ref();
@@ -245,6 +250,7 @@ impl Replica {
                 Discarded::note(&dir, keys, &synced.status.view)?;
             }
         }
+
         self.connection = Some((url.to_owned(), host));
         Ok(synced)
     }
@@ -260,12 +266,14 @@ impl Replica {
         if synced.is_err() {
             self.disconnect();
         }
+
         let Some(before) = before else {
             return synced;
         };
         if let Some(from_winner) = self.follow_winner(now)? {
             synced = from_winner;
         }
+
         let state = self.copy.current()?.state;
         // A replica that follows a relay, or whose token works only at the old host, stays where it is.
         let followed_old_host = before
@@ -295,7 +303,8 @@ impl Replica {
     }
 }
 
-/// Accepts a token as editors save it, and refuses what can't be sent in a header.
+/// Trims the whitespace and byte order mark that editors add to a token, and refuses a token that can't be sent in a
+/// header.
 fn check_token<'a>(token: &'a str, url: &str) -> Result<&'a str, HostError> {
     let token = token.trim_start_matches('\u{feff}').trim();
     if (1..=1024).contains(&token.len()) && token.bytes().all(|byte| byte.is_ascii_graphic()) {

@@ -31,25 +31,25 @@ use althing::{Checkpoint, LedgerId, MlDsaVerifier, Timestamp};
 
 pub(crate) use cosign::{SKEWED, check_not_future, check_offset};
 
-/// A copy of a ledger that another member writes. It takes nothing over that the rules refuse, and gives up nothing that
-/// more than half of the weight has signed.
+/// A replica of a ledger that another member writes. It stores no entry that the rules refuse, and never drops an entry
+/// that a majority has cosigned.
 #[derive(Debug)]
 pub struct LedgerCopy {
     pub(crate) dir: PathBuf,
     wait: LockTimeout,
-    /// The key that signs heads for the member; none for who only reads.
+    /// The key with which the member cosigns checkpoints; `None` for a read-only replica.
     pub key: Option<JournaledKey>,
-    /// The group whose ledger it has to be.
+    /// The id that the ledger must have, if it is known.
     pub group: Option<LedgerId>,
     /// The last entry up to which this machine has checked signatures.
     pub checked: Option<Head>,
-    /// True once the history of another host has taken the place of what was here.
+    /// True once the local history has been replaced, as after a failover.
     pub began_anew: Cell<bool>,
-    /// Where to find the successor of `key`.
+    /// The key store in which to find the new key after `key` has been rotated.
     pub(crate) keys: Option<KeyStore>,
     /// True if the operator accepts the host's history whatever it lacks.
     pub(crate) discards_history: bool,
-    /// True once this value itself has verified and adopted another history.
+    /// True once this instance, as opposed to another process, has verified and adopted another history.
     pub(crate) has_switched: bool,
     pub(crate) view: Option<LedgerView>,
     /// Opened when there is something to store, and released in between.
@@ -63,14 +63,14 @@ pub struct LedgerCopy {
     pub(crate) verifies_all: bool,
 }
 
-/// A copy that holds everything that the host has signed.
+/// A replica after a successful sync. It has every entry that the host has signed.
 #[derive(Debug)]
 pub struct CopyStatus {
     /// The ledger.
     pub view: LedgerView,
     /// The head that the host signed, with the signatures of members.
     pub checkpoint: Checkpoint,
-    /// Statements of the member that were sent in time and are not recorded.
+    /// The member's statements that were sent in time and are not recorded.
     pub missing: Vec<SentStatement>,
 }
 
@@ -93,7 +93,7 @@ impl Synced {
 type Writer = LedgerWriter<FileStore>;
 
 impl LedgerCopy {
-    /// The copy in `dir`, which need not exist yet.
+    /// Creates a handle for the replica in `dir`, which need not exist yet.
     #[must_use]
     pub fn new(dir: &Path, key: Option<JournaledKey>, wait: LockTimeout) -> Self {
         Self {
@@ -115,10 +115,10 @@ impl LedgerCopy {
         }
     }
 
-    /// Takes over what the host has written, holds it to what it signed, and signs that.
+    /// Fetches the host's new entries, verifies them against its signed checkpoint, and cosigns that checkpoint.
     ///
     /// # Errors
-    /// [`CopyError`]. Whatever was taken over before stays, and can be read.
+    /// [`CopyError`]. The entries that were stored before the failure stay, and can be read.
     pub fn sync(
         &mut self,
         host: &dyn HostConnection,
@@ -137,6 +137,7 @@ impl LedgerCopy {
         self.report_health(outcome, host.clock_offset())
     }
 
+    /// Fetches, cosigns and resends, without updating the installation's health.
     pub(crate) fn exchange(
         &mut self,
         host: &dyn HostConnection,
@@ -146,15 +147,18 @@ impl LedgerCopy {
             // Nothing about the outbox may stop the fetch. Resending reports the same failure.
             let _ = queue::migrate(&self.dir, view.state.term);
         }
+
         let mut synced = self.pull_and_cosign(host, now)?;
         let resent = self.resend(host, &synced.status, now);
         if matches!(resent, Ok(true)) {
             synced = self.pull_and_cosign(host, now)?;
         }
+
         let waiting = self.reconcile(resend::host_time(&synced.status, now), now);
         if let Ok(waiting) = &waiting {
             self.check_omitted(waiting, &synced.status);
         }
+
         match resent.and(waiting) {
             Ok(_) => synced.status.missing = sent(&self.dir)?,
             Err(error) => synced.warning = Some(error),

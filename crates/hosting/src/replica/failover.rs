@@ -41,13 +41,16 @@ impl Replica {
         {
             return Err(restored::still_waiting(&[Awaited::Entries(seen.entries)]));
         }
+
         let candidate = self.settings.connect(url)?;
-        // The winner dates the change, and nothing can ever be dated before that.
+        // Fetch the candidacy only to compare clocks. The winner dates the change of host, and no later entry can have
+        // an earlier date.
         candidate.candidacy()?;
         check_offset(candidate.clock_offset())?;
+
         let signed = Candidacy::sign(dir, state, election, Some(candidate.as_ref()), key)?;
         let HostChange { term, size, .. } = *signed.statement.content();
-        // Stored first: the signature may arrive although the reply doesn't.
+        // Store the vote before sending it, because the signature may arrive even if the reply is lost.
         ELECTION.store(
             dir,
             &Endorsed {
@@ -56,6 +59,7 @@ impl Replica {
                 size,
             },
         )?;
+
         if Candidacy::of(dir)?.is_none_or(|own| own.statement != signed.statement) {
             Candidacy::withdraw(dir)?;
             if followed_host(dir)?.is_none() {
@@ -63,6 +67,7 @@ impl Replica {
                 change_role(dir, Some(url))?;
             }
         }
+
         Ok(candidate.elect(&signed)?)
     }
 
@@ -79,6 +84,7 @@ impl Replica {
         let Some(vote) = ELECTION.load::<Endorsed>(&dir)? else {
             return Ok(None);
         };
+
         let candidate = self.settings.connect(&vote.url)?;
         let claimed = candidate
             .checkpoint()
@@ -91,13 +97,15 @@ impl Replica {
             }
             outcome = Some(synced);
         }
+
         if self.copy.current()?.state.term >= vote.term || is_outgrown(vote.size) {
             ELECTION.remove(&dir)?;
         }
         Ok(outcome)
     }
 
-    /// The state that an election is judged by: the one it continues, or the current one if that is not here.
+    /// The state whose members decide an election: the state at the entry that the election continues from, or the
+    /// current state if that entry is not in this history.
     pub(crate) fn electorate(&mut self, election: &HostElection) -> Result<Arc<State>, CopyError> {
         let (view, files) = (self.copy.current()?, self.copy.files());
         let HostChange { root, size, .. } = *election.statement.content();
@@ -126,6 +134,7 @@ impl Replica {
             })
             .into());
         }
+
         let change = Command::ChangeHost(Box::new(election.clone()));
         let record = |copy: &mut LedgerCopy, command: &Command| {
             copy.write(|writer| writer.submit(command, now.max(writer.state().now)))
@@ -143,9 +152,10 @@ impl Replica {
             record(&mut staged.copy, &change)?;
             self.copy.adopt(staged, &old, now)?;
         }
+
         self.become_host(election, &old.state, now)?;
         for command in self.copy.reconcile(now, now)? {
-            // The next line reports what the rules refuse.
+            // The `reconcile` below reports the statements that the rules refuse.
             let _ = record(&mut self.copy, &command);
         }
         self.copy.reconcile(now, now).map(drop)
@@ -190,8 +200,8 @@ impl Replica {
         ELECTION.remove(&self.settings.dir)
     }
 
-    /// Makes this directory the host's again, on the operator's word that no other machine hosts and that no replica
-    /// will return missing entries.
+    /// Makes this directory the host's again. The operator asserts that no other machine is hosting, and that no
+    /// replica will return missing entries.
     pub(crate) fn resume_hosting(&mut self, now: Timestamp) -> Result<LedgerView, CopyError> {
         let view = self.copy.current()?;
         if let Some(seen) = restored::missing(&self.settings.dir, &view)? {
@@ -203,6 +213,7 @@ impl Replica {
             let detail = format!("the host lacks entries: {detail}");
             return Err(CopyError::coded("host.behind", detail, BEHIND_HINT));
         }
+
         self.stop_following()?;
         guards::trust_clock(&self.settings.dir, now)?;
         change_role(&self.settings.dir, None)?;

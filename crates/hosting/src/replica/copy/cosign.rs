@@ -19,7 +19,7 @@ use althing::ledger::LedgerView;
 use althing::side_files::{CHECKPOINT, CONTACTS, SETTLED};
 use althing::{Checkpoint, MlDsaVerifier, State, Timestamp};
 
-/// The greatest age of a host signature that is still cosigned, in seconds.
+/// The maximum age of a host signature that is still cosigned, in seconds.
 const MAX_AGE: u64 = 600;
 
 pub(crate) const SKEWED: &str = "clock.skewed";
@@ -70,11 +70,13 @@ impl LedgerCopy {
         if signed_at + MAX_AGE < seconds(now) {
             return Err(CopyError::Silent(from_seconds(signed_at)));
         }
+
         restored::hear_from_host(&self.dir, view, signed_at)?;
         check_offset(host.clock_offset())?;
         if let Some(before) = before.filter(|before| before.head().origin == shown.head().origin) {
             self.check_dates(before, state)?;
         }
+
         keyring::refresh(&mut self.key, self.keys.as_ref(), state)?;
         let Some(key) = &mut self.key else {
             return Ok(());
@@ -90,6 +92,7 @@ impl LedgerCopy {
         if let Some(term) = candidacy::promised_term(&self.dir)?.filter(|term| *term > state.term) {
             return Err(CopyError::Sign(JournalError::Promised { term }.into()));
         }
+
         let own = shown.cosignature_of(node, key.key.public_key());
         let is_recent = own
             .as_ref()
@@ -97,18 +100,20 @@ impl LedgerCopy {
         if is_recent && at_host.cosignature_of(node, key.key.public_key()) == own {
             return Ok(());
         }
+
         let own = sign_head(key, shown.head(), view, &self.dir, now);
         if own.is_err() && self.keys.is_some() {
             // Its journal may have been replaced: open it again next time.
             self.key = None;
         }
         let own = own?;
+
         let all = vec![host.cosign(&own)?, own, at_host];
         *shown = self.keep_checkpoint(all, shown, state, now)?;
         Ok(())
     }
 
-    /// A replica is no fresher than its host.
+    /// Stores for how long the host says that it has been isolated, because a replica is no fresher than its host.
     fn inherit_isolation(
         &self,
         host: &dyn HostConnection,
@@ -130,9 +135,10 @@ impl LedgerCopy {
         CONTACTS.store(&self.dir, &contacts)
     }
 
-    /// On a slow clock every checkpoint is from the future, so a renewal that passed at its deadline would never be
-    /// confirmed. This stores one once its date is near. The host has just shown a later one, so it gains no freshness
-    /// by signing ahead.
+    /// Holds back a checkpoint that is dated in the future, and stores it once its date is within the tolerance.
+    ///
+    /// On a slow clock every checkpoint is from the future, so a renewal that passed at its deadline would otherwise
+    /// never be confirmed. The host has just shown a later checkpoint, so it gains no freshness by signing ahead.
     fn keep_when_due(
         &mut self,
         shown: &Checkpoint,
@@ -167,6 +173,7 @@ impl LedgerCopy {
         let known = place::checkpoint(&self.dir, CHECKPOINT);
         all.extend(known.clone());
         let all = merge(shown.head(), self.verified.as_ref(), &all, state, now)?;
+
         let rank =
             |checkpoint: &Checkpoint| (checkpoint.head().origin.term, checkpoint.head().tree.size);
         if known.is_none_or(|known| known != all && rank(&known) <= rank(&all)) {
@@ -193,6 +200,7 @@ impl LedgerCopy {
         let Some(signed) = signed.flatten() else {
             return Ok(());
         };
+
         for raw in self.files().range(size + 1, state.entries)? {
             // An entry is dated before it is durable, so an honest host can be slightly early.
             if let Ok(line) = Line::decode(&raw?)

@@ -1,4 +1,4 @@
-//! Deciding what it means that entries could not be stored.
+//! Works out why entries could not be stored, and whether the host is to blame.
 //!
 //! Anyone on the path can send bad lines. They make a replica unavailable, or count against the host, only if the
 //! host's signature covers them. That is checked in memory, because the disk may be the problem.
@@ -31,11 +31,12 @@ struct SignedHistory {
 }
 
 impl LedgerCopy {
-    /// Reports the fault behind `error`, if a signature proves one, and returns the error to show.
+    /// Reports the fault that caused `error`, if the host's signature proves one, and returns the error to show.
     pub(super) fn diagnose(&mut self, host: &dyn HostConnection, error: LedgerError) -> CopyError {
         let Ok(view) = self.existing() else {
             return error.into();
         };
+
         let counts = |shown: &Checkpoint| {
             (view.as_ref()).is_none_or(|view| !lacks_attestations(&self.dir, shown, &view.state))
         };
@@ -45,11 +46,13 @@ impl LedgerCopy {
                 .and_then(|view| read_signed(host, &shown, Some(view)));
             continued.or_else(|| read_signed(host, &shown, None))
         });
+
         let is_news =
             |signed: &SignedHistory| view.as_ref().is_none_or(|view| signed.supersedes(view));
         let Some(SignedHistory { head, refused, .. }) = signed.filter(is_news) else {
             return unproven(error);
         };
+
         let (fault, error) = match (refused, error) {
             (Some(refused), _) if refused.problem.is_of_a_newer_version() => {
                 let detail = format!("upgrade required: the host runs a newer version ({refused})");
@@ -63,6 +66,7 @@ impl LedgerCopy {
             (None, error @ LedgerError::Replay(_)) => return unproven(error),
             (None, error) => (Fault::CannotStore, error.into()),
         };
+
         if view.is_some() {
             self.local().report(fault, &head, &error.to_string());
         }
@@ -86,8 +90,9 @@ impl SignedHistory {
     }
 }
 
-/// Returns whether the host of `theirs` speaks for the group that `ours` describes. It does not if its history branches
-/// off before the host's last key change, because a thief of the retired key could have written that history.
+/// Returns whether the history of `theirs` may replace that of `ours`: it is in a later term, or has the same host. A
+/// history that branches off before the host's last key change may not, because a thief of the retired key could have
+/// written it.
 pub(super) fn may_succeed(theirs: &State, ours: &State) -> bool {
     let host = ours.members.get(ours.host.node);
     let key = host.and_then(|host| host.head_key());
@@ -97,7 +102,8 @@ pub(super) fn may_succeed(theirs: &State, ours: &State) -> bool {
     theirs.ledger == ours.ledger && (theirs.term > ours.term || is_same_host)
 }
 
-/// Reads the host's lines from `start` up to `shown`. `None` unless the host's signature covers exactly those.
+/// Downloads and replays the host's entries from `start` up to the checkpoint `shown`, in memory. Returns `None` unless
+/// the host's signature covers exactly those entries.
 fn read_signed(
     host: &dyn HostConnection,
     shown: &Checkpoint,
@@ -116,6 +122,7 @@ fn read_signed(
             view.merkle.clone(),
         ),
     };
+
     let mut refused = None;
     while merkle.size() < head.tree.size {
         let lines = host.entries(merkle.size(), Duration::ZERO).ok()?;
@@ -127,10 +134,12 @@ fn read_signed(
             refused = refused.or_else(|| replay.entry(raw).err());
         }
         if refused.is_some() {
-            // The state can't change any more, so an impostor's endless history ends here.
+            // No later entry can change the host's key, so verify the signature now. This ends an impostor's endless
+            // history.
             vouched_at(shown, replay.state()?, &MlDsaVerifier)?;
         }
     }
+
     let state = Arc::clone(replay.state()?);
     vouched_at(shown, &state, &MlDsaVerifier)?;
     (merkle.tree_root() == head.tree).then_some(SignedHistory {

@@ -17,17 +17,17 @@ use althing::values::merkle::{ConsistencyProver, LeafHash, TreeRoot, WholeTree};
 use althing::{Checkpoint, Command, State};
 
 impl LedgerCopy {
-    /// Holds a head that another member published to this copy: both come from one host.
+    /// Compares a checkpoint that another member has published with this replica's history, to detect a split view.
     ///
     /// # Errors
-    /// [`CopyError::OtherHistory`] where the host signed both, and they can't both be true.
+    /// [`CopyError::OtherHistory`] if the host has signed the checkpoint, and this replica's history contradicts it.
     pub fn compare(&self, published: &Checkpoint, state: &State) -> Result<(), CopyError> {
         let head = published.head();
         let origin = LedgerOrigin {
             ledger: state.ledger,
             term: state.term,
         };
-        // What is longer is compared once this copy is as long.
+        // A longer history is compared once this replica has caught up.
         let is_known = head.origin == origin && head.tree.size <= state.entries;
         if !is_known || host_signature(published, state).is_none() {
             return Ok(());
@@ -42,7 +42,7 @@ impl LedgerCopy {
         Err(error)
     }
 
-    /// Keeps the proof that the host signed two histories, if there is one.
+    /// Returns the error for a fork, and stores the evidence that the host signed both histories, if there is any.
     pub(super) fn two_histories(
         &self,
         host: Option<&dyn HostConnection>,
@@ -58,7 +58,7 @@ impl LedgerCopy {
         }
     }
 
-    /// Two heads that the host signed and that can't both be true: the last one that is known here, and what it shows now.
+    /// Builds the evidence that the stored checkpoint and `theirs`, both signed by the host, contradict each other.
     fn contradiction(
         &self,
         host: Option<&dyn HostConnection>,
@@ -69,6 +69,7 @@ impl LedgerCopy {
         if ours.head().origin != theirs.head().origin {
             return None;
         }
+
         let (mine, other) = (ours.head().tree, theirs.head().tree);
         let divergence = if mine.size == other.size {
             None
@@ -81,6 +82,7 @@ impl LedgerCopy {
         } else {
             Some(divergence_there(host?, mine.size, other.size)?)
         };
+
         let heads = ContradictingHeads {
             divergence,
             first: signed_head(&ours, state)?,
@@ -93,7 +95,7 @@ impl LedgerCopy {
     }
 }
 
-/// The beginning of a history that somebody else has.
+/// Downloads the host's first `to` entries, and proves which root its history has at size `from`.
 fn divergence_there(host: &dyn HostConnection, from: u64, to: u64) -> Option<TreeDivergence> {
     let mut leaves = Vec::new();
     while (leaves.len() as u64) < to {
@@ -109,6 +111,7 @@ fn divergence_there(host: &dyn HostConnection, from: u64, to: u64) -> Option<Tre
             return None;
         }
     }
+
     let mut prover = ConsistencyProver::new(from, to).ok()?;
     let leaves = leaves.into_iter().take(usize::try_from(to).ok()?);
     leaves.clone().for_each(|leaf| prover.push(leaf));

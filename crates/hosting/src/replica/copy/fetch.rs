@@ -39,6 +39,7 @@ impl LedgerCopy {
             self.writer = None;
             self.began_anew.set(true);
         }
+
         self.finish_interrupted_switch()?;
         let view = if self.verifies_all {
             self.loader.replay(None)?
@@ -70,6 +71,7 @@ impl LedgerCopy {
                 LedgerWriter::open_behind(&view, &self.files(), self.wait, self.loader.verifier())?
             }
         };
+
         // After a failure the writer is dropped: opening it again recovers a half-written batch.
         let result = work(&mut writer)?;
         self.view = Some(LedgerView::of(&writer));
@@ -78,7 +80,7 @@ impl LedgerCopy {
         Ok(result)
     }
 
-    /// Opens the writer ahead of time. That syncs the ledger, which must not delay the next revocation.
+    /// Opens the writer ahead of time. Opening it calls fsync, which would otherwise delay the next revocation.
     pub(crate) fn prepare_writer(&mut self) {
         if self.writer.is_none() {
             // A failure matters only once there is something to store.
@@ -90,7 +92,7 @@ impl LedgerCopy {
     pub(crate) fn store(&mut self, after: Head, lines: &[u8]) -> Result<(), LedgerError> {
         if after == Head::GENESIS {
             let store = FileStore::create(&self.dir)?;
-            // From its first entry on, the directory must not pass for the host's.
+            // Mark the directory before its first entry is stored, so that it is never mistaken for the host's.
             self.local().mark_copy()?;
             let mut writer = LedgerWriter::begin_copy(store, lines, self.loader.verifier())?;
             self.view = Some(LedgerView::of(&writer));
@@ -125,11 +127,13 @@ impl LedgerCopy {
             if lines.is_empty() && head != Head::GENESIS {
                 return Ok(Fetched::Everything);
             }
+
             let first = split_lines(&lines).next().map(Line::decode);
             let Some(Ok(first)) = first else {
                 return Err(CopyError::unverified("expected ledger entries"));
             };
             self.check_group(founded(&first))?;
+
             match self.store(head, &lines) {
                 Err(LedgerError::Replay(error)) => {
                     // A revocation before the refused entry still counts.
@@ -144,6 +148,7 @@ impl LedgerCopy {
                 }
                 stored => stored?,
             }
+
             let entries = self.view.as_ref().map_or(0, |view| view.head.seq);
             self.loader.report(Progress::Fetched(entries));
         }
@@ -174,6 +179,7 @@ impl LedgerCopy {
         if let Ok(Some(view)) = self.existing() {
             restore::check_may_report(host, &self.dir, &view)?;
         }
+
         let mut failure = CopyError::Unsigned;
         for _ in 0..TRIES {
             let mut fetched = self.fetch_or_diagnose(host)?;
@@ -188,6 +194,7 @@ impl LedgerCopy {
                 fetched = self.fetch_or_diagnose(host)?;
                 view = self.current()?;
             }
+
             let (expected, found) = (view.state.ledger, head.origin.ledger);
             if expected != found {
                 return Err(CopyError::OtherGroup { expected, found });
@@ -200,6 +207,7 @@ impl LedgerCopy {
                 let problem = "a checkpoint that the cluster's quorum has not attested";
                 return Err(CopyError::unverified(problem));
             }
+
             let is_ours =
                 head.origin.term == view.state.term && contains(&view, &self.files(), head.tree)?;
             if !is_ours || (fetched == Fetched::HostIsShorter && self.discards_history) {
@@ -216,6 +224,7 @@ impl LedgerCopy {
                     return Err(restore::host_is_behind(head.tree.size, view.head.seq));
                 }
             }
+
             if vouched_at(&shown, &view.state, &MlDsaVerifier).is_some() {
                 return Ok((view, shown));
             }
@@ -244,7 +253,7 @@ fn batches_before(lines: &[u8], seq: u64) -> &[u8] {
     lines.get(..end).unwrap_or_default()
 }
 
-/// The group that a line founds.
+/// The ledger id, if the line is a ledger's first entry.
 fn founded(line: &Line<'_>) -> Option<LedgerId> {
     let entry = (line.seq == 1).then(|| Entry::read(line))?;
     match entry.ok()?.event {

@@ -1,4 +1,4 @@
-//! Telling the authorization path how the last sync went.
+//! Reports the outcome of a sync as faults of the installation, where checks see it.
 
 use super::{LedgerCopy, Synced, check_offset};
 use crate::error::CopyError;
@@ -21,10 +21,12 @@ impl LedgerCopy {
         };
         let (local, head) = (self.local(), view.tree_head());
         let outcome = match (self.check_membership(view), outcome) {
-            // A fork may have dropped the removal itself, and only its error names the way out.
+            // Misconduct takes precedence: a fork may have dropped the removal itself, and only its error says how to
+            // recover.
             (_, Err(error)) if error.is_misconduct() => Err(error),
             (membership, outcome) => membership.and(outcome),
         };
+
         let is_skewed = check_offset(clock_offset).is_err();
         let found = match outcome.as_ref().map(|synced| synced.warning.as_ref()) {
             Err(error @ CopyError::Host(cause)) if cause.is_login_refused() => {
@@ -37,6 +39,7 @@ impl LedgerCopy {
             }
             Ok(_) => None,
         };
+
         if let Some((fault, error)) = found {
             local.report(fault, &head, &error.to_string());
         }
@@ -48,12 +51,15 @@ impl LedgerCopy {
         outcome
     }
 
+    /// Reports a fault and fails if this member, or the member whose server this replica follows, has been removed.
     pub(crate) fn check_membership(&self, view: &LedgerView) -> Result<(), CopyError> {
-        // A group without members' replicas has nobody else to notice that it needs a failover.
+        // If the host was removed, say so here: without members' replicas, nothing else shows that the group needs a
+        // failover.
         let advice = match view.state.members.present(view.state.host.node) {
             Some(_) => "",
             None => "; the remaining members elect a new host with `althing host stand`",
         };
+
         if let Some(upstream) = AddressBook::upstream(&self.dir)
             && view.state.members.present(upstream).is_none()
         {
@@ -66,6 +72,7 @@ impl LedgerCopy {
             let hint = "get a read token from a current member, and run `althing join URL --token-file FILE`";
             return Err(CopyError::coded(REMOVED, detail, hint));
         }
+
         match self.is_removed(&view.state) {
             Some(true) => {
                 let detail = format!("this member was removed from the group{advice}");
@@ -80,7 +87,7 @@ impl LedgerCopy {
         Ok(())
     }
 
-    /// Returns whether the keys here belong only to removed members. `None` if they don't tell.
+    /// Returns whether the keys here belong only to removed members, or `None` if no key here is any member's.
     fn is_removed(&self, state: &State) -> Option<bool> {
         let is_member = self
             .key

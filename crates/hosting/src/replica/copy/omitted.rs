@@ -10,11 +10,12 @@ use althing::Command;
 use althing::authorization::Fault;
 use althing::side_files::OFFERED;
 
-/// How long the host may take, in seconds. A starting host takes three.
+/// How long the host may take to record a statement, in seconds. A starting host takes three.
 const LIMIT: u64 = 10;
 
 impl LedgerCopy {
-    /// Reports or clears the fault. Time is counted by the host's own signatures, so an outage is not an omission.
+    /// Reports the fault if the host has left one of `waiting` unrecorded for too long, and otherwise clears it. Time
+    /// is measured by the host's own signatures, so an outage is not an omission.
     pub(super) fn check_omitted(&self, waiting: &[Command], status: &CopyStatus) {
         let state = &status.view.state;
         let Some(signed) = cosign::host_time(&status.checkpoint, state) else {
@@ -23,11 +24,13 @@ impl LedgerCopy {
         if waiting.is_empty() && !OFFERED.exists(&self.dir) {
             return;
         }
+
         // A host that has just started may hold anchors back for a day, and no host takes a statement early.
         let is_due = |command: &&Command| {
             !matches!(command, Command::AnchorRecords(_))
                 && command.dated().is_none_or(|at| seconds(at) <= signed)
         };
+
         let before: BTreeMap<String, u64> =
             OFFERED.load(&self.dir).ok().flatten().unwrap_or_default();
         let (mut offered, mut omitted) = (BTreeMap::new(), None);
@@ -40,6 +43,7 @@ impl LedgerCopy {
             omitted = omitted.or((since + LIMIT <= signed).then_some(command));
             offered.insert(id_of(command), since);
         }
+
         match omitted {
             Some(command) => self.local().report(
                 Fault::Omitted,
@@ -48,7 +52,8 @@ impl LedgerCopy {
             ),
             None => self.local().clear(Fault::Omitted),
         }
-        // If this is lost, the count starts again.
+
+        // If the write fails, the time starts again with the next sync.
         if offered.is_empty() {
             let _ = OFFERED.remove(&self.dir);
         } else if offered != before {

@@ -19,7 +19,7 @@ pub(super) fn host_time(status: &CopyStatus, now: Timestamp) -> Timestamp {
 }
 
 impl LedgerCopy {
-    /// Returns whether a current member's key is here. Others can't log in to deliver anything.
+    /// Returns whether a current member's key is here. Without one, a replica can't log in to deliver statements.
     pub(super) fn is_member(&self, state: &State) -> bool {
         let stored = |keys| matches!(MachineKey::of_member(keys, state), Ok(Some(_)));
         self.key.is_some() || self.keys.as_ref().is_some_and(stored)
@@ -36,7 +36,7 @@ impl LedgerCopy {
         for command in self.reconcile(host_time(status, now), now)? {
             match host.submit(&command) {
                 Ok(_) => was_accepted = true,
-                // The host's word discards nothing, and one statement that it turns down must not hold up the others.
+                // A refused statement stays queued, because the host is not trusted, and must not hold up the others.
                 Err(error) if error.is_refusal() && !error.is_login_refused() => {}
                 Err(error) => {
                     failure = Some(error);
@@ -50,8 +50,8 @@ impl LedgerCopy {
         }
     }
 
-    /// Forgets what is recorded, and notes what never will be. Returns what to send, in order. `host_time` is the time
-    /// that the host has reached, and `now` this machine's.
+    /// Removes the recorded statements from the queue, marks those that can never be recorded as lost, and returns the
+    /// statements to send, in order. `host_time` is the time that the host has reached, and `now` is this machine's.
     pub(crate) fn reconcile(
         &mut self,
         host_time: Timestamp,
@@ -62,6 +62,7 @@ impl LedgerCopy {
         if is_empty && !has_stops(&dir, &self.current()?.state) {
             return Ok(Vec::new());
         }
+
         // The state is read under the lock, so that a history switch can't come in between.
         let _lock = Lock::side_files(&dir)?;
         let state = self.current()?.state;
@@ -70,6 +71,7 @@ impl LedgerCopy {
         stored.queue.receive(&[], &[], facts);
         stored.settle_stops(facts);
         stored.check_readable()?;
+
         let mut outgoing = stored.queue.reconcile(facts, host_time);
         let is_own = |command: &Command| {
             let mut own = stored.queue.statements.iter();
@@ -78,6 +80,7 @@ impl LedgerCopy {
         if !outgoing.iter().all(is_own) && !self.is_member(&state) {
             outgoing.retain(is_own);
         }
+
         stored.save_statements()?;
         Ok(outgoing)
     }

@@ -1,7 +1,7 @@
 //! Sending new statements to the host.
 //!
-//! A statement leaves the outbox only when this replica's own ledger shows it or its own rules refuse it. What the host
-//! says about it decides nothing.
+//! A statement leaves the outbox only when this replica's own ledger shows it or its own rules refuse it. The host's
+//! reply alone never removes a statement, because the host is not trusted.
 
 use std::slice;
 
@@ -19,7 +19,7 @@ use althing::{Command, Entry, Timestamp};
 pub(crate) type Outcome = Result<Vec<Entry>, CopyError>;
 
 impl LedgerCopy {
-    /// Has a statement recorded, and returns the entries that followed from it.
+    /// Submits a statement to the host, and returns the entries that it produced.
     ///
     /// # Errors
     /// [`CopyError`]; `host.kept` if the host could not be reached, or could not write.
@@ -44,6 +44,7 @@ impl LedgerCopy {
         let term = before.as_ref().map_or(0, |view| view.state.term);
         let known = before.map_or(0, |view| view.head.seq);
         queue::change(&self.dir, |queue| queue.accept(commands, term, now))?;
+
         let mut replies = Vec::new();
         for command in commands {
             replies.push(match host.submit(command) {
@@ -56,6 +57,7 @@ impl LedgerCopy {
                 },
             });
         }
+
         let status = self.refresh_after_submitting(host, now)?;
         let outcome =
             |(command, reply): (&Command, Result<Result<Vec<u64>, HostError>, HostError>)| {
@@ -82,8 +84,9 @@ impl LedgerCopy {
         Ok((status, outcomes))
     }
 
-    /// Returns whether the rules refuse the statement here too. If so, it leaves the outbox. They also refuse a key
-    /// rotation that was recorded a moment ago, so one that follows the entry `known` does not count as refused.
+    /// Returns whether the local rules also refuse a statement that the host refused, and if so removes it from the
+    /// outbox. A statement that was recorded after entry `known` does not count as refused, although the rules refuse a
+    /// key rotation once it is recorded.
     fn confirms_refusal(
         &mut self,
         host: &dyn HostConnection,
@@ -95,12 +98,14 @@ impl LedgerCopy {
         if !history::entries_of(&self.files(), command, known).is_empty() {
             return Ok(false);
         }
+
         let facts = Facts::new(&status.view.state, now);
         let queue = queue::load(&self.dir);
         let at_host = facts.at(resend::host_time(&status, now));
         let prospect = prospect(command, now, &queue.recordable_stops(facts), at_host);
         let is_refused = !matches!(prospect, Prospect::Awaited | Prospect::Deferred)
             || queue.objection(command, facts).is_some();
+
         if is_refused {
             queue::change(&self.dir, |queue| queue.answered(command))?;
         }

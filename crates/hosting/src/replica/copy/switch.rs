@@ -81,6 +81,7 @@ impl LedgerCopy {
         {
             return Err(fork);
         }
+
         let mut staged = self.stage()?;
         staged.copy.group = Some(old.state.ledger);
         staged.copy.fetch(host)?;
@@ -95,6 +96,7 @@ impl LedgerCopy {
                 "a different history that its host has not signed",
             ));
         };
+
         if !self.discards_history {
             if !may_succeed(&new.state, &old.state) {
                 return Err(CopyError::unverified(
@@ -115,6 +117,7 @@ impl LedgerCopy {
                 return Err(CopyError::LostSettled(settled.head().tree.size));
             }
         }
+
         self.adopt(staged, old, now)
     }
 
@@ -148,31 +151,38 @@ impl LedgerCopy {
             let detail = "another process changed the ledger during the switch to a new history";
             return Err(CopyError::coded("ledger.in-use", detail, "try again"));
         }
-        // What the switch drops is made durable first, so that no crash can lose a revocation.
+
+        // Store the decisions and statements that the switch drops before switching, so that no crash can lose a
+        // revocation.
         self.local().keep_dropped(&old.state, &new.state)?;
         let (shared, lost) = self.statements_missing_from(&staged.copy, old, &new)?;
         LAST_SHARED.store(&self.dir, &shared)?;
         let mut stored = StoredQueue::open(&self.dir);
         stored.queue.recover(&lost, &old.state, now);
         stored.save_statements()?;
+
         if self.discards_history {
             CHECKPOINT.remove(&self.dir)?;
             SETTLED.remove(&self.dir)?;
         }
+
         let (verified, ledger) = (self.dir.join(VERIFIED), self.dir.join(LEDGER));
         if files::exists(&verified)? {
             self.set_aside(&verified, "ledger-interrupted")?;
         }
         fs::rename(staged.copy.dir.join(LEDGER), &verified)?;
         files::sync_dir(&self.dir)?;
+
         (self.view, self.writer, self.checked) = (None, None, Some(new.head));
         self.began_anew.set(true);
         self.has_switched = true;
+
         let archive = format!("{OLD_HISTORY}{}", old.state.term);
         if exchange(&verified, &ledger).is_ok() {
             self.set_aside(&verified, &archive)?;
         } else {
-            // This file system can't exchange. Between the two renames there is no ledger, which allows nothing.
+            // This file system has no atomic exchange. Between the two renames there is no ledger, so checks allow
+            // nothing.
             self.set_aside(&ledger, &archive)?;
             self.finish_interrupted_switch()?;
         }
@@ -209,6 +219,7 @@ impl LedgerCopy {
             .into_iter()
             .zip(leaves(&other.files(), size)?);
         let shared = pairs.take_while(|(ours, theirs)| ours == theirs).count() as u64;
+
         let mut statements = Vec::new();
         for raw in files.range(shared + 1, old.head.seq)? {
             let raw = raw?;
@@ -216,6 +227,7 @@ impl LedgerCopy {
             let entry = Entry::read(&line).map_err(io::Error::other)?;
             statements.extend(Command::that_causes(&entry.event));
         }
+
         statements
             .retain(|command| !matches!(command, Command::RecordState | Command::ChangeHost(_)));
         Ok((shared, statements))
