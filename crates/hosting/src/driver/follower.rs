@@ -92,7 +92,8 @@ impl Follower {
 }
 
 impl FollowerBuilder {
-    /// The host's address. By default the directory follows what it followed before, or nobody if it is the host's.
+    /// The host's address. By default, a replica follows the server that it followed before, and a host's directory
+    /// follows none.
     pub fn host(mut self, url: impl Into<String>) -> Self {
         self.host = Some(url.into());
         self
@@ -150,6 +151,7 @@ impl FollowerBuilder {
             )
             .into());
         }
+
         match (self.host.as_ref().or(followed.as_ref()), &followed) {
             (Some(url), Some(followed)) if exists => {
                 if url == followed {
@@ -157,7 +159,7 @@ impl FollowerBuilder {
                 } else if let Ok(joined) = self.builder().join(url, token) {
                     return Ok(joined);
                 }
-                // After a failover the configured address may be the old host's; the directory knows better.
+                // After a failover, the configured address may be the old host's, so keep following the stored address.
                 let node = self.builder().open()?;
                 if self.ledger.is_none() {
                     // The ledger's health reports a failure, and the thread retries.
@@ -189,7 +191,7 @@ impl Node {
         self.follow_with(|_| {})
     }
 
-    /// As [`follow`](Self::follow). `warn` hears of each problem once, when it appears.
+    /// As [`follow`](Self::follow), and calls `warn` once for each problem, when it first appears.
     ///
     /// # Errors
     /// If no thread can be started.
@@ -242,6 +244,7 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
         if signal.is_stopped() {
             break;
         }
+
         let problems = problems(node, &outcome);
         for problem in problems
             .iter()
@@ -250,6 +253,7 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
             warn(problem);
         }
         reported = problems;
+
         let interval = if node.is_host() {
             HEARTBEAT
         } else {
@@ -259,9 +263,10 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
             Ok(_) | Err(NodeError::Copy(CopyError::Host(HostError::Unreachable { .. }))) => {
                 RETRY.min(interval)
             }
-            // Finding out may have meant downloading a whole history.
+            // The failed step may have downloaded a whole history, so back off in proportion to its duration.
             Err(_) => (started.elapsed() * 4).clamp(RETRY, HEARTBEAT * 6),
         };
+
         if outcome.is_ok() {
             node.reassure_host();
             let (members, stops) = node.members_and_stops();
@@ -277,6 +282,7 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
                 head_start(members)
             };
         }
+
         if !signal.pause(pause) {
             break;
         }

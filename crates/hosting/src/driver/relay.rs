@@ -1,7 +1,7 @@
 //! Carries out what [`Links`] decides: the polls of the peers, and the exchanges with them.
 //!
-//! Of the processes that share a directory, the server polls, and one other if the server doesn't. The rest see the
-//! results in the directory.
+//! Of the processes that share a directory, a server always polls, and so does the process that holds the poller's
+//! lock. The rest see the results in the directory.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -25,7 +25,7 @@ use althing::{Digest, Head, NodeId};
 /// How often the directory is examined for what other processes have stored.
 const TICK: Duration = Duration::from_millis(100);
 
-/// How often this process shows that it polls, or looks whether another one does.
+/// How often this process shows that it is polling, or checks whether another process is.
 const HEARTBEAT: Duration = Duration::from_secs(1);
 
 /// The limit for one request, on top of a poll's wait.
@@ -40,12 +40,12 @@ const BETWEEN_POLLS: Duration = Duration::from_millis(10);
 #[allow(clippy::large_enum_variant, reason = "each is handled as it arrives")]
 enum Event {
     Input(Input),
-    /// With the peer's last message, which says what it has.
+    /// An exchange has ended, with the peer's last message or the time to wait before the next attempt.
     Exchanged(Peer, Result<Box<SyncMessage>, Timer>),
     Stopped,
 }
 
-/// Changes whenever the list of peers may have, or anything in the summary but the confirmations.
+/// A value that changes whenever the list of peers or the summary may have changed, apart from the confirmations.
 #[derive(PartialEq)]
 struct DirectoryStamp {
     head: Option<Head>,
@@ -70,7 +70,7 @@ struct Relay {
     started: Instant,
     events: Sender<Event>,
     last_messages: BTreeMap<Peer, SyncMessage>,
-    /// The connection of each poll, to end it with.
+    /// The connection of each poll, which is shut down to end that poll.
     polls: BTreeMap<Peer, Connection>,
     threads: Threads,
     /// Held by the process that polls for the directory.
@@ -100,6 +100,7 @@ pub(super) fn run(node: Arc<Node>, signal: &StopSignal) {
         seen_confirmations: None,
         store_contacts_at: None,
     };
+
     let interrupt = move || drop(wake.send(Event::Stopped));
     signal.interrupting(interrupt, || {
         while !signal.is_stopped() {
@@ -125,6 +126,7 @@ impl Relay {
         if !has_duty && (node.is_alone() || node.is_polled()) {
             return HEARTBEAT;
         }
+
         let stamp = Some(DirectoryStamp::of(node));
         let confirmations = time::stamp(&CONFIRMATIONS.path(node.dir()));
         // The stops decide which confirmations are compared.
@@ -133,6 +135,7 @@ impl Relay {
             self.links
                 .handle(Input::ConfirmationsChanged, self.started.elapsed());
         }
+
         // A failed exchange can show that the followed server is not the host's.
         if stamp != self.seen || is_heartbeat && self.links.has_gaps() {
             node.announce();
@@ -141,6 +144,7 @@ impl Relay {
                 self.seen = stamp;
             }
         }
+
         let now = self.started.elapsed();
         for effect in self.links.due(now) {
             self.carry_out(effect);
@@ -152,6 +156,7 @@ impl Relay {
             self.store_contacts_at = None;
             self.node.store_contacts();
         }
+
         let timeout = self.links.next_timeout(now);
         timeout.map_or(TICK, |at| TICK.min(at - now))
     }
@@ -175,8 +180,8 @@ impl Relay {
         self.links.handle(local, self.started.elapsed());
     }
 
-    /// Commands skip the peers while the lock is fresh. So it is touched only once all peers have been asked, and only
-    /// while the directory shows what they said.
+    /// Takes the poller's lock if it is free, and keeps it fresh. Commands skip the peers while the lock is fresh, so
+    /// it is touched only once all peers have been asked, and only while all their stops are stored.
     fn claim_directory(&mut self) {
         let dir = self.node.dir();
         if self.node.is_alone() {
@@ -208,6 +213,7 @@ impl Relay {
                 Input::Exchanged(peer, Ok(reply))
             }
         };
+
         if let Input::Polled(peer, summary)
         | Input::Probed {
             peer,
@@ -240,7 +246,7 @@ impl Relay {
                 ticket,
                 before,
             } => {
-                // The next probe is another chance.
+                // A probe that can't start is not reported, because the next one follows anyway.
                 self.probe(peer, ticket, before);
                 return;
             }
@@ -258,6 +264,7 @@ impl Relay {
                 return;
             }
         };
+
         if has_started.is_none() {
             self.links.handle(failure, self.started.elapsed());
         }
@@ -276,7 +283,7 @@ impl Relay {
             let interrupt = move || same.shut_down();
             if let Some(event) = signal.interrupting(interrupt, || work(&node, &connection, signal))
             {
-                // The relay has ended if nobody receives it.
+                // Sending fails only if the relay has ended.
                 let _ = events.send(event);
             }
         };

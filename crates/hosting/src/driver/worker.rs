@@ -1,7 +1,8 @@
 //! The background work of a directory with enforcement points: following the host, recording stops and confirming them.
 //!
-//! One of the processes that share the directory does it for all, so a wrapper more costs almost nothing. It shows that
-//! by touching a file every second. If it exits, hangs or is paused, another takes over. Two at once do no harm.
+//! One of the processes that share the directory does this work for all, so an additional wrapper costs almost nothing.
+//! That process holds a claim, which it renews by touching a file every second. If it exits, hangs or is paused,
+//! another takes over. Two workers at once do no harm.
 
 use std::fs::File;
 use std::io;
@@ -24,7 +25,8 @@ use althing::storage::files;
 /// The silence after which another process takes over.
 const SILENCE: Duration = Duration::from_secs(3);
 
-/// A healthy host signs at least once a minute. After this long, the process that should follow it may be failing to.
+/// The age of the host's last signature at which this process also follows the host, in case the worker is failing to.
+/// A healthy host signs at least once a minute.
 const LAG: Seconds = Seconds::FIVE_MINUTES;
 
 /// How often the directory is examined for new leases and stops.
@@ -50,7 +52,8 @@ impl Work {
     }
 }
 
-/// This process's share of the work. Call [`tick`](Self::tick) every second while it works, and every few seconds otherwise.
+/// This process's share of the work. Call [`tick`](Self::tick) every second while it returns true, and every few
+/// seconds otherwise.
 pub struct BackgroundWorker {
     node: Arc<Node>,
     warn: Warn,
@@ -64,7 +67,8 @@ pub struct BackgroundWorker {
 }
 
 impl BackgroundWorker {
-    /// `warn` hears of each failure to record or confirm once, when it appears.
+    /// Starts the work unless another process is doing it. `warn` is called once for each failure to record or confirm,
+    /// when it first appears.
     pub fn start(node: &Arc<Node>, warn: impl Fn(&NodeError) + Send + Sync + 'static) -> Self {
         let mut worker = Self {
             node: Arc::clone(node),
@@ -79,16 +83,19 @@ impl BackgroundWorker {
         worker
     }
 
-    /// Starts the work if nobody else does it, and ends it if somebody does. Returns whether this process has to do it.
+    /// Starts the work if no other process is doing it, and hands it over if one is. Returns whether this process has
+    /// to do the work.
     pub fn tick(&mut self) -> bool {
         if self.age_checked_at.elapsed() > RENEWAL {
             let age = (self.node.authorizer().ok()).and_then(|now| now.health().host_age());
             self.age_checked_at = Instant::now();
             self.is_lagging = age > Some(LAG);
         }
+
         // A server always follows, and the cache of a database is only as fresh as each process knows it to be.
         let is_server = self.node.instance().is_some();
         let is_needed = self.claim() || is_server || self.node.is_cache() || self.is_lagging;
+
         self.ending
             .retain(|work| !work.threads().all(Threads::have_ended));
         if !is_needed {
@@ -121,16 +128,18 @@ impl BackgroundWorker {
         }
     }
 
-    /// Returns false only if another process has a current claim.
+    /// Takes or renews the claim on the work. Returns false only if another process has a current claim.
     fn claim(&mut self) -> bool {
         if let Some(file) = self.claim.as_ref().filter(|_| self.holds_claim()) {
             let _ = touch(file);
             return true;
         }
+
         self.claim = None;
         if self.is_claimed() {
             return false;
         }
+
         let path = ATTENDANT.path(self.node.dir());
         let _ = files::remove_if_there(&path);
         match files::create_new(&path, 0o600) {
@@ -151,12 +160,15 @@ impl BackgroundWorker {
 
     /// Hands the work over before this process exits, or else finishes what is left of it.
     pub fn finish(mut self) {
-        // The claim goes first, so a process that still saw it can rely on the round below.
+        // Release the claim before the last round, so that the round covers any process that exited while it still saw
+        // the claim.
         let was_working = self.work.is_some();
         self.hand_over();
         self.release();
+
         if was_working || !self.is_claimed() {
-            // A stop often arrives a moment before its entry, and only a recorded one has a time to stop.
+            // A stop often arrives a moment before its entry, and the time to stop can be measured only for a recorded
+            // stop. So sync once more.
             if self
                 .node
                 .authorizer()
@@ -191,6 +203,7 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
     let mut keeper = node.instance().map(|_| CheckpointKeeper::default());
     let mut seen_stops = stamp(&PENDING_STOPS.path(node.dir()));
     let (_, mut seen_recorded) = node.members_and_stops();
+
     loop {
         let (members, recorded) = node.members_and_stops();
         if recorded != seen_recorded && !signal.pause(head_start(members)) {
@@ -202,6 +215,7 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
         if std::mem::replace(&mut seen_stops, stops) != seen_stops && !signal.pause(HEAD_START) {
             return;
         }
+
         let started = Instant::now();
         let files =
             [LEASES, CONFIRMATIONS, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
@@ -221,11 +235,13 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
                 round.err().iter().for_each(&**warn);
             }
         }
+
         if let Some(keeper) = &mut keeper {
-            // It tries again, and until then receipts rely on ballots and say so.
+            // The next step tries again. Until it succeeds, receipts rely on ballots, and say so.
             let _ = keeper.step(node);
         }
-        // However many leases there are, reading them takes a small share of a core.
+
+        // Pause in proportion to the round's duration, so that reading many leases takes only a small share of a core.
         let pause = (started.elapsed() * 4).clamp(TICK, TICK * 10);
         if !signal.pause(pause) {
             return;
