@@ -1,7 +1,7 @@
 //! The confirmations that this installation has signed or received.
 //!
-//! Each is a file named `STOP.MEMBER.INSTALLATION.TIME`, so a listing tells what is here and which of two is the later.
-//! Enrolments go under the nil id.
+//! Each is a file named `STOP.MEMBER.INSTALLATION.TIME`, so a directory listing shows which confirmations are stored
+//! and which of two is newer. Enrolments are stored under the nil id.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,13 +15,14 @@ use althing::side_files::CONFIRMATIONS;
 use althing::storage::files;
 use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, Signed, State};
 
-/// Stands for the enrolments where a stop is expected.
+/// The id under which enrolments are stored, in place of a stop's id.
 pub(crate) const ENROLMENTS: ProposalId = ProposalId::from_uuid(Uuid::nil());
 
 /// For each of some stops, the short ids of the confirmations that an installation has.
 pub type Holdings = BTreeMap<ProposalId, BTreeSet<String>>;
 
-/// `None` if there are no confirmations, as for a release that knows of none.
+/// A hash of the ids in `holdings`. It is `None` if there are none, as in the summary of a release without
+/// confirmations.
 pub(crate) fn tag_of(holdings: &Holdings) -> Option<Digest> {
     let ids: String = holdings.values().flatten().map(String::as_str).collect();
     (!ids.is_empty()).then(|| Digest::of(ids.as_bytes()))
@@ -33,8 +34,8 @@ pub(crate) fn is_valid(signed: &Signed<Confirmation>, state: &State) -> bool {
     Confirmation::is_valid(signed, state.ledger, key, &MlDsaVerifier)
 }
 
-/// Returns whether it is an enrolment under a key that its member has rotated away. That installation may still be
-/// running, so the member's other installations must hear of it. It can only make them wait.
+/// Returns whether this is an enrolment under any key that its member has had. After a rotation, that installation may
+/// still be running, so the member's other installations must learn of it. Accepting it can only make them wait longer.
 fn is_former_enrolment(signed: &Signed<Confirmation>, state: &State) -> bool {
     let content = signed.content();
     let is_signed_by =
@@ -45,14 +46,14 @@ fn is_former_enrolment(signed: &Signed<Confirmation>, state: &State) -> bool {
         && member.is_some_and(|member| member.keys().any(is_signed_by))
 }
 
-/// The directory, as it was when it was listed.
+/// The confirmations directory, with its listing at the time when it was opened.
 pub(crate) struct ConfirmationStore {
     dir: PathBuf,
     names: BTreeSet<String>,
 }
 
 impl ConfirmationStore {
-    /// A directory that can't be listed confirms nothing.
+    /// Lists the directory. If that fails, the store is empty, so nothing counts as confirmed.
     pub(crate) fn open(ledger: &Path) -> Self {
         let dir = CONFIRMATIONS.path(ledger);
         let names = list(&dir).unwrap_or_default().into_iter();
@@ -92,7 +93,7 @@ impl ConfirmationStore {
         stops.chain([ENROLMENTS]).map(ids).collect()
     }
 
-    /// What is here for the stops that `theirs` names, and is missing there.
+    /// The stored confirmations that `theirs` lacks, for the stops that it names.
     pub(crate) fn missing_from(
         &self,
         theirs: &Holdings,
@@ -117,7 +118,8 @@ impl ConfirmationStore {
         let slot = format!("{member}{}.", content.installation);
         let name = format!("{slot}{:020}", content.at.as_micros());
         let older: Vec<String> = self.starting_with(slot).cloned().collect();
-        // One that was signed with a key that has been replaced since holds nothing back.
+
+        // A stored confirmation under a key that has since been replaced does not block a new one.
         let holds = |other: &String| self.read(other).is_some_and(|it| is_valid(&it, state));
         let is_full = older.is_empty() && self.starting_with(member).count() >= MAX_INSTALLATIONS;
         if is_full || older.iter().any(|other| *other >= name && holds(other)) {
@@ -130,6 +132,7 @@ impl ConfirmationStore {
         if !is_valid(signed, state) && !fills_gap() {
             return Ok(false);
         }
+
         create_dir(&self.dir)?;
         files::replace(&self.dir.join(&name), 0o600, &serde_json::to_vec(signed)?)?;
         for other in older.iter().filter(|other| **other != name) {

@@ -1,7 +1,9 @@
-//! The checkpoints that show receipts' readers how the members changed.
+//! Stores a cosigned checkpoint after each change of members. Receipts include them to prove those changes to an
+//! auditor.
 //!
-//! Each is a file named `TERM.ENTRY.KEYS.txt`. A failover can record another decision in that entry. After a rotation, members
-//! sign with keys that an earlier state record does not list, so a later checkpoint must not replace the one before.
+//! Each is a file named `TERM.ENTRY.KEYS.txt`. The term is in the name because a failover can record another decision
+//! in the same entry. The number of keys is there because, after a rotation, members sign with keys that an earlier
+//! state record does not list, so a later checkpoint must not replace the earlier one.
 
 use std::io;
 use std::path::Path;
@@ -36,6 +38,7 @@ impl Change {
         });
         let ended = changes.filter_map(|vote| Some((vote.ended.as_ref()?, &vote.content.action)));
         let (end, action) = ended.max_by_key(|(end, _)| end.entry)?;
+
         Some(Self {
             term: state.term,
             entry: end.entry,
@@ -52,8 +55,8 @@ impl Change {
         })
     }
 
-    /// Stores a verified checkpoint that covers a state record after this change, unless the stored one has as much
-    /// weight of the earlier members. Theirs are the signatures that a reader needs.
+    /// Stores a verified checkpoint that covers a state record after this change, unless the stored one has at least as
+    /// much weight from the earlier members. An auditor needs those members' signatures.
     pub(crate) fn keep(
         &self,
         checkpoint: &Checkpoint,
@@ -66,6 +69,7 @@ impl Change {
             let endorsement = checkpoint.endorsement(&earlier, &UncheckedSignatures);
             endorsement.map_or(0, |endorsement| endorsement.signed_weight)
         };
+
         let store = KEPT_CHECKPOINTS.path(dir);
         let path = store.join(format!("{}.{}.{}.txt", self.term, self.entry, self.keys));
         if weight(checkpoint) <= read(&path).as_ref().map_or(0, weight) {
@@ -76,7 +80,7 @@ impl Change {
     }
 }
 
-/// All that can be read. A receipt without one of them relies on ballots, and says so.
+/// Loads every kept checkpoint that can be read. A receipt that lacks one relies on ballots instead, and says so.
 pub(crate) fn load(dir: &Path) -> Vec<Checkpoint> {
     let store = KEPT_CHECKPOINTS.path(dir);
     let names = list(&store).unwrap_or_default().into_iter();

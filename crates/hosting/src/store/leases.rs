@@ -23,10 +23,10 @@ pub const RENEWAL: Duration = Duration::from_secs(5);
 /// The silence after which a point is lost.
 const LOST_AFTER: Duration = Duration::from_secs(20);
 
-/// The most leases of one installation. Their files must fit in a directory listing.
+/// The maximum number of leases of one installation. Their files must fit in a directory listing.
 pub(crate) const MAX_LEASES: usize = 40_000;
 
-/// Longer than any stop counts a lease.
+/// How long the renewal file of a set of leases is kept. It is longer than any stop counts a lease.
 const SET_RETENTION: Seconds = Seconds::days(31);
 const MAX_BYTES: u64 = 64 << 10;
 
@@ -34,7 +34,8 @@ fn path(dir: &Path, id: Uuid, state: &str) -> PathBuf {
     LEASES.path(dir).join(format!("{id}.{state}"))
 }
 
-/// An empty file is what a power cut leaves of a gate's lease, which is written without fsync.
+/// Reads a lease. An empty file counts as none: a power cut can leave one of a gate's lease, which is written without
+/// fsync.
 fn read(path: &Path) -> io::Result<Option<Lease>> {
     let text = files::read_if_there(path, MAX_BYTES)?.filter(|text| !text.is_empty());
     let parsed = text.map(|text| serde_json::from_str(&text)).transpose();
@@ -114,7 +115,7 @@ fn ids(dir: &Path) -> io::Result<BTreeSet<Uuid>> {
         .collect())
 }
 
-/// Ends a lost lease on the operator's word.
+/// Ends a lost lease because the operator has declared it gone.
 pub(crate) fn clear(dir: &Path, lease: Lease, now: Timestamp) -> io::Result<()> {
     let lease = lease.ended(now, CLEARED, false);
     write(&path(dir, lease.id, "open"), &lease)
@@ -176,7 +177,7 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
                 lease.last_seen = Some(renewed_at.min(now));
             }
         }
-        // Nothing passes a gate whose server is gone.
+        // A gate whose server is gone lets no request through, so its lost lease counts as ended.
         if is_lost && lease.point == Point::Gate {
             let at = shifted(lease.known_until(), RENEWAL.as_micros() as i64);
             lease = lease.ended(at.min(now), "idle", false);
@@ -189,7 +190,7 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
 
 pub(crate) fn remove(dir: &Path, id: Uuid) -> io::Result<()> {
     files::remove_if_there(&path(dir, id, "lock"))?;
-    // In this order, so that a crash can't reopen it.
+    // Remove `open` before `ended`, so that a crash in between can't reopen the lease.
     files::remove_if_there(&path(dir, id, "open"))?;
     files::remove_if_there(&path(dir, id, "ended"))
 }

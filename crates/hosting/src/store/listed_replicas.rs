@@ -1,6 +1,7 @@
 //! The replicas with a token that have had a lease. Each is a file beside the leases, so that requests need no lock.
 //!
-//! Unlike the roster, this list forgets nobody: a machine that has gone silent is the one that matters most.
+//! Unlike the roster, this list never drops a replica for being silent: that is the machine that may have missed a
+//! stop.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,4 +1,5 @@
-//! What a ledger directory says about its place in the group: whom it follows, and what was signed.
+//! A ledger directory's role in the group: the host that it follows, whether it is in a cluster, and its stored
+//! checkpoints. The locks between the processes that share the directory are here too.
 
 use std::fs::File;
 use std::io;
@@ -42,7 +43,8 @@ pub fn set_followed_host(dir: &Path, url: Option<&str>) -> io::Result<()> {
     change_role(dir, url)
 }
 
-/// Only a join, a failover and a resume call this.
+/// Makes `dir` a replica of the server at `followed`, or with `None` the host's directory. Only a join, a failover and
+/// a resume call this.
 pub(crate) fn change_role(dir: &Path, followed: Option<&str>) -> io::Result<()> {
     leave_cluster(dir)?;
     match followed {
@@ -91,7 +93,7 @@ pub(crate) fn leave_cluster(dir: &Path) -> io::Result<()> {
     if !CLUSTER.exists(dir) {
         return Ok(());
     }
-    // If it named the host, the directory would otherwise pass for the host's.
+    // Mark it as a copy first, or without the cluster's file it would be mistaken for the host's directory.
     Installation::at(dir).mark_copy()?;
     CLUSTER.remove(dir)?;
     let has_exited = || (!is_node_running(dir)).then_some(());
@@ -122,8 +124,8 @@ pub fn vouched_until(dir: &Path, state: &State) -> Option<Timestamp> {
     (!is_host).then(|| last_signed(dir, state).unwrap_or(state.now))
 }
 
-/// Returns whether a cluster has attested the stored checkpoint in the term of `shown`, and `shown` lacks attestations.
-/// The member whom the ledger still names as its host no longer vouches for it alone.
+/// Returns whether `shown` lacks a cluster's attestations, although the stored checkpoint of the same term has them.
+/// Once a cluster has taken over, the signature of the member whom the ledger still names as host is not enough.
 pub(crate) fn lacks_attestations(dir: &Path, shown: &Checkpoint, state: &State) -> bool {
     known_checkpoint(dir).is_some_and(|known| {
         known.head().origin == shown.head().origin
@@ -156,7 +158,7 @@ impl Lock {
         Self::acquire(dir, side_files::STAGING_LOCK)
     }
 
-    /// `None` if somebody else holds it.
+    /// Takes the lock without waiting. Returns `None` if it is already held.
     pub(crate) fn attempt(dir: &Path, file: SideFile) -> io::Result<Option<Self>> {
         let file = files::open_lock(&file.path(dir), 0o600)?;
         match file.try_lock().map_err(io::Error::from) {
@@ -166,7 +168,7 @@ impl Lock {
         }
     }
 
-    /// Shows other processes one bit, as the file's length.
+    /// Publishes one bit to other processes, as the length of the lock file.
     pub(crate) fn mark(&self, is_marked: bool) {
         let length = u64::from(is_marked);
         if self.0.metadata().is_ok_and(|found| found.len() != length) {
@@ -182,7 +184,7 @@ impl Lock {
 
     /// Shows other processes that the holder is still running.
     pub(crate) fn touch(&self) {
-        // If this fails, they take the holder for paused and do its work too.
+        // If this fails, other processes assume that the holder is paused, and do its work too.
         let _ = crate::time::touch(&self.0);
     }
 

@@ -34,7 +34,7 @@ pub(crate) struct StoredQueue<'a> {
     stored_term: Option<u64>,
     stored_stops: Pool,
     has_damaged_stops: bool,
-    /// A file that can't be read is never overwritten, and doesn't keep a stop from denying.
+    /// Why the outbox could not be read. An unreadable file is never overwritten, and doesn't keep a stop from denying.
     outbox_error: Option<io::Error>,
     dropped_error: Option<io::Error>,
 }
@@ -45,6 +45,7 @@ impl<'a> StoredQueue<'a> {
         let (dropped, dropped_error) = or_default(dropped_statements(dir));
         let (stored_term, term_error) = or_default(OUTBOX_TERM.load(dir));
         let (stored_stops, stops_error) = or_default(PENDING_STOPS.load::<Pool>(dir));
+
         let stored_stops = stored_stops.unwrap_or_default();
         let stored_statements = StatementFiles { outbox, dropped };
         Self {
@@ -76,14 +77,16 @@ impl<'a> StoredQueue<'a> {
         if !denials.judged.is_empty() {
             local.set_pending(&denials.in_force, |id| denials.judged.contains(&id));
         }
+
         let pool = &self.queue.stops;
         let was_unstored = local.has_unstored_stop();
         if self.has_damaged_stops {
-            // What the file denied stays denied, and peers supply the statements again. If it can't be kept, it is
-            // replaced below.
+            // Set the damaged file aside. Its denials stay in force, and peers supply the statements again. If the
+            // rename fails, the next write replaces the file.
             let path = PENDING_STOPS.path(self.dir);
             let _ = files::rename(&path, &path.with_extension("damaged"));
         }
+
         // Only a write shows that a full disk has room again.
         let saved = if *pool == self.stored_stops && !was_unstored {
             Ok(())
@@ -92,6 +95,7 @@ impl<'a> StoredQueue<'a> {
         } else {
             PENDING_STOPS.store(self.dir, pool)
         };
+
         if saved.is_ok() {
             set_unsaved(self.dir, None);
             if was_unstored {
@@ -99,6 +103,7 @@ impl<'a> StoredQueue<'a> {
             }
             return;
         }
+
         set_unsaved(self.dir, Some(pool));
         // Any member can sign an incomplete stop, so one of those must not make an installation unavailable.
         let is_stored = |hash| self.stored_stops.complete().any(|stored| stored == hash);
@@ -140,7 +145,7 @@ pub(crate) fn load(dir: &Path) -> Queue {
     StoredQueue::open(dir).queue
 }
 
-/// The pending stops alone.
+/// Loads only the pending stops, without the outbox.
 pub(crate) fn stops(dir: &Path) -> Pool {
     let stored = PENDING_STOPS.load(dir).ok().flatten();
     with_unsaved(stored.unwrap_or_default(), dir)
@@ -167,9 +172,10 @@ pub(crate) fn change_stops(dir: &Path, facts: Facts<'_>, change: impl Fn(&mut Qu
             let denials = queue.stops.settle(facts);
             Installation::at(dir).set_pending(&denials.in_force, |_| false);
         }
-        // Without the lock, a concurrent change may be lost. Peers offer it again.
+        // If the lock can't be taken, go on without it. A concurrent change may then be lost, but peers offer it again.
         lock = Lock::side_files(dir).ok();
     }
+
     let mut stored = StoredQueue::open(dir);
     let before = stored.queue.stops.clone();
     change(&mut stored.queue);
@@ -192,7 +198,7 @@ pub(crate) fn has_unsaved(dir: &Path) -> bool {
     lock(&UNSAVED).contains_key(dir)
 }
 
-/// A counter that grows with every change of the stops that no file shows.
+/// A counter that grows whenever this process's unsaved stops change, which no file stamp would show.
 pub(crate) fn unsaved_changes() -> u64 {
     UNSAVED_CHANGES.load(SeqCst)
 }

@@ -24,13 +24,14 @@ pub(crate) struct TrustedClock {
     /// True if the operator confirmed it, which also ends a starting host's wait.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) by_operator: bool,
-    /// The host has no replicas, so this only ends a long silence, and starts no guard.
+    /// True if the host has no replicas. The confirmation then only permits a write after a long silence, and does not
+    /// turn the clock guard on.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_lone: bool,
 }
 
 impl TrustedClock {
-    /// `None` for a host whose clock no replica has confirmed.
+    /// Loads the last trusted time. Returns `None` for a host whose clock has never been confirmed.
     pub(crate) fn load(dir: &Path, state: &State) -> Option<Self> {
         let at = match HOST_CLOCK.load(dir) {
             Ok(Some(clock)) => return Some(clock),
@@ -52,7 +53,7 @@ impl TrustedClock {
         })
     }
 
-    /// Returns whether it still says anything at `now`.
+    /// Returns whether the confirmation still applies at `now`. That of a host without replicas lasts for a day.
     pub(crate) fn counts(&self, now: Timestamp) -> bool {
         !self.is_lone || (self.at..=self.at.saturating_add(Seconds::DAY)).contains(&now)
     }
@@ -104,6 +105,7 @@ pub(crate) fn signed_beyond(keys: &KeyStore, view: &LedgerView) -> Option<(TreeH
             .last_signed_tree(ledger)
             .ok()?
     };
+
     let signed = keyring::public_keys(keys)
         .into_iter()
         .filter_map(last_signed);
@@ -111,6 +113,7 @@ pub(crate) fn signed_beyond(keys: &KeyStore, view: &LedgerView) -> Option<(TreeH
     if (term, tree.size) <= (head.origin.term, here) {
         return None;
     }
+
     (head.origin.term, head.tree) = (term, tree);
     let size = tree.size;
     let detail = format!("it signed {size} entries in term {term}, and its ledger has {here}");
@@ -126,6 +129,7 @@ pub(crate) fn signed_time(command: &Command, state: &State) -> Option<(NodeId, T
             .filter(|_| ledger == state.ledger)?
             .voting_key()
     };
+
     let (member, is_signed) = match command {
         Command::Propose(signed) => {
             let (member, ledger) = (signed.content().proposer, signed.content().ledger);

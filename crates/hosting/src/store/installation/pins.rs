@@ -10,9 +10,11 @@ use althing::{Head, Ledger, LedgerId};
 #[derive(Debug)]
 pub(crate) struct Pins {
     heads: PinnedHeads,
-    /// Verifying only once keeps a head that another process pinned a moment ago from looking like a rollback.
+    /// True once the ledger has been verified. It is verified only once, or a head that another process pinned a moment
+    /// ago would look like a rollback.
     is_verified: bool,
-    /// The open ledger was told of a head that it lacks. It has to be told when that head is forgotten, too.
+    /// True if the open ledger was given a pinned head that it lacks. It has to be given the pins again once the
+    /// rollback is resolved.
     has_seen_rollback: bool,
     pinned: Option<Head>,
     /// The head that `advance_once` has last tried.
@@ -68,7 +70,7 @@ impl Pins {
         Ok(())
     }
 
-    /// As [`advance`](Self::advance), but it touches no file again for the same head.
+    /// As [`advance`](Self::advance), but tries only once for each head, and ignores failures.
     pub(crate) fn advance_once(&mut self, head: Head, ledger: &Ledger, dir: &Path) {
         if self.tried != Some(head) {
             self.tried = Some(head);

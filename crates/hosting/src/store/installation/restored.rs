@@ -1,7 +1,8 @@
 //! The stored state of the wait after a restore. [`awaited`] decides when it ends.
 //!
-//! The fault [`Restored`](Fault::Restored) makes grants unavailable, and the file [`RESTORED`] holds what the rule
-//! needs. The file is looked at first, so an installation that was not restored never lists its directory for this.
+//! The fault [`Restored`](Fault::Restored) makes grants unavailable, and the file [`RESTORED`] holds the facts that
+//! [`awaited`] needs. The file is checked first, so an installation that was not restored never lists its directory for
+//! this.
 
 use std::io;
 use std::path::Path;
@@ -36,7 +37,7 @@ pub(crate) struct Wait {
     pub(crate) replicas: Vec<(String, Option<NodeId>)>,
     /// On a replica: the date of the host's signature in the last sync.
     host_signed_at: Option<u64>,
-    /// What the fault says.
+    /// The fault's current description.
     description: String,
 }
 
@@ -53,7 +54,7 @@ impl Wait {
         state.term != self.term
     }
 
-    /// What the installation has seen and `view` lacks.
+    /// The furthest point that the installation has seen, if `view` does not contain it.
     pub(crate) fn missing(&self, view: &LedgerView, dir: &Path) -> Option<Seen> {
         self.seen.filter(|seen| !seen.is_in(view, dir))
     }
@@ -63,7 +64,7 @@ impl Wait {
         awaited(WaitFacts { missing, heard })
     }
 
-    /// Has the fault say what is awaited.
+    /// Updates the fault's description to list what is awaited.
     pub(crate) fn describe(
         &self,
         awaited: &[Awaited],
@@ -85,7 +86,8 @@ impl Wait {
         })
     }
 
-    /// The lock keeps this from bringing back a wait that another process has just ended.
+    /// Changes the stored wait, if there is one. The lock prevents bringing back a wait that another process has just
+    /// ended.
     fn update(dir: &Path, change: impl FnOnce(&mut Self)) -> io::Result<()> {
         let _lock = Lock::side_files(dir)?;
         let Some(mut wait) = Self::load(dir)? else {
@@ -102,12 +104,13 @@ pub(crate) fn is_waiting(dir: &Path) -> bool {
     RESTORED.exists(dir) && Installation::at(dir).has(Fault::Restored)
 }
 
-/// What a waiting installation has seen and `view` lacks.
+/// The furthest point that a waiting installation has seen, if `view` does not contain it.
 pub(crate) fn missing(dir: &Path, view: &LedgerView) -> io::Result<Option<Seen>> {
     Ok(Wait::load(dir)?.and_then(|wait| wait.missing(view, dir)))
 }
 
-/// Applies the rule on a replica that has synced up to a checkpoint dated `signed_at`. Fails while the wait goes on.
+/// On a restored replica, notes a sync up to a checkpoint dated `signed_at`, and ends the wait if nothing else is
+/// awaited. Fails while the wait goes on.
 pub(crate) fn hear_from_host(
     dir: &Path,
     view: &LedgerView,
@@ -131,7 +134,8 @@ pub(crate) fn hear_from_host(
     Err(still_waiting(&awaited))
 }
 
-/// For a replica that turns to another server, whose later signature may be an old one too.
+/// Forgets the date of the host's last signature, when a replica turns to another server. That server's signature could
+/// be later than the last one and still be old.
 pub(crate) fn forget_signature(dir: &Path) -> io::Result<()> {
     if !is_waiting(dir) {
         return Ok(());
@@ -161,16 +165,16 @@ fn description(awaited: &[Awaited]) -> String {
 /// What a restored installation has to catch up on.
 #[derive(Debug, Default)]
 pub struct Restoration {
-    /// The names of those who have to report. A host without replicas has nobody.
+    /// The names of the peers that have to report. It is empty for a host without replicas.
     pub peers: Vec<String>,
     /// The number of entries that this machine has signed or seen, if the backup lacks some of them.
     pub seen: Option<u64>,
-    /// True if it goes on where a final backup left off.
+    /// True if the installation continues from a final backup, and so need not wait.
     pub is_move: bool,
 }
 
-/// Tells the installation in `dir` that it was restored. `pinned` is a head that this machine saw and `view` lacks.
-/// `is_move` is the operator's word that this is a final backup, from which no installation has been started yet.
+/// Marks the installation in `dir` as restored. `pinned` is a head that this machine has seen and `view` lacks. With
+/// `is_move`, the operator asserts that this is a final backup, from which no installation has been started yet.
 pub fn mark_restored(
     dir: &Path,
     view: &LedgerView,
@@ -186,7 +190,7 @@ pub fn mark_restored(
         return Err(CopyError::coded("restore.not-final", detail, hint));
     }
     let restoration = begin_wait(dir, view, keys, pinned, is_move, now)?;
-    // Only now, so that a crash never leaves it enabled and not waiting.
+    // Clear this last, so that a crash never leaves the installation enabled without its wait.
     local.clear(Fault::Moved);
     Ok(restoration)
 }
@@ -199,8 +203,10 @@ fn begin_wait(
     is_move: bool,
     now: Timestamp,
 ) -> Result<Restoration, CopyError> {
-    // This makes it a new installation, which can't vouch for the leases that the backup lacks.
+    // Removing the lock file gives the installation a new identity, because it can't account for the leases that the
+    // backup lacks.
     CONFIRMING_LOCK.remove(dir)?;
+
     let local = Installation::at(dir);
     let role = local.role();
     let signed = match role {
@@ -217,6 +223,7 @@ fn begin_wait(
         entries: pinned.seq,
         hash: SeenHash::LastEntry(pinned.hash),
     });
+
     // The backup may have been made during an earlier wait.
     let earlier = Wait::load(dir)?;
     let carried = earlier.as_ref().and_then(|wait| wait.missing(view, dir));
@@ -236,7 +243,7 @@ fn begin_wait(
         seen: seen.map(|seen| seen.entries),
     };
     let is_alone = restoration.peers.is_empty() && seen.is_none();
-    // A copy follows nobody, so nothing could end its wait.
+    // A copy follows no host, so nothing could end its wait.
     if is_alone || role == Role::Copy {
         return Ok(restoration);
     }
@@ -252,6 +259,7 @@ fn begin_wait(
         host_signed_at: None,
         description: description(&awaited),
     };
+
     let _lock = Lock::side_files(dir)?;
     RESTORED.store(dir, &wait)?;
     local.report(Fault::Restored, &view.tree_head(), &wait.description);
@@ -263,12 +271,13 @@ pub fn mark_moved(dir: &Path, view: &LedgerView, wait: LockTimeout) -> Result<()
     // A fault that can't be stored would count only in this process.
     check_room(dir)?;
     Installation::at(dir).report(Fault::Moved, &view.tree_head(), "");
+    // Taking the write lock waits for a write that is under way.
     FileStore::open(dir, wait).map_err(LedgerError::from)?;
     Ok(())
 }
 
-/// Ends the wait on the operator's word, and lets the installation go on from `view` although it has signed or seen
-/// other entries. A host without replicas may do so even if it does not know that it was restored.
+/// Ends the wait at the operator's request, and lets the installation continue from `view` although it has signed or
+/// seen other entries. A host without replicas may do this even if it is not marked as restored.
 pub fn discard_history(
     dir: &Path,
     view: &LedgerView,
@@ -287,6 +296,7 @@ pub fn discard_history(
                     restore --in-place` first";
         return Err(CopyError::coded("restore.has-peers", detail, hint));
     }
+
     // A cluster decides nothing twice, so its node gets the same entries back.
     if let Some(keys) = keys
         && local.role() != Role::ClusterNode

@@ -17,7 +17,7 @@ const MEMORY: Seconds = Seconds::days(7);
 /// For how many seconds after its last sync a process counts as running. It syncs at least twice a minute.
 const STILL_RUNNING: u64 = 150;
 
-/// Who is syncing.
+/// Identifies a replica that syncs with this server.
 #[derive(Debug, Clone)]
 pub enum ReplicaId {
     /// A member's installation.
@@ -80,6 +80,7 @@ impl Roster {
         if known.is_some_and(is_current) {
             return;
         }
+
         let token = match replica {
             ReplicaId::Member(_) => None,
             ReplicaId::Token { name, .. } => Some(name.clone()),
@@ -90,6 +91,7 @@ impl Roster {
             version,
             unversioned_at: known.and_then(|known| known.unversioned_at),
         };
+
         self.0.insert(replica.key(), seen);
         self.store(dir);
     }
@@ -106,7 +108,8 @@ impl Roster {
         }
     }
 
-    /// Discounts the time since the last replica was heard. An outage of this server says nothing about its replicas.
+    /// Moves all times forward by the length of this server's outage, so that the outage does not count as the
+    /// replicas' silence.
     pub(crate) fn skip_outage(&mut self, dir: &Path, now: Timestamp) {
         let latest = self.0.values().map(|seen| seen.at).max().unwrap_or(now);
         let outage = Seconds::new(seconds(now).saturating_sub(seconds(latest)));
@@ -118,11 +121,12 @@ impl Roster {
         }
     }
 
-    /// Forgets those that have been silent for a week of this server's running time.
+    /// Forgets the replicas that have been silent for a week of this server's running time.
     pub(crate) fn forget_silent(&mut self, dir: &Path, started_at: Timestamp, now: Timestamp) {
         let before = self.0.len();
         let latest = self.0.values().map(|seen| seen.at).max().unwrap_or(now);
-        // Until then, a wrong clock could make all of them look silent.
+        // In the server's first week, measure from the last sync instead of the clock, which if wrong could make all
+        // replicas look silent.
         let reference = if now >= started_at.saturating_add(MEMORY) {
             now
         } else {
@@ -175,8 +179,9 @@ impl Roster {
         members.any(|member| member != state.host.node)
     }
 
-    /// A member without a replica signs on the host's machine or in its pages, and so with the host's clock. Earlier
-    /// releases kept no roster, so an empty one rules nobody out.
+    /// Returns whether a member's signature may be dated by another clock than the host's. A member without a replica
+    /// signs on the host's machine or in its pages. Earlier releases kept no roster, so an empty roster excludes no
+    /// member.
     pub(crate) fn may_have_own_clock(&self, member: NodeId) -> bool {
         self.0.is_empty() || self.0.contains_key(&ReplicaId::Member(member).key())
     }
@@ -225,10 +230,10 @@ fn parts(version: &str) -> Vec<u64> {
     parts.map_while(|part| part.parse().ok()).collect()
 }
 
-/// What a host needs of its server's tokens, to tell which replicas can still report.
+/// The ids and expiry times of the server's tokens, from which a host tells which replicas can still report.
 #[derive(Default, Deserialize)]
 pub(crate) struct Tokens {
-    /// `None` if the file can't be read, which rules nobody out.
+    /// `None` if the file can't be read. Every replica is then awaited.
     tokens: Option<Vec<Token>>,
 }
 
