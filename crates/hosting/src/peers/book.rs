@@ -22,7 +22,7 @@ pub(crate) struct AddressBook {
     addresses: BTreeMap<NodeId, Signed<Announcement>>,
     /// The verified elections, by term.
     pub(crate) elections: BTreeMap<u64, HostElection>,
-    /// With the address at which it has answered, if the ledger names none.
+    /// The host of the first term. If the ledger names no address for it, this has the address at which it answered.
     first_host: Option<Host>,
     /// The term that the server at a former host's address was last seen in.
     pub(crate) acknowledged: BTreeMap<String, u64>,
@@ -55,7 +55,7 @@ impl AddressBook {
         Some(Self::load(dir).upstream?.1.content().node)
     }
 
-    /// Forgets who answered at another address than `url`.
+    /// Forgets whose server this replica follows, unless that server is at `url`.
     pub(crate) fn forget_upstream(dir: &Path, url: &str) -> io::Result<()> {
         Self::update(dir, |book| {
             drop(book.upstream.take_if(|(known, _)| !is_same_url(known, url)))
@@ -152,10 +152,12 @@ impl AddressBook {
                 elections.push((election.statement.content().term, *election));
             }
         }
+
         let first_host = history::entry(&files, 1).and_then(|entry| match entry.event {
             Event::LedgerCreated(genesis) => Some(genesis.statement.content().host.clone()),
             _ => None,
         });
+
         Self::update(dir, |book| {
             book.elections.extend(elections.iter().cloned());
             if book.first_host.is_none() {

@@ -1,4 +1,5 @@
-//! What every exchange needs several times, worked out once for each change of its file.
+//! Caches of the address book and the pending stops. Every exchange needs them several times, so they are reloaded only
+//! when they change.
 
 use std::fs::{File, Metadata};
 use std::os::unix::fs::MetadataExt as _;
@@ -53,7 +54,7 @@ impl CachedBook {
 #[derive(Default)]
 pub(crate) struct CachedStops {
     file: LastRead,
-    /// With the head and the count of unsaved changes that they were worked out for.
+    /// The stops, with the head and the count of unsaved changes for which they were computed.
     stops: Option<((Head, u64), Arc<SharedStops>)>,
 }
 

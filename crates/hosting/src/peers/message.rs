@@ -14,14 +14,14 @@ use althing::rules::statements::HostElection;
 use althing::values::label::Label;
 use althing::{Command, Digest, LedgerId, MlDsaVerifier, NodeId, Signed, State, Timestamp};
 
-/// A member's server, signed with the member's machine key.
+/// The address of a member's server. It is signed with the member's machine key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Announcement {
     pub(crate) at: Timestamp,
     pub(crate) ledger: LedgerId,
     pub(crate) node: NodeId,
-    /// `None` where the server only tells a fleet whose it is.
+    /// `None` if the announcement only tells the replicas with a token whose server they follow.
     pub(crate) url: Option<Label>,
 }
 
@@ -31,8 +31,8 @@ impl StatementContent for Announcement {
 }
 
 impl Announcement {
-    /// Takes the place of the address of a member that has no server any more. Earlier releases pass it on like any
-    /// address that they can't use, whereas they would drop an announcement without one.
+    /// The address that a member announces when it no longer has a server. Earlier releases pass it on like any other
+    /// unusable address, whereas they would drop an announcement without an address.
     pub(crate) const WITHDRAWN: &'static str = "withdrawn";
 
     /// The server's address, unless there is none.
@@ -54,7 +54,8 @@ impl Announcement {
     }
 }
 
-/// Binds a message to one ledger and one recipient, who therefore can't pass it off elsewhere.
+/// The signed part of a request. It names the ledger and the recipient, so that the recipient can't replay the request
+/// elsewhere.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RequestHeader {
@@ -89,7 +90,7 @@ pub struct SyncMessage {
     /// True if the sender is a server with an announced address, and not just any of its member's installations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_announced: bool,
-    /// From a restored replica: how far it knows the ledger to have gone, if its own lacks that.
+    /// From a restored replica: the furthest point that it has seen, if its own ledger lacks that point.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) seen: Option<Seen>,
     /// The ids of the statements and addresses that the sender has.
@@ -118,7 +119,7 @@ pub struct SyncMessage {
     pub(crate) visitors: Vec<NodeId>,
     /// In a reply: lets the sender of the request poll this server process for news.
     pub(crate) ticket: Option<Digest>,
-    /// Set by the receiver of a last reply: its own summary, at which neither side had more to give.
+    /// Not sent. The receiver of the last reply sets it to its own summary, if neither side had anything left to send.
     #[serde(skip)]
     pub(crate) answered: Option<Summary>,
 }
