@@ -83,6 +83,7 @@ impl HttpReceiver {
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
+
         let request = request
             .config()
             .timeout_global(Some(REQUEST_TIMEOUT))
@@ -90,6 +91,7 @@ impl HttpReceiver {
         let response = request
             .send(body)
             .map_err(|error| self.unreachable(error.to_string()))?;
+
         let retry = response
             .headers()
             .get("retry-after")
@@ -110,7 +112,8 @@ pub(crate) fn connect(url: &str) -> Result<(Agent, Uri), HostError> {
     Ok((agent, uri))
 }
 
-/// As [`connect`], for an address that another member chose. It must not lead into this machine's own network.
+/// As [`connect`], for an address that another member chose. Unless `allows_private`, the address must be public, so
+/// that a member can't direct requests into this machine's own network.
 pub(crate) fn connect_to_peer(url: &str, allows_private: bool) -> Result<(Agent, Uri), HostError> {
     if allows_private {
         return connect(url);
@@ -139,7 +142,7 @@ pub(crate) fn is_loopback(uri: &Uri) -> bool {
         || literal_address(uri).is_some_and(|address| address.is_loopback())
 }
 
-/// Accepts an address at which nobody can eavesdrop: HTTPS, or HTTP on loopback.
+/// Parses an address, and accepts it only if it is safe from eavesdropping: HTTPS, or HTTP on loopback.
 pub(crate) fn parse(url: &str) -> Result<Uri, HostError> {
     let wrong = |problem| HostError::Address {
         url: url.to_owned(),
@@ -148,6 +151,7 @@ pub(crate) fn parse(url: &str) -> Result<Uri, HostError> {
     let uri: Uri = url
         .parse()
         .map_err(|_| wrong("expected an address such as https://ledger.example"))?;
+
     let after_host = uri.authority().and_then(|authority| {
         authority
             .as_str()
@@ -158,6 +162,7 @@ pub(crate) fn parse(url: &str) -> Result<Uri, HostError> {
     if after_host.is_some_and(|(_, port)| !port.is_empty()) && uri.port_u16().is_none() {
         return Err(wrong("expected a port from 1 to 65535"));
     }
+
     match uri.scheme_str() {
         Some("https") => {}
         Some("http") if is_loopback(&uri) => {}
@@ -170,7 +175,7 @@ pub(crate) fn parse(url: &str) -> Result<Uri, HostError> {
     Ok(uri)
 }
 
-/// Follows no redirection, which could lead a login elsewhere.
+/// The client's configuration. It follows no redirects, which could send a login to another server.
 fn config(uri: &Uri) -> Result<Config, HostError> {
     // A proxy can't reach this machine's loopback interface, and would see tokens in plain text.
     let proxy = if is_loopback(uri) {
@@ -178,6 +183,7 @@ fn config(uri: &Uri) -> Result<Config, HostError> {
     } else {
         proxy::for_https(uri, |name| std::env::var(name).ok())?
     };
+
     Ok(Agent::config_builder()
         .http_status_as_error(false)
         .max_redirects(0)

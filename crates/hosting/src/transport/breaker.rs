@@ -8,11 +8,11 @@ use std::time::{Duration, Instant};
 
 use crate::lock;
 
-/// How long a server has to show that it is there.
+/// The timeout for a server that has not replied recently.
 pub(super) const FIRST_REPLY: Duration = Duration::from_secs(2);
-/// The timeout after that has failed. The request is still sent, so that a merely slow host gets a stop.
+/// The timeout for a server that has just timed out. The request is still sent, so that a merely slow host gets a stop.
 const AFTER_TIMEOUT: Duration = Duration::from_millis(150);
-/// How long a reply or a timeout says something about a server. A user may sit at a prompt for much longer.
+/// How long a reply or a timeout is remembered. A user may sit at a prompt for much longer.
 const MEMORY: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy)]
@@ -26,7 +26,8 @@ struct Contact {
 struct Contacts(Mutex<BTreeMap<String, Contact>>);
 
 impl Contacts {
-    /// A shortened timeout proves nothing, so it does not keep the breaker open.
+    /// Notes a reply or a timeout. A timeout is ignored while the breaker is open, because a shortened timeout proves
+    /// nothing.
     fn note(&self, url: &str, has_replied: bool, at: Instant) {
         if has_replied || self.has_replied(url, at) != Some(false) {
             lock(&self.0).insert(url.to_owned(), Contact { has_replied, at });
@@ -56,7 +57,7 @@ impl Breaker {
         may_be_slow: bool,
         now: Instant,
     ) -> Duration {
-        // Nobody waits for a follower, and it has to work on a slow link too.
+        // No user waits for a follower, and it has to work on a slow link too.
         if usual > FIRST_REPLY && self.followers.load(SeqCst) > 0 {
             return usual;
         }
@@ -72,12 +73,13 @@ impl Breaker {
         self.requests.note(url, has_replied, at);
     }
 
-    /// Notes that for a write as well.
+    /// Notes the reply to a write, or its timeout.
     pub(crate) fn note_write(&self, url: &str, has_replied: bool, at: Instant) {
         self.writes.note(url, has_replied, at);
     }
 
-    /// Returns whether somebody waits for a request with this timeout, and so should not wait it out if the server hangs.
+    /// Returns whether a request with this timeout needs liveness probes, because a user is waiting and the timeout is
+    /// long.
     pub(crate) fn must_watch(&self, timeout: Duration) -> bool {
         timeout > FIRST_REPLY && self.followers.load(SeqCst) == 0
     }

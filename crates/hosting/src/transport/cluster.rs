@@ -13,7 +13,7 @@ use althing::Command;
 use althing::ledger::cluster::{QuorumCount, RunningNodes};
 use althing::side_files::NODE_SOCKET;
 
-/// The request to record the state. That is no signed statement, so it has no JSON of its own.
+/// The request to record the state. It is not a signed statement, so `Command` has no JSON for it.
 pub const RECORD_STATE: &str = "\"record-state\"";
 
 /// How long a node may take to decide. Without a quorum it says so much sooner.
@@ -83,6 +83,7 @@ fn ask<T: DeserializeOwned>(dir: &Path, request: &str, timeout: Duration) -> Res
         let detail = format!("this member's cluster node is not running: {error}");
         failed("cluster.not-running", detail, "`althing serve` starts it")
     })?;
+
     let mut exchange = || -> io::Result<Result<T, Problem>> {
         stream.set_read_timeout(Some(timeout))?;
         stream.set_write_timeout(Some(timeout))?;
@@ -91,6 +92,7 @@ fn ask<T: DeserializeOwned>(dir: &Path, request: &str, timeout: Duration) -> Res
         BufReader::new(&stream).read_line(&mut answer)?;
         Ok(serde_json::from_str(&answer)?)
     };
+
     let hint = "see `althing cluster status`, and the node's log";
     match exchange() {
         Ok(answer) => answer.map_err(|Problem { code, message }| failed(&code, message, hint)),

@@ -22,12 +22,12 @@ pub type Connection = Arc<dyn HostConnection + Send + Sync>;
 /// Connects to an address by other means than HTTP.
 pub type Connector = Arc<dyn Fn(&str) -> Connection + Send + Sync>;
 
-/// What all nodes of a cluster begin with.
+/// The point at which all nodes of a cluster start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStart {
     /// The number of entries.
     pub entries: u64,
-    /// The first height; `None` for a cluster that began with the first protocol.
+    /// The first consensus height; `None` for a cluster that began with the original protocol.
     pub first_height: Option<u64>,
 }
 
@@ -120,7 +120,7 @@ pub trait HostConnection {
         Err(unsupported())
     }
 
-    /// Reports a fleet's leases. `now` is the caller's time.
+    /// Sends the leases of a replica with a token to its server. `now` is the caller's time.
     #[doc(hidden)]
     fn hold(
         &self,

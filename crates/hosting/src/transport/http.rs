@@ -32,7 +32,7 @@ use althing::values::digest::Digest;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command, NodeId, Timestamp};
 
-/// The most bytes of an answer: the longest batch, and more.
+/// The maximum size of a response, which is more than the longest batch of entries.
 const MAX_BYTES: u64 = 80 << 20;
 
 const CHECKPOINT: &str = "/v1/checkpoint";
@@ -40,7 +40,7 @@ const STATEMENTS: &str = "/v1/statements";
 /// With a checkpoint: for how many milliseconds the host could have missed a revocation, if its polls are overdue.
 pub const ISOLATION_HEADER: &str = "x-althing-isolated-ms";
 
-/// A host at an address.
+/// An HTTP connection to a host's server.
 pub struct HttpHost {
     /// Replaced after a request to a hung server was cut off, because that leaves an agent unusable.
     agent: Mutex<Agent>,
@@ -69,7 +69,7 @@ impl std::fmt::Debug for HttpHost {
     }
 }
 
-/// An answer that was no error of the connection.
+/// An HTTP response, with any status.
 pub(crate) struct Answer {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
@@ -79,7 +79,7 @@ pub(crate) struct Answer {
 struct Timeouts {
     connect: Duration,
     silence: Duration,
-    /// How long the server may hold a long poll, on top of that.
+    /// How long the server may hold a long poll, in addition to `silence`.
     wait: Duration,
 }
 
@@ -126,11 +126,14 @@ impl HttpHost {
         }
     }
 
+    /// Sends a request, and returns the body of a successful response. After a 401 or 403, it logs in and tries once
+    /// more.
     fn ask(&self, path: &str, body: Option<&str>, wait: Duration) -> Result<Vec<u8>, HostError> {
         #[derive(Deserialize)]
         struct Session {
             token: String,
         }
+
         let mut answer = self.send(path, body, wait)?;
         if matches!(answer.status, 401 | 403) {
             *lock(&self.session) = None;
@@ -144,6 +147,7 @@ impl HttpHost {
                 _ => {}
             }
         }
+
         if answer.status == 200 {
             return Ok(answer.body);
         }
@@ -157,6 +161,7 @@ impl HttpHost {
             detail: String,
             hint: Option<String>,
         }
+
         let url = self.url.clone();
         match serde_json::from_slice(&answer.body) {
             // Overload and failures say nothing about the request, so it must not count as refused.
@@ -208,7 +213,8 @@ impl HttpHost {
             return self.transfer(&agent, path, body, timeouts, || {});
         }
 
-        // Only a statement is safe to give up on while the host works: it stays in the outbox until the ledger shows it.
+        // A stuck writer counts as a hang only for a statement, which is safe to give up on: it stays in the outbox
+        // until the ledger shows it.
         let liveness = Liveness::new(&self.url, path == STATEMENTS);
         // An attempt to connect can't be cut off.
         timeouts.connect = FIRST_REPLY;
@@ -233,7 +239,7 @@ impl HttpHost {
         }
     }
 
-    /// Sends a request and reads the reply. `on_progress` hears of each part that arrives.
+    /// Sends a request and reads the reply. `on_progress` is called as each part of the reply arrives.
     fn transfer(
         &self,
         agent: &Agent,
@@ -250,7 +256,7 @@ impl HttpHost {
                 .header("content-type", "application/json")
                 .send(body),
         };
-        // A server or proxy may close an idle connection just as it is used again. No request here does harm twice.
+        // A server or proxy may close an idle connection just as it is reused. Every request here is safe to repeat.
         let sent = match attempt() {
             Err(error) if transport::was_closed(&error) => attempt(),
             sent => sent,
@@ -305,7 +311,7 @@ impl HttpHost {
             .build()
     }
 
-    /// Posts a login with one key after another until the host knows one. `None` if there is no key.
+    /// Tries to log in with one key after another, until the host knows one. Returns `None` if there is no key.
     fn send_login(&self, path: &str) -> Result<Option<Answer>, HostError> {
         let stored: Vec<_> = self
             .key_store
@@ -348,7 +354,7 @@ impl HttpHost {
         }
     }
 
-    /// The text of a body: statements stay as they were signed.
+    /// Serializes a request body. Signed statements keep their exact text.
     fn text(&self, body: &impl Serialize) -> Result<String, HostError> {
         serde_json::to_string(body).map_err(|error| self.malformed(&error))
     }

@@ -1,8 +1,8 @@
 //! Telling a slow server from a hung one while a command waits for a reply.
 //!
-//! No single timeout serves both. A healthy host may hold a write for seconds, because it has just started or its cluster
-//! needs another round, but nobody should wait that long for one that hangs. So a silent request goes on only while the
-//! server answers `/readyz` on a second connection.
+//! No single timeout works for both. A healthy host may hold a write for seconds, because it has just started or its
+//! cluster needs another round, but a user should not wait that long for a host that hangs. So a silent request goes on
+//! only while the server answers `/readyz` on a second connection.
 
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use super::breaker::FIRST_REPLY;
 use crate::lock;
 use crate::threads::{self, StopSignal};
 
-/// With `/readyz`: the server answers, but its writer does not. Its disk may hang.
+/// A header of the `/readyz` response: the server answers, but its writer does not. Its disk may be hanging.
 pub const WRITER_BUSY_HEADER: &str = "x-althing-writer-busy";
 
 /// The silence after which the server is asked, and the pause between two such probes.
@@ -71,7 +71,8 @@ impl<'a> Liveness<'a> {
         false
     }
 
-    /// Any status will do, because the request itself reports what is wrong with a server that answers.
+    /// Returns whether the server answers `/readyz`. Any status will do, because the request itself reports what is
+    /// wrong with a server that answers.
     fn responds(&self, timeout: Duration, signal: &StopSignal) -> bool {
         let Ok((agent, _)) = super::connect(self.url) else {
             return false;

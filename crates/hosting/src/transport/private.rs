@@ -1,4 +1,5 @@
-//! Keeping announced addresses out of this machine's own network.
+//! Refuses peers' addresses that lead into this machine's own network, which prevents server-side request forgery by a
+//! member.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
@@ -12,7 +13,8 @@ use super::resolver::{SystemResolver, literal_address};
 
 pub(super) const REFUSED: &str = "the address is not public; --private-peers allows that";
 
-/// Checks the addresses that are then connected to, so a name can't resolve differently in between.
+/// A resolver that returns only public addresses. It checks the very addresses that are then connected to, so DNS
+/// rebinding can't get around it.
 #[derive(Debug)]
 pub(super) struct PublicOnly {
     /// The operator's own proxy, which may be anywhere. It resolves the peer's name, and has to filter by itself.
@@ -20,7 +22,7 @@ pub(super) struct PublicOnly {
 }
 
 impl PublicOnly {
-    /// `None` if the address is private on its face.
+    /// Returns `None` if the host is `localhost` or a literal address that is not public.
     pub(super) fn for_peer(uri: &Uri, config: &Config) -> Option<Self> {
         let literal = literal_address(uri);
         (!super::is_loopback(uri) && literal.is_none_or(is_public)).then(|| Self {

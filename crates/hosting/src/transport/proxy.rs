@@ -23,9 +23,11 @@ pub(super) fn for_https(
             Some((*name, value))
         })
     };
+
     if first_set(&EXCEPTION_VARIABLES).is_some_and(|(_, list)| is_excepted(uri, &list)) {
         return Ok(None);
     }
+
     let Some((name, address)) = first_set(&PROXY_VARIABLES) else {
         return Ok(None);
     };
@@ -65,6 +67,7 @@ fn is_in_network(address: IpAddr, network: &str) -> bool {
         Some((start, prefix)) => (start, Some(prefix)),
         None => (network, None),
     };
+
     let (same_bits, all_bits) = match (address, start.parse()) {
         (IpAddr::V4(address), Ok(IpAddr::V4(start))) => {
             ((address.to_bits() ^ start.to_bits()).leading_zeros(), 32)
@@ -74,6 +77,7 @@ fn is_in_network(address: IpAddr, network: &str) -> bool {
         }
         _ => return false,
     };
+
     let required = prefix.map_or(Ok(all_bits), str::parse);
     required.is_ok_and(|required| same_bits >= required)
 }

@@ -1,8 +1,8 @@
 //! Resolving a server's name.
 //!
-//! While one of several name servers is silent, each lookup takes five seconds, which is longer than most requests may.
-//! So a lookup goes on after its request has given up, and the last good addresses stand in for a slow or failed one.
-//! TLS still verifies whoever answers there.
+//! If one of several name servers is down, each lookup takes five seconds, which is longer than most requests'
+//! timeouts. So a lookup continues after its request has given up, and the last good addresses are used while a lookup
+//! is slow or fails. TLS still verifies the server at those addresses.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -92,7 +92,7 @@ impl Resolver for SystemResolver {
         mut timeout: NextTimeout,
     ) -> Result<ResolvedSocketAddrs, ureq::Error> {
         let Some(name) = name_and_port(uri) else {
-            // A timeout would take a thread for each request, which an IP address does not need.
+            // With a timeout, ureq would start a thread for each request, which an IP address does not need.
             timeout.after = time::Duration::NotHappening;
             return DefaultResolver::default().resolve(uri, config, timeout);
         };

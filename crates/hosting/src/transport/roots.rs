@@ -1,5 +1,5 @@
-//! The certificate authorities that clients trust. They are read again for new connections, so that a process outlives
-//! the replacement of its server's CA.
+//! The certificate authorities that clients trust. They are read again for new connections, so that a running process
+//! keeps working after its server's CA is replaced.
 
 use std::io;
 use std::path::Path;
@@ -14,7 +14,7 @@ use ureq::unversioned::transport::{ConnectionDetails, Connector, RustlsConnector
 /// Names further authorities. Unlike `SSL_CERT_FILE`, it means nothing to a wrapped model that inherits it.
 const CA_FILE: &str = "ALTHING_CA_FILE";
 
-/// Long enough that connecting to every peer reads the files once.
+/// How long loaded roots are reused: long enough that connecting to every peer reads the files once.
 const KEPT_FOR: Duration = Duration::from_secs(1);
 
 /// Adds TLS to a connection.
@@ -32,6 +32,7 @@ impl<In: Transport> Connector<In> for CurrentRoots {
         if !details.needs_tls() {
             return Ok(chained.map(|plain| Box::new(plain) as Self::Out));
         }
+
         let provider = rustls::crypto::aws_lc_rs::default_provider();
         let tls = TlsConfig::builder()
             .root_certs(trusted_roots()?)
@@ -46,6 +47,7 @@ impl<In: Transport> Connector<In> for CurrentRoots {
             register_shutdown: Arc::clone(&details.register_shutdown),
             ..*details
         };
+
         // A connector keeps the roots of its first connection, so each connection gets its own.
         let secured = RustlsConnector::default().connect(&details, chained)?;
         Ok(secured.map(|secured| Box::new(secured) as Self::Out))
