@@ -1,4 +1,7 @@
 //! Failover: electing another member as the host.
+//!
+//! This file stores a member's own candidacy and signs elections through the signing journal. `protocol::election`
+//! decides who has won, and `replica::failover` changes the ledger afterwards.
 
 use std::io;
 use std::path::Path;
@@ -36,8 +39,8 @@ pub(crate) struct Endorsed {
     pub(crate) size: u64,
 }
 
-/// The term of the pending election that this member has signed for. The journal knows it too, but only for one key,
-/// and it has to outlast a key rotation.
+/// The highest term for which this member has signed an election that is still open. The signing journal has the term
+/// too, but only per key, so it would forget it after a key rotation.
 pub(crate) fn promised_term(dir: &Path) -> io::Result<Option<u64>> {
     let own = Candidacy::of(dir)?.map(|own| own.statement.content().term);
     Ok(own.max(ELECTION.load::<Endorsed>(dir)?.map(|vote| vote.term)))
@@ -63,6 +66,7 @@ impl Candidacy {
         // If the file is damaged, the journal still knows the terms that this key has signed for.
         let own = Self::of(dir).ok().flatten();
         let last = own.as_ref().map(|own| own.statement.content());
+
         let mut change = HostChange {
             host: Host {
                 node,
@@ -73,6 +77,7 @@ impl Candidacy {
             size: tree.size,
             term: next_term(state, last),
         };
+
         // A member that has signed for another candidate in this term stands for the next term.
         let signature = loop {
             match sign(key, &change, dir, None) {
@@ -84,6 +89,7 @@ impl Candidacy {
                 signed => break signed?,
             }
         };
+
         let election = HostElection {
             signatures: [(node, signature)].into(),
             statement: Statement::new(change).map_err(SignError::from)?,
@@ -100,7 +106,8 @@ impl Candidacy {
         CANDIDACY.load(dir)
     }
 
-    /// Adds those of the signatures that are valid.
+    /// Adds the valid signatures in `given` to the stored candidacy, and returns the result. Returns `None` if no
+    /// candidacy is stored, or `given` is for a different one.
     ///
     /// # Errors
     /// If they can't be stored.
@@ -167,7 +174,8 @@ impl Candidacy {
         })
     }
 
-    /// Makes `dir` the host's. The candidacy goes last, so that a crash leaves the sign that this has to be repeated.
+    /// Makes `dir` the host's directory. The candidacy is removed last, so that after a crash it shows that the
+    /// takeover is unfinished.
     pub(crate) fn finish(dir: &Path, election: &HostElection, old: &Host) -> io::Result<()> {
         let new = &election.statement.content().host;
         if let Some(url) = old.url.as_ref().filter(|_| old.url != new.url) {
@@ -192,6 +200,7 @@ impl Candidacy {
         Self::announce(dir, |url| Ok(Arc::new(connect(url)?)))
     }
 
+    /// Sends the won election to the old host. The notification stays stored until that host accepts or refuses it.
     pub(crate) fn announce(
         dir: &Path,
         connect: impl FnOnce(&str) -> Result<Connection, CopyError>,
@@ -207,7 +216,7 @@ impl Candidacy {
     }
 }
 
-/// The news for the old host.
+/// A won election that has yet to be delivered to the old host at `url`.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Succession {
@@ -215,8 +224,8 @@ struct Succession {
     url: String,
 }
 
-/// Signs through the journal. The proof that the new host continues what was signed comes from the copy here, or else from
-/// the candidate.
+/// Signs a change of host through the journal, which requires a proof that the new history extends the last one that
+/// this key cosigned. The proof comes from the local ledger if possible, and otherwise from the candidate.
 fn sign(
     key: &mut JournaledKey,
     change: &HostChange,
@@ -234,12 +243,14 @@ fn sign(
         own.flatten()
             .or_else(|| candidate?.consistency(from, change.size).ok())
     };
+
     let discarded = Discarded::load(dir)?;
     let required = |signed| {
         discarded
             .as_ref()
             .map_or(signed, |discarded| discarded.required(signed))
     };
+
     let JournaledKey { key, journal } = key;
     let signature = journal.sign_host_change_with(key, change, required, proof);
     Ok(signature.map_err(SignError::from)?)

@@ -1,4 +1,4 @@
-//! Waiting for a change in a ledger directory that can change an answer.
+//! Waits for changes in a ledger directory that can affect the answer to a check, with inotify where it is available.
 
 use std::os::fd::OwnedFd;
 use std::path::{Path, PathBuf};
@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use crate::threads;
 
-/// The pause where the kernel reports nothing: outside Linux, or once the user's inotify instances are used up.
+/// The polling interval where inotify is not available: outside Linux, or once the user's instances are used up.
 const POLL: Duration = Duration::from_millis(100);
 
-/// An entry is reported when it is written, which can be a moment before it may be read.
+/// How soon to wake the caller again after a new entry. The kernel reports the write a moment before the entry can be
+/// read.
 const SECOND_LOOK: Duration = Duration::from_millis(10);
 
 /// Wakes a thread when any process appends an entry, or sets a block, a fault or a pending stop.
@@ -17,11 +18,12 @@ const SECOND_LOOK: Duration = Duration::from_millis(10);
 pub struct Changes {
     dir: PathBuf,
     events: Option<OwnedFd>,
-    /// Grows after each new entry, until it exceeds the caller's limit.
+    /// The time until the next extra wake-up. A new entry resets it to [`SECOND_LOOK`], and it grows with each quiet
+    /// wait.
     pause: Duration,
 }
 
-/// What the kernel has reported, the most demanding last.
+/// What kind of file has changed. Of several changes, the greatest is reported.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[cfg_attr(
     not(target_os = "linux"),
@@ -83,7 +85,7 @@ mod kernel {
             && inotify::add_watch(events, dir.join("ledger"), names | WatchFlags::MODIFY).is_ok()
     }
 
-    /// `None` if nothing that matters changed within `timeout`.
+    /// Waits for a change. Returns `None` if no relevant file changed within `timeout`.
     pub(super) fn wait(events: &OwnedFd, timeout: Duration) -> Option<Change> {
         let (started, mut buffer) = (Instant::now(), [MaybeUninit::uninit(); 4096]);
         while let Some(left) = timeout.checked_sub(started.elapsed()) {
@@ -91,9 +93,10 @@ mod kernel {
             if poll(&mut [PollFd::new(events, PollFlags::IN)], left.as_ref()) == Ok(0) {
                 break;
             }
+
             let (mut reader, mut change) = (Reader::new(events, &mut buffer), None);
             while let Ok(event) = reader.next() {
-                // An event without a name may say that others were lost.
+                // An event without a name may be a queue overflow, so assume that entries were added.
                 change = change.max(match event.file_name() {
                     Some(name) => change_of(&name.to_string_lossy()),
                     None => Some(Change::Entries),

@@ -1,7 +1,7 @@
 //! A cosigned history that the operator gave up with `--discard-history`.
 //!
-//! The signing journal would go on requiring it of every candidate. Once a majority has discarded it, nobody could be
-//! elected again.
+//! The signing journal would otherwise require every candidate's history to contain it. Once a majority had discarded
+//! that history, no host could be elected again.
 
 use std::io;
 use std::path::Path;
@@ -18,7 +18,7 @@ use althing::storage::LedgerFiles;
 use althing::values::merkle::TreeRoot;
 use althing::{Digest, KeyStore};
 
-/// Two trees, as their sizes and roots.
+/// The last tree that this member signed, and the tree that the operator accepted instead. Each is a size and a root.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Discarded {
     signed: (u64, Digest),

@@ -55,7 +55,7 @@ pub enum CopyError {
         /// The member's name.
         name: String,
     },
-    /// A new host's history lacks what more than half of the weight had signed.
+    /// A new host's history lacks entries that a majority had cosigned.
     #[error(
         "the new host's history lacks entry {0}, which a majority had cosigned. If the group accepts the loss, \
          run `althing join URL --discard-history`"
@@ -80,7 +80,7 @@ pub enum CopyError {
     /// The host's last signature is too old.
     #[error("the host's latest signature is from {0}: it has stopped signing, or a clock is wrong")]
     Silent(Timestamp),
-    /// The host dates new entries before what members have signed.
+    /// The host dated a new entry before a checkpoint that it had already signed without that entry.
     #[error(
         "the host dated entry {0} before a checkpoint that it had already signed without it; a host that was restored from a backup does this once"
     )]
@@ -152,7 +152,8 @@ impl CopyError {
 }
 
 impl CopyError {
-    /// A reply that no signature of the host covers, so that nobody can be blamed for it.
+    /// An invalid reply that the host has not signed. Anyone on the network could have sent it, so it is not
+    /// misconduct.
     pub(crate) fn unverified(problem: impl ToString) -> Self {
         Self::Host(HostError::Malformed {
             url: "the host's address".to_owned(),
@@ -160,7 +161,8 @@ impl CopyError {
         })
     }
 
-    /// A condition that this exhaustive type has no variant for.
+    /// An error with its own code. This type is exhaustive and can't gain variants, so the error is wrapped as a
+    /// refusal.
     pub(crate) fn coded(code: &str, detail: impl ToString, hint: &str) -> Self {
         Self::Host(HostError::Refused {
             url: String::new(),

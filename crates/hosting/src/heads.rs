@@ -23,9 +23,10 @@ use althing::{Checkpoint, State, Timestamp};
 pub struct SignedHeads {
     dir: PathBuf,
     pub(crate) key: Option<JournaledKey>,
-    /// Only verified signatures, so that a request costs one verification however many members there are.
+    /// The latest checkpoint. Its signatures are all verified, so a request has to verify only the new one.
     last: Option<Checkpoint>,
-    /// The head, number of signatures and minute of the last write. Fresher signatures alone aren't worth a sync.
+    /// The head, number of signatures and minute of the last write. Newer dates alone are stored only once a minute, to
+    /// save fsyncs.
     stored: Option<(TreeHead, usize, u64)>,
 }
 
@@ -52,6 +53,7 @@ impl SignedHeads {
         if self.last.is_none() {
             others.extend(place::known_checkpoint(&self.dir));
         }
+
         let last = self.last.as_ref().filter(|last| *last.head() == head);
         if let Some(key) = &mut self.key {
             let node = key.head_signer(state)?;
@@ -63,6 +65,7 @@ impl SignedHeads {
             }
             others.push(sign_head(key, &head, view, &self.dir, now)?);
         }
+
         let all = merge(&head, last, &others, state, now)?;
         Ok(self.keep(all, now))
     }
@@ -91,7 +94,7 @@ impl SignedHeads {
     fn keep(&mut self, checkpoint: Checkpoint, now: Timestamp) -> Checkpoint {
         let signatures = checkpoint.note().signatures().len();
         let summary = Some((*checkpoint.head(), signatures, seconds(now) / 60));
-        // If it can't be stored, members sign it once more.
+        // If the write fails, the worst outcome is that members cosign again after a restart.
         if self.stored != summary && CHECKPOINT.write(&self.dir, &checkpoint.to_string()).is_ok() {
             self.stored = summary;
         }
@@ -113,12 +116,14 @@ pub(crate) fn sign_head(
     let mut cosignature =
         key.journal
             .sign_tree_head(&key.key, member, head, seconds(now), proof)?;
+
     if cosignature.posix_seconds != seconds(now) {
         // The journal has approved this head and returned an earlier signature of it. Only the date changes.
         cosignature.posix_seconds = seconds(now);
         let message = head.message(cosignature.signer, seconds(now));
         cosignature.signature = key.key.sign_message(&message)?;
     }
+
     let mut checkpoint = Checkpoint::unsigned(*head)?;
     let signed = checkpoint.sign(&cosignature, key.key.public_key());
     signed.map_err(CheckpointError::from)?;
@@ -138,8 +143,9 @@ pub fn merged(
     merge(head, None, checkpoints, state, Timestamp::MAX)
 }
 
-/// Keeps each member's last good signature, without checking those in `verified` again. A signature from the future never displaces
-/// another, or it would stay the latest long after the clock was corrected.
+/// Merges checkpoints of `head`, keeping each member's latest valid signature. The signatures in `verified` are not
+/// verified again. A signature dated in the future never displaces another, or it would stay the latest long after the
+/// clock was corrected.
 pub(crate) fn merge(
     head: &TreeHead,
     verified: Option<&Checkpoint>,
@@ -159,6 +165,7 @@ pub(crate) fn merge(
     Ok(if has_quorum { attested } else { cosigned })
 }
 
+/// Adds each signer's best valid signature to `all`. See [`merge`].
 fn add_best(
     mut all: Checkpoint,
     signers: Vec<HeadSigner>,
@@ -175,10 +182,12 @@ fn add_best(
         let known = verified.and_then(signature_in);
         let mut found: Vec<_> = others.iter().filter_map(signature_in).collect();
         found.extend(known.clone());
+
         found.sort_by_key(|signed| {
             let at = signed.posix_seconds;
             (at > seconds(now) + TOLERANCE, Reverse(at))
         });
+
         let is_good = |signed: &&Cosignature| {
             known.as_ref() == Some(*signed)
                 || head.is_signed_by(signed, &member.key, &MlDsaVerifier)

@@ -1,4 +1,5 @@
-//! Reading, comparing and proving parts of a history.
+//! Reads entries from the ledger's files, and checks whether one history contains another. Replication, restores and
+//! the exchange between peers all use this.
 
 use std::io;
 use std::path::Path;
@@ -39,7 +40,8 @@ impl RestoredEntries {
         Checkpoint::parse(self.checkpoint.as_bytes()).ok()
     }
 
-    /// The batches after entry `after`, with the proof that `signed` covers them. `None` if it covers none.
+    /// One chunk of the batches after entry `after`, with the proof that `signed` covers them. Returns `None` if it
+    /// covers no entry after `after`.
     pub(crate) fn covered_by(
         signed: &Checkpoint,
         files: &LedgerFiles,
@@ -96,12 +98,13 @@ pub(crate) struct Seen {
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SeenHash {
     LastEntry(Digest),
-    /// A signing journal knows only this.
+    /// A signing journal stores only Merkle roots.
     MerkleRoot(Digest),
 }
 
 impl Seen {
-    /// A size would not do: after a failover or a fork, a ledger can grow past it with other entries.
+    /// Returns whether the ledger contains this point. Comparing sizes is not enough: after a failover or a fork, a
+    /// ledger can reach the same size with different entries.
     pub(crate) fn is_in(self, view: &LedgerView, dir: &Path) -> bool {
         let files = LedgerFiles::of_dir(dir);
         let size = self.entries;
@@ -136,7 +139,7 @@ pub(crate) fn entry(files: &LedgerFiles, seq: u64) -> Option<Entry> {
     Entry::read(&Line::decode(&raw).ok()?).ok()
 }
 
-/// The entry after `known` that records a statement, and those that followed from it.
+/// Finds the entry after entry `known` that records `command`, and returns it with the entries of its effects.
 pub(crate) fn entries_of(files: &LedgerFiles, command: &Command, known: u64) -> Vec<Entry> {
     let records = |entry: &Entry| Command::that_causes(&entry.event).as_ref() == Some(command);
     let later = (known.saturating_add(1)..).map_while(|seq| entry(files, seq));
@@ -175,12 +178,14 @@ pub(crate) fn read_batches(
     if after >= until {
         return Ok((lines, last));
     }
+
     for raw in files.range(after + 1, head)? {
         let raw = raw?;
         let ends_batch = Line::decode(&raw)
             .map_err(io::Error::other)?
             .batch
             .is_last();
+
         lines.extend(raw);
         lines.push(b'\n');
         last += 1;

@@ -7,7 +7,8 @@ use althing::keys::{KeyStore, SigningKey, StoredSecret};
 use althing::ledger::signing::JournaledKey;
 use althing::{PublicKey, State};
 
-/// Every key that may sign heads. No journal is opened, so this works with read-only keys.
+/// Loads the keys with which this machine may log in: its machine keys, and voting keys that have no machine key. Keys
+/// with a passphrase are skipped. No journal is opened, so this works with read-only keys.
 pub(crate) fn login_keys(keys: &KeyStore) -> Vec<SigningKey> {
     let mut found = Vec::new();
     for store in [keys.machine_keys(), keys.clone()] {
@@ -26,7 +27,7 @@ pub(crate) fn public_keys(keys: &KeyStore) -> Vec<PublicKey> {
     stored.map(|stored| stored.export.key).collect()
 }
 
-/// Replaces `key` from the store if it no longer signs heads for a member.
+/// Loads a member's current key from the store into `key`, if `key` is empty or no longer signs heads for a member.
 pub(crate) fn refresh(
     key: &mut Option<JournaledKey>,
     keys: Option<&KeyStore>,
@@ -43,7 +44,8 @@ pub(crate) fn refresh(
     Ok(())
 }
 
-/// Changes to the host's key if it is here, as after hosting has passed to another member on this machine.
+/// Replaces `key` with the host's key if that is in the store, as after a failover to another member on the same
+/// machine.
 pub(crate) fn follow_host(
     key: &mut Option<JournaledKey>,
     keys: Option<&KeyStore>,

@@ -1,7 +1,7 @@
 //! An Althing installation: one member, the host, writes the ledger, and everyone else verifies a replica of it.
 //!
-//! [`Node`] is the way to open an installation, ask it, write to it and follow its events, whatever its role. It applies
-//! every safeguard: pinned heads, the host's clock and restore guards, the outbox, pending stops and peers. A
+//! [`Node`] opens an installation in any role. Use it to make checks, submit statements and subscribe to events. It
+//! applies every safeguard: pinned heads, the host's clock and restore guards, the outbox, pending stops and peers. A
 //! [`Follower`] keeps a node up to date in the background.
 //!
 //! The other types are the parts of replication, for programs that bring their own [`HostConnection`].
@@ -98,7 +98,8 @@ pub mod internal {
     pub use crate::transport::roots::trusted_authorities;
 }
 
-/// A panic can't leave these values inconsistent: they are caches of what is on disk.
+/// Locks a mutex even if it is poisoned. The values are caches of what is on disk, so a panic can't leave them
+/// inconsistent.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,8 +1,8 @@
 //! The statement with which a member's machine logs in.
 //!
-//! A replica with a skewed clock retries with the time that the host stated. That login must not confirm the host's
-//! clock, so it is marked inside the signed bytes, in a way that old hosts accept: it states a whole second, which no
-//! other login does.
+//! A replica with a skewed clock retries with the time that the host stated. Such a login must not count as confirming
+//! the host's clock, so it is marked by being dated on a whole second, which no other login is. This mark is covered by
+//! the signature, and older hosts accept it.
 
 use serde::{Deserialize, Serialize};
 
@@ -12,7 +12,7 @@ use crate::transport::connection::HostError;
 use althing::rules::statement::StatementContent;
 use althing::{PublicKey, Timestamp};
 
-/// What precedes the host's time in its refusal, in every release.
+/// The text before the host's time in its refusal. Replicas parse it, so it must stay the same in every release.
 const HOST_TIME: &str = "here it is ";
 
 /// A login that proves possession of a member's machine key, valid for one host and time (SIGN-9).
@@ -37,6 +37,7 @@ pub(crate) fn is_borrowed(at: Timestamp) -> bool {
     at == from_seconds(seconds(at))
 }
 
+/// The date for a login by this machine's own clock. It is never a whole second.
 pub(crate) fn own_time(now: Timestamp) -> Timestamp {
     if is_borrowed(now) { now.next() } else { now }
 }

@@ -14,7 +14,7 @@ pub struct MachineKey {
 }
 
 impl MachineKey {
-    /// The machine key that goes with the voting key of a name.
+    /// The machine key that belongs to the voting key called `name`.
     #[must_use]
     pub fn named(keys: &KeyStore, name: &str) -> Self {
         Self {
@@ -40,7 +40,7 @@ impl MachineKey {
     pub fn of(keys: &KeyStore, key: &PublicKey) -> Result<Option<Self>, KeyStoreError> {
         for store in [keys.machine_keys(), keys.clone()] {
             let mut stored = store.list()?.into_iter();
-            // Nobody is there to type a passphrase.
+            // Background work can't prompt for a passphrase.
             let found = stored.find(|it| it.export.key == *key && it.secret == StoredSecret::Plain);
             if let Some(StoredKey { name, .. }) = found {
                 let keys = keys.clone();

@@ -8,7 +8,7 @@ use althing::keys::MlDsaVerifier;
 use althing::rules::record::HeadSigner;
 use althing::{Checkpoint, State};
 
-/// The most domains that are asked at a time.
+/// The maximum number of domains to query.
 const MOST: usize = 32;
 
 /// Compares a replica with the heads that other members publish at `https://DOMAIN/.well-known/althing`. Unreachable
@@ -71,6 +71,7 @@ mod tests {
                 root: althing::Digest::ZERO,
             },
         };
+
         let members = group.state.head_signers();
         let mut shown = Checkpoint::unsigned(head).unwrap();
         let signature = group.signers[1].sign_message(&head.message(group.id(1), 5));
@@ -80,6 +81,7 @@ mod tests {
             signature,
         };
         shown.sign(&cosignature, &members[1].key).unwrap();
+
         for (member, expected) in [(0, false), (1, true), (2, false)] {
             let found = check_member(&shown, &members[member], "clinic.example".to_owned());
             assert_eq!(found.is_ok(), expected, "{member}");

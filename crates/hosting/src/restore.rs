@@ -14,7 +14,7 @@ use crate::transport::connection::HostConnection;
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 
-/// Sends the host what it has signed and lacks. Returns whether its ledger grew.
+/// Sends the host the entries that it has signed and lost. Returns whether its ledger grew.
 pub(crate) fn supply(host: &dyn HostConnection, dir: &Path, view: &LedgerView) -> bool {
     let mut has_grown = false;
     // The sync that follows reports a host that is still behind.
@@ -31,8 +31,10 @@ fn send_chunks(
     let (known, files) = (known_checkpoint(dir)?, LedgerFiles::of_dir(dir));
     let size = known.head().tree.size;
     let mut at_host = host.restore(&RestoredEntries::none_of(&known)).ok()??;
-    // Another replica may have been faster.
+
+    // Another replica may already have returned the entries.
     *has_grown = at_host >= view.head.seq;
+
     while at_host < size {
         let request = RestoredEntries::covered_by(&known, &files, at_host, view.head.seq)?;
         at_host = host
@@ -44,8 +46,10 @@ fn send_chunks(
     Some(())
 }
 
-/// Keeps a restored replica from asking a waiting host for entries while that host lacks some that the replica has seen.
-/// The host would take the request for a report that nothing is missing.
+/// Fails if this replica was restored and must not request entries from the host yet.
+///
+/// A host that is waiting after its own restore treats a request as the replica's report of how far the ledger went.
+/// While both lack entries that the replica once had, that report would be false.
 pub(crate) fn check_may_report(
     host: &dyn HostConnection,
     dir: &Path,
@@ -55,17 +59,20 @@ pub(crate) fn check_may_report(
     let Some(seen) = missing.filter(|seen| seen.entries > view.head.seq) else {
         return Ok(());
     };
+
     // A server refuses a proof that goes beyond its last entry.
     match host.consistency(view.head.seq, seen.entries) {
         Ok(_) => return Ok(()),
         Err(error) if error.is_refusal() => {}
         Err(error) => return Err(error.into()),
     }
-    // A host that shows a checkpoint is not waiting, and its entries may be revocations.
+
+    // A host that serves a checkpoint is not waiting. Its new entries may be revocations, so fetch them.
     let Err(error) = host.checkpoint() else {
         return Ok(());
     };
-    // The host needs what this replica does have, even if that is not everything.
+
+    // Return the entries that this replica does have, even though some are missing.
     supply(host, dir, view);
     Err(error.into())
 }

@@ -81,6 +81,7 @@ impl ServiceClient {
                 .content_type("application/json")
                 .send(body.to_string()),
         };
+
         let unreachable = |error: ureq::Error| HostError::Unreachable {
             url: self.url.clone(),
             problem: error.to_string(),
@@ -91,6 +92,7 @@ impl ServiceClient {
         if response.status() == 200 && answer.is_object() {
             return Ok(answer);
         }
+
         let (url, text) = (self.url.clone(), |name: &str| {
             answer[name].as_str().map(str::to_owned)
         });

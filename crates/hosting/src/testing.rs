@@ -1,4 +1,4 @@
-//! A real [`Node`] for any test group or story. This needs the feature `testing`.
+//! A real [`Node`] for a test group. This needs the feature `testing`.
 
 #![allow(clippy::expect_used, reason = "fixtures fail the test that uses them")]
 
@@ -44,6 +44,7 @@ impl TestNode {
     pub fn of(group: &TestGroup) -> Self {
         let dir = tempfile::tempdir().expect("a temporary directory");
         let installed = group.install(dir.path());
+
         let clock = Arc::new(Mutex::new(group.now));
         let time = Arc::clone(&clock);
         let node = Node::builder(installed.ledger_dir())
@@ -70,7 +71,7 @@ impl TestNode {
         &self.node
     }
 
-    /// Its directories and keys, and the ids that the group's proposals have here.
+    /// The node's directories and keys, and the ids of the group's proposals in the installed ledger.
     #[must_use]
     pub const fn installed(&self) -> &InstalledGroup {
         &self.installed

@@ -1,7 +1,7 @@
-//! The only threads and sleeps of this crate.
+//! All threads and sleeps of this crate start here.
 //!
-//! No thread that signs outlives its owner. One that is still signing while the process exits finds the cryptographic library
-//! shut down, which aborts the process.
+//! A thread that signs must not outlive its owner. If it is still signing while the process exits, the cryptographic
+//! library has already shut down, and the process aborts.
 
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -16,7 +16,7 @@ pub(crate) fn sleep(duration: Duration) {
     thread::sleep(duration);
 }
 
-/// Starts a thread that nobody waits for. It is only for a system call that can't be interrupted, and must not sign.
+/// Starts a thread that is never joined. Use it only for a system call that can't be interrupted, and never to sign.
 pub(crate) fn detach(name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<()> {
     thread::Builder::new()
         .name(name.to_owned())
@@ -43,9 +43,9 @@ pub(crate) fn retry<T>(
 /// How to run tasks that don't depend on each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Executor {
-    /// At the same time, so that a hung server delays nobody else.
+    /// Concurrently, so that one hung server does not delay the requests to the others.
     Threads,
-    /// One after the other, so that a simulation repeats.
+    /// Sequentially, so that a simulation is deterministic.
     InOrder,
 }
 
@@ -59,6 +59,7 @@ impl Executor {
         if self == Self::InOrder || items.len() < 2 {
             return items.iter().map(task).collect();
         }
+
         let task = &task;
         thread::scope(|scope| {
             let spawn = |item| {
@@ -68,6 +69,7 @@ impl Executor {
                 )
             };
             let spawned: Vec<_> = items.iter().map(spawn).collect();
+
             let finish =
                 |(item, thread): (&I, io::Result<thread::ScopedJoinHandle<'_, T>>)| match thread {
                     Ok(thread) => thread
@@ -95,7 +97,8 @@ impl Executor {
     }
 }
 
-/// Runs `work`, and beside it `watch`, which gets the signal to end once `work` has. Without a thread, nothing watches.
+/// Runs `work` while `watch` runs on another thread, and signals `watch` to stop when `work` returns. If no thread can
+/// be started, `work` runs unwatched.
 pub(crate) fn watched<T>(work: impl FnOnce() -> T, watch: impl Fn(&StopSignal) + Sync) -> T {
     struct StopOnDrop<'a>(&'a StopSignal);
     impl Drop for StopOnDrop<'_> {
@@ -113,7 +116,7 @@ pub(crate) fn watched<T>(work: impl FnOnce() -> T, watch: impl Fn(&StopSignal) +
     })
 }
 
-/// Something that blocks a thread until it is interrupted, such as a long poll.
+/// Unblocks a waiting thread, for example by shutting down the connection of a long poll.
 type Interrupt = Box<dyn Fn() + Send>;
 
 #[derive(Default)]
@@ -135,7 +138,7 @@ impl StopSignal {
         lock(&self.waits).is_stopped
     }
 
-    /// Waits for `duration`, and returns whether to go on.
+    /// Sleeps for `duration`, or until the signal comes. Returns false if the thread has to stop.
     pub(crate) fn pause(&self, duration: Duration) -> bool {
         let waits = lock(&self.waits);
         let waited = self
@@ -195,8 +198,8 @@ impl Threads {
         Ok(())
     }
 
-    /// As [`spawn`](Self::spawn), but starts `run` again if it is abandoned for a lost page of the snapshot. A node that
-    /// recovered without its follower would never hear of a revocation.
+    /// As [`spawn`](Self::spawn), but restarts `run` if it panics or fails to read a page of the snapshot. Otherwise a
+    /// node could recover without its follower, and would never learn of a revocation.
     pub(crate) fn spawn_lasting(
         &mut self,
         name: &str,

@@ -1,4 +1,5 @@
-//! The times of files, and the arithmetic of clocks for the layers that read one.
+//! File timestamps, by which the processes of a directory notice changes and see that another is alive. The clock
+//! arithmetic of `protocol::clocks` is re-exported here.
 
 use std::fs::File;
 use std::io;
@@ -24,8 +25,8 @@ pub(crate) fn age(path: &Path) -> Option<Duration> {
 /// A file's inode and change time, and whether it has only just changed.
 pub(crate) type Stamp = (u64, i64, i64, bool);
 
-/// Changes whenever a file is replaced, or a directory's names change. Two changes within a kernel tick get the same
-/// time, so it changes once more shortly afterwards.
+/// A value that changes whenever a file is replaced, or a directory's entries change. Two changes within one kernel
+/// tick get the same time, so the stamp changes once more 20 ms later, which makes the caller look again.
 pub(crate) fn stamp(path: &Path) -> Option<Stamp> {
     let found = path.metadata().ok()?;
     let since = found.modified().ok()?.elapsed();

@@ -73,6 +73,7 @@ impl HttpHost {
                     return Err(self.malformed(&format!("status {status}: {text:.200}")));
                 }
             }
+
             hashes.clear();
             if old > 0 {
                 let ahead = || self.malformed(&format!("it has already cosigned {old} entries"));
@@ -92,7 +93,9 @@ impl HttpHost {
         let mut note = checkpoint.note().clone();
         let reply = SignedNote::parse(format!("{}\n{reply}", note.text()).as_bytes());
         let reply = reply.map_err(|error| self.malformed(&error))?;
-        // A line in a member's name is an echo, or would make the checkpoint fail verification.
+
+        // Skip lines under a member's name: they either echo what was sent, or would make the checkpoint fail
+        // verification.
         let lines = reply.signatures().iter();
         let lines: Vec<_> = lines
             .filter(|line| line.name.parse::<NodeId>().is_err())
@@ -100,6 +103,7 @@ impl HttpHost {
         if lines.is_empty() {
             return Err(self.malformed(&"it contains no cosignature"));
         }
+
         for line in lines {
             let mut known = note.signatures().iter();
             if !known.any(|known| known.name == line.name && known.key_id == line.key_id) {
