@@ -41,7 +41,7 @@ pub struct NodeBuilder {
 pub(super) struct Options {
     pub(super) is_offline: bool,
     pub(super) allows_private_peers: bool,
-    /// The caller's word on what time it is.
+    /// A time that the caller has given, to use instead of the clock for statements and entries.
     pub(super) given_time: Option<Timestamp>,
     /// Further stores in which to look for the host's key.
     pub(super) other_keys: Option<KeyStore>,
@@ -69,15 +69,15 @@ pub struct Serving {
     pub key: Option<MachineKey>,
     /// A writer that the caller has opened.
     pub writer: Option<LedgerWriter<FileStore>>,
-    /// Is told of new entries and of failed writes.
+    /// Notified of new entries and of failed writes.
     pub observer: Option<Arc<dyn LedgerObserver>>,
-    /// Is called whenever peers or fleets have something new to fetch.
+    /// Called whenever peers or replicas with a token have something new to fetch.
     pub on_news: Option<Box<dyn Fn() + Send + Sync>>,
 }
 
 pub(super) struct Server {
     pub(super) instance: String,
-    /// Makes the tickets for polls.
+    /// The secret from which the peers' tickets for polling are derived.
     pub(super) secret: Digest,
     pub(super) url: Option<String>,
     /// The followed address, once it is known not to be this server's own.
@@ -137,7 +137,7 @@ impl NodeBuilder {
         self
     }
 
-    /// Contacts nobody and changes no file, as for reading a backup.
+    /// Makes no network request and changes no file, as for reading a backup.
     pub const fn offline(mut self, is_offline: bool) -> Self {
         self.options.is_offline = is_offline;
         self.settings.loader.set_read_only(is_offline);
@@ -201,7 +201,7 @@ impl NodeBuilder {
     /// new token replaces the stored one. After a failover, the directory goes on following the new host.
     ///
     /// # Errors
-    /// As those two.
+    /// As [`join`](Self::join) and [`open`](Self::open).
     pub fn open_or_join(self, url: &str, token: Option<&str>) -> Result<Arc<Node>, NodeError> {
         let dir = &self.settings.dir;
         if matches!(
@@ -270,6 +270,7 @@ impl NodeBuilder {
                 ledger
             }
         };
+
         replica
             .copy
             .check_group(ledger.last_view().map(|view| view.state.ledger))?;
@@ -289,11 +290,13 @@ impl NodeBuilder {
         {
             heads.remove_abandoned_snapshots();
         }
+
         let mut pins = self.pinned_heads.map(Pins::new);
         match pins.as_mut().map(|pins| pins.verify(&ledger, dir)) {
             Some(Err(error)) if !error.is_rollback() => return Err(error.into()),
             _ => {}
         }
+
         let opened_at = ledger.last_view().map(|view| view.head);
         let node = Node {
             owns_ledger,
@@ -375,14 +378,15 @@ impl NodeBuilder {
         self
     }
 
-    /// Gives up on a hung server within three seconds in all, because somebody is waiting. Joining, serving and
-    /// following keep their usual timeouts.
+    /// Gives up on a hung server within three seconds in all, because a user is waiting. Joining, serving and following
+    /// keep their usual timeouts.
     pub fn interactive(mut self) -> Self {
         self.settings.breaker = Some(Arc::default());
         self
     }
 
-    /// Replaces HTTP. Peers are then asked one after the other, so that a simulation repeats.
+    /// Connects by other means than HTTP. Peers are then asked one after the other, so that a simulation is
+    /// deterministic.
     pub fn connector(mut self, connector: Connector) -> Self {
         self.settings.connector = Some(connector);
         self.settings.executor = Executor::InOrder;
@@ -398,6 +402,7 @@ impl NodeBuilder {
         let mut replica = self.replica()?;
         replica.settings.breaker = None;
         replica.copy.key = join.key.map(|key| key.open()).transpose()?;
+
         let now = match self.options.given_time {
             Some(_) => althing::ledger::clock::system_time(),
             None => (self.ledger_options.clock)(),
@@ -410,6 +415,7 @@ impl NodeBuilder {
         {
             heads.forget(&self.settings.dir, Some(synced.status.view.state.ledger))?;
         }
+
         let node = self.open_from(replica)?;
         node.gossip(true);
         node.settings.loader.save(&synced.status.view);
@@ -422,12 +428,13 @@ impl NodeBuilder {
         ))
     }
 
-    /// Opens the node behind a server.
+    /// Opens the node for a server.
     pub fn serve(mut self, serving: Serving) -> Result<Arc<Node>, NodeError> {
         self.settings.breaker = None;
         if let Some(observer) = serving.observer {
             self.ledger_options.observer = observer;
         }
+
         let has_writer = serving.writer.is_some();
         let is_cache = serving
             .writer
@@ -438,17 +445,20 @@ impl NodeBuilder {
             ledger.pause_deadlines(true);
             self.ledger = Some(ledger);
         }
+
         let replica = self.replica()?;
         let mut node = self.open_from(replica)?;
         node.owns_ledger |= has_writer;
         node.is_cache |= is_cache;
         // A caller that opened the writer vouches for the directory.
         node.is_entitled = has_writer.into();
+
         lock(&node.heads).key = match serving.key.map(|key| key.open()).transpose() {
             // A replica can follow without signing.
             Err(_) if !node.is_host() => None,
             key => key?,
         };
+
         node.server = Some(Server {
             instance: uuid::Uuid::new_v4().to_string(),
             secret: Digest::of(uuid::Uuid::new_v4().as_bytes()),
@@ -457,6 +467,7 @@ impl NodeBuilder {
             started_at: node.now(),
             on_news: serving.on_news,
         });
+
         node.start_serving()?;
         node.begin_confirming();
         Ok(node.into_shared())

@@ -19,7 +19,8 @@ pub fn open_copy(dir: &Path, options: OpenOptions) -> Result<FileStore, OpenErro
     }
 }
 
-/// Brings the cache in `dir` up to date. Returns false if another process keeps its lock, whose entries then have to do.
+/// Brings the cache in `dir` up to date. Returns false if another process holds its lock; the cache is then used as it
+/// is.
 pub fn fetch_database(
     dir: &Path,
     database: &dyn Upstream,

@@ -58,7 +58,8 @@ impl Plans<'_> {
 }
 
 impl Node {
-    /// Submits the steps first and alone, so that no extra can delay or fail a stop. Also returns their votes' hashes.
+    /// Submits a plan's steps and then its extras, so that no extra can delay or fail a stop. Also returns the hashes
+    /// of the steps' proposals.
     pub(super) fn submit_plan(
         &self,
         key: &mut JournaledKey,
@@ -137,7 +138,7 @@ impl Node {
         Ok(())
     }
 
-    /// The steps may have ended the vote that an extra is about.
+    /// Returns whether the vote that an extra is about is still open. The plan's steps may have ended it.
     fn is_still_open(&self, step: &PlanStep) -> bool {
         let (Some(vote), Ok(view)) = (&step.vote, self.latest_view()) else {
             return true;
@@ -171,7 +172,8 @@ impl Node {
         }
     }
 
-    /// One at a time, because once one of them has passed, the others need no approval.
+    /// Approves the stops that are identical to one that the member has approved. It does so one at a time, because
+    /// once one of them has passed, the others need no approval.
     fn submit_twins(&self, key: &mut JournaledKey, log: Log<'_>) -> Vec<AlsoSigned> {
         let mut done: Vec<AlsoSigned> = Vec::new();
         // A key that has just been rotated or removed has nothing more to sign. What is left unsigned shows in status.
