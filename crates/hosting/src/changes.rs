@@ -29,7 +29,7 @@ pub struct Changes {
     not(target_os = "linux"),
     allow(dead_code, reason = "only Linux reports")
 )]
-enum Change {
+enum FileChange {
     Marker,
     Entries,
 }
@@ -54,7 +54,7 @@ impl Changes {
         };
         // A failover replaces the directory of the entries.
         kernel::watch(events, &self.dir);
-        if change == Change::Entries {
+        if change == FileChange::Entries {
             self.pause = SECOND_LOOK;
         }
     }
@@ -70,7 +70,7 @@ mod kernel {
     use rustix::event::{PollFd, PollFlags, Timespec, poll};
     use rustix::fs::inotify::{self, CreateFlags, Reader, WatchFlags};
 
-    use super::Change;
+    use super::FileChange;
     use althing::side_files::ATTENDANT;
 
     pub(super) fn open() -> Option<OwnedFd> {
@@ -86,7 +86,7 @@ mod kernel {
     }
 
     /// Waits for a change. Returns `None` if no relevant file changed within `timeout`.
-    pub(super) fn wait(events: &OwnedFd, timeout: Duration) -> Option<Change> {
+    pub(super) fn wait(events: &OwnedFd, timeout: Duration) -> Option<FileChange> {
         let (started, mut buffer) = (Instant::now(), [MaybeUninit::uninit(); 4096]);
         while let Some(left) = timeout.checked_sub(started.elapsed()) {
             let left = Timespec::try_from(left).ok();
@@ -99,7 +99,7 @@ mod kernel {
                 // An event without a name may be a queue overflow, so assume that entries were added.
                 change = change.max(match event.file_name() {
                     Some(name) => change_of(&name.to_string_lossy()),
-                    None => Some(Change::Entries),
+                    None => Some(FileChange::Entries),
                 });
             }
             if change.is_some() {
@@ -109,17 +109,17 @@ mod kernel {
         None
     }
 
-    fn change_of(name: &str) -> Option<Change> {
+    fn change_of(name: &str) -> Option<FileChange> {
         if name.ends_with(".jsonl") || name == "ledger" {
-            return Some(Change::Entries);
+            return Some(FileChange::Entries);
         }
-        (name.starts_with("local.v") || name == ATTENDANT.name()).then_some(Change::Marker)
+        (name.starts_with("local.v") || name == ATTENDANT.name()).then_some(FileChange::Marker)
     }
 }
 
 #[cfg(not(target_os = "linux"))]
 mod kernel {
-    use super::{Change, Duration, OwnedFd, Path};
+    use super::{Duration, FileChange, OwnedFd, Path};
 
     pub(super) const fn open() -> Option<OwnedFd> {
         None
@@ -129,7 +129,7 @@ mod kernel {
         false
     }
 
-    pub(super) const fn wait(_: &OwnedFd, _: Duration) -> Option<Change> {
+    pub(super) const fn wait(_: &OwnedFd, _: Duration) -> Option<FileChange> {
         None
     }
 }

@@ -33,13 +33,17 @@ impl StatementContent for HostLogin {
 }
 
 /// Returns whether a login only repeats the host's time.
-pub(crate) fn is_borrowed(at: Timestamp) -> bool {
+pub(crate) fn repeats_host_time(at: Timestamp) -> bool {
     at == from_seconds(seconds(at))
 }
 
 /// The date for a login by this machine's own clock. It is never a whole second.
 pub(crate) fn own_time(now: Timestamp) -> Timestamp {
-    if is_borrowed(now) { now.next() } else { now }
+    if repeats_host_time(now) {
+        now.next()
+    } else {
+        now
+    }
 }
 
 pub(crate) fn clock_refusal(at: Timestamp, now: Timestamp) -> String {

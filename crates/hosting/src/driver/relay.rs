@@ -38,7 +38,7 @@ const SHORT_TIMEOUT: Duration = Duration::from_secs(3);
 const BETWEEN_POLLS: Duration = Duration::from_millis(10);
 
 #[allow(clippy::large_enum_variant, reason = "each is handled as it arrives")]
-enum Event {
+enum RelayEvent {
     Input(Input),
     /// An exchange has ended, with the peer's last message or the time to wait before the next attempt.
     Exchanged(Peer, Result<Box<SyncMessage>, Timer>),
@@ -68,7 +68,7 @@ struct Relay {
     node: Arc<Node>,
     links: Links,
     started: Instant,
-    events: Sender<Event>,
+    events: Sender<RelayEvent>,
     last_messages: BTreeMap<Peer, SyncMessage>,
     /// The connection of each poll, which is shut down to end that poll.
     polls: BTreeMap<Peer, Connection>,
@@ -101,7 +101,7 @@ pub(super) fn run(node: Arc<Node>, signal: &StopSignal) {
         store_contacts_at: None,
     };
 
-    let interrupt = move || drop(wake.send(Event::Stopped));
+    let interrupt = move || drop(wake.send(RelayEvent::Stopped));
     signal.interrupting(interrupt, || {
         while !signal.is_stopped() {
             let timeout = relay.step();
@@ -198,12 +198,12 @@ impl Relay {
         }
     }
 
-    fn handle(&mut self, event: Event) {
+    fn handle(&mut self, event: RelayEvent) {
         let input = match event {
-            Event::Stopped => return,
-            Event::Input(input) => input,
-            Event::Exchanged(peer, Err(pause)) => Input::Exchanged(peer, Err(pause)),
-            Event::Exchanged(peer, Ok(message)) => {
+            RelayEvent::Stopped => return,
+            RelayEvent::Input(input) => input,
+            RelayEvent::Exchanged(peer, Err(pause)) => Input::Exchanged(peer, Err(pause)),
+            RelayEvent::Exchanged(peer, Ok(message)) => {
                 let reply = Reply {
                     theirs: message.summary,
                     mine: message.answered,
@@ -274,7 +274,7 @@ impl Relay {
     fn request(
         &mut self,
         connection: Connection,
-        work: impl FnOnce(&Node, &Connection, &StopSignal) -> Option<Event> + Send + 'static,
+        work: impl FnOnce(&Node, &Connection, &StopSignal) -> Option<RelayEvent> + Send + 'static,
     ) -> Option<()> {
         let node = Arc::clone(&self.node);
         let events = self.events.clone();
@@ -304,7 +304,7 @@ impl Relay {
         };
         self.request(connection, move |node, connection, _| {
             let reply = node.exchange_with(&peer, connection, last, urgency == Urgency::Now);
-            Some(Event::Exchanged(
+            Some(RelayEvent::Exchanged(
                 peer,
                 reply.map(Box::new).map_err(pause_after),
             ))
@@ -318,14 +318,14 @@ impl Relay {
         let events = self.events.clone();
         self.request(connection, move |_, connection, signal| {
             while let Ok(summary) = connection.news(member, ticket, seen.tag()) {
-                let polled = Event::Input(Input::Polled(peer.clone(), summary));
+                let polled = RelayEvent::Input(Input::Polled(peer.clone(), summary));
                 events.send(polled).ok()?;
                 // A server that is shutting down answers at once.
                 let pause = if summary == seen { TICK } else { BETWEEN_POLLS };
                 signal.pause(pause).then_some(())?;
                 seen = summary;
             }
-            Some(Event::Input(Input::PollEnded(peer)))
+            Some(RelayEvent::Input(Input::PollEnded(peer)))
         })
     }
 
@@ -336,7 +336,7 @@ impl Relay {
             // No summary has this tag, so the peer answers at once.
             let found = connection.news(member, ticket, Digest::of(b"")).ok()?;
             node.note_contact(peer.member, found.term);
-            Some(Event::Input(Input::Probed {
+            Some(RelayEvent::Input(Input::Probed {
                 peer,
                 before,
                 found,
@@ -349,7 +349,9 @@ impl Relay {
         self.request(connection, move |node, connection, _| {
             let feed = connection.stops(seen, node.now()).map_err(NodeError::from);
             let tag = feed.and_then(|feed| node.receive_feed(&url, feed));
-            Some(Event::Input(Input::FeedFetched(tag.map_err(pause_after))))
+            Some(RelayEvent::Input(Input::FeedFetched(
+                tag.map_err(pause_after),
+            )))
         })
     }
 

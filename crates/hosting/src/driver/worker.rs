@@ -223,7 +223,7 @@ fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
         if current != seen || started >= due {
             // On a disk that is already full, the next round tries again.
             let _ = Installation::at(node.dir()).reserve_inodes();
-            let round = node.attend(Duration::ZERO);
+            let round = node.confirmation_round(Duration::ZERO);
             let pause = match &round {
                 Ok(None) => TICK,
                 Ok(Some(false)) => IDLE,

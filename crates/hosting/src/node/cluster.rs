@@ -4,12 +4,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::parts::ClusterRole;
-use super::submit::Outcome;
+use super::submit::SubmitResult;
 use super::{Node, NodeError};
 use crate::error::CopyError;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
-use crate::protocol::statements::{Prospect, prospect};
+use crate::protocol::statements::{StatementProspect, prospect};
 use crate::replica::Replica;
 use crate::store::installation::guards;
 use crate::store::place::{check_room, is_node_running, known_checkpoint};
@@ -199,7 +199,7 @@ impl Node {
     }
 
     /// Submits `commands` to the cluster. They stay in the outbox until the cluster has decided them.
-    pub(super) fn order(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
+    pub(super) fn order(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
         let (before, now) = (self.ledger.view()?, self.now());
         let mut signed = commands.to_vec();
         signed.retain(|command| *command != Command::RecordState);
@@ -239,7 +239,7 @@ impl Node {
                         hint: None,
                     };
                     if prospect(command, now, &[], Facts::new(&view.state, now))
-                        == Prospect::Deferred
+                        == StatementProspect::Deferred
                     {
                         outcomes.push(Err(CopyError::Kept(refusal).into()));
                         continue;

@@ -52,7 +52,7 @@ pub(super) struct Confirming {
 
 /// The stored state of the confirmation rounds. It is changed only under [`CONFIRMING_LOCK`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Progress {
+struct ConfirmationProgress {
     seed: Uuid,
     /// The identity under which this installation last signed.
     #[serde(default)]
@@ -123,7 +123,11 @@ impl Signer<'_> {
 
     /// Signs and stores a confirmation, and queues its record. On entry, `content.at` is the date of the statement that
     /// it replaces.
-    fn sign(&mut self, mut content: Confirmation, progress: &mut Progress) -> io::Result<()> {
+    fn sign(
+        &mut self,
+        mut content: Confirmation,
+        progress: &mut ConfirmationProgress,
+    ) -> io::Result<()> {
         content.at = content.at.next().max(self.node.ledger.now());
         let signed = self.node.sign(self.member, self.state, content.clone());
         let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
@@ -158,7 +162,7 @@ impl Signer<'_> {
     }
 
     /// Signs this installation's statements again after a key rotation, because only the current key counts.
-    fn follow_rotation(&mut self, progress: &mut Progress) -> io::Result<()> {
+    fn follow_rotation(&mut self, progress: &mut ConfirmationProgress) -> io::Result<()> {
         let member = self.state.members.get(self.member);
         let key = member.and_then(|member| Some(member.head_key()?.fingerprint()));
         if progress.key.is_some() && progress.key != key {
@@ -174,7 +178,11 @@ impl Signer<'_> {
     }
 
     /// Signs an installation's statements that are still under an earlier key.
-    fn sign_again(&mut self, installation: Uuid, progress: &mut Progress) -> io::Result<()> {
+    fn sign_again(
+        &mut self,
+        installation: Uuid,
+        progress: &mut ConfirmationProgress,
+    ) -> io::Result<()> {
         let stops = self.state.proposals.passed_stops();
         let slot = format!("{}.{installation}", self.member.digest());
         let names = stops
@@ -186,7 +194,7 @@ impl Signer<'_> {
         (own.iter()).try_for_each(|signed| self.sign(signed.content().clone(), progress))
     }
 
-    fn enrol(&mut self, progress: &mut Progress) -> io::Result<()> {
+    fn enrol(&mut self, progress: &mut ConfirmationProgress) -> io::Result<()> {
         let known = self.statements(ENROLMENTS).remove(&self.installation);
         let known = known.unwrap_or_else(|| self.blank());
         if known.since.is_some() {
@@ -197,7 +205,7 @@ impl Signer<'_> {
     }
 
     /// Withdraws the installation's reports on pending stops by enrolling again (CONF-2).
-    fn withdraw(&mut self, progress: &mut Progress) -> io::Result<()> {
+    fn withdraw(&mut self, progress: &mut ConfirmationProgress) -> io::Result<()> {
         match self.ever_signed(ENROLMENTS).remove(&self.installation) {
             Some(enrolment) => self.supersede_reports(enrolment, progress),
             // Its first lease will enrol it, which has the same effect.
@@ -206,7 +214,7 @@ impl Signer<'_> {
     }
 
     /// Replaces this installation's report on a stop with one that names no decision, and so confirms nothing (CONF-1).
-    fn void(&mut self, stop: ProposalId, progress: &mut Progress) -> io::Result<()> {
+    fn void(&mut self, stop: ProposalId, progress: &mut ConfirmationProgress) -> io::Result<()> {
         let Some(mut known) = self.ever_signed(stop).remove(&self.installation) else {
             return Ok(());
         };
@@ -228,7 +236,7 @@ impl Signer<'_> {
     fn supersede_reports(
         &mut self,
         mut enrolment: Confirmation,
-        progress: &mut Progress,
+        progress: &mut ConfirmationProgress,
     ) -> io::Result<()> {
         let reports = progress.reported.iter();
         let reports = reports.filter_map(|stop| self.ever_signed(*stop).remove(&self.installation));
@@ -241,7 +249,7 @@ impl Signer<'_> {
         &mut self,
         stop: &Stop,
         mut count: PointCount,
-        progress: &mut Progress,
+        progress: &mut ConfirmationProgress,
     ) -> io::Result<()> {
         let mut others = self.ever_signed(ENROLMENTS);
         let enrolment = others.remove(&self.installation);
@@ -269,11 +277,13 @@ impl EnforcementPoints<'_> {
         if self.node.options.is_offline || is_bare_copy {
             return Ok(());
         }
-        let round = self.node.attend(LOCK_TIMEOUT);
+        let round = self.node.confirmation_round(LOCK_TIMEOUT);
         if self.node.confirming.has_news.swap(false, Relaxed) {
             self.node.gossip(false);
         }
-        round?.map(drop).ok_or_else(|| self.node.is_busy().into())
+        round?
+            .map(drop)
+            .ok_or_else(|| self.node.busy_error().into())
     }
 
     /// Switches confirmations on or off for every process that uses this directory.
@@ -319,7 +329,7 @@ impl Node {
 
     /// Runs one confirmation round. Returns whether the next round should follow soon, or `None` if another process
     /// held the lock.
-    pub(crate) fn attend(&self, timeout: Duration) -> Result<Option<bool>, NodeError> {
+    pub(crate) fn confirmation_round(&self, timeout: Duration) -> Result<Option<bool>, NodeError> {
         EnforcementPoints::of(self).end_killed();
         self.change_progress_within(timeout, |progress| {
             // Read the ledger before the leases. A lease that is missed here was taken later, and its point checks
@@ -352,7 +362,7 @@ impl Node {
         authorizer: &Authorizer,
         leases: &[Stored],
         replicas: &[ListedReplica],
-        progress: &mut Progress,
+        progress: &mut ConfirmationProgress,
         kept: &mut BTreeSet<Uuid>,
     ) -> Result<bool, NodeError> {
         if progress.is_off {
@@ -432,7 +442,11 @@ impl Node {
 
     /// Returns `None` if this installation must not confirm: it is a copy or the cache of a database, and so does not
     /// know what the member's other machines run, or it is waiting after a restore, or it has moved.
-    fn signer<'a>(&'a self, state: &'a State, progress: &Progress) -> Option<Signer<'a>> {
+    fn signer<'a>(
+        &'a self,
+        state: &'a State,
+        progress: &ConfirmationProgress,
+    ) -> Option<Signer<'a>> {
         if self.is_cache || self.role() == Role::Copy {
             return None;
         }
@@ -448,7 +462,7 @@ impl Node {
         })
     }
 
-    fn record_events(&self, progress: &mut Progress) -> Result<(), NodeError> {
+    fn record_events(&self, progress: &mut ConfirmationProgress) -> Result<(), NodeError> {
         if !progress.unrecorded.is_empty() {
             let failed = |error: &dyn ToString| io::Error::other(error.to_string());
             let records = Records::open(&self.ledger).map_err(|error| failed(&error))?;
@@ -479,14 +493,14 @@ impl Node {
     /// On a host, the last entry before it began to confirm stops. `None` on a replica, where that would only say when
     /// the replica joined.
     pub(super) fn confirms_since(&self) -> Option<u64> {
-        let progress: Progress = CONFIRMING.load(self.dir()).ok()??;
+        let progress: ConfirmationProgress = CONFIRMING.load(self.dir()).ok()??;
         (self.role() == Role::Host).then_some(progress.since)
     }
 
-    fn progress(&self) -> Result<Progress, NodeError> {
+    fn progress(&self) -> Result<ConfirmationProgress, NodeError> {
         Ok(match CONFIRMING.load(self.dir())? {
             Some(progress) => progress,
-            None => Progress {
+            None => ConfirmationProgress {
                 seed: Uuid::new_v4(),
                 identity: None,
                 original: Original::Unknown,
@@ -505,7 +519,7 @@ impl Node {
         })
     }
 
-    fn is_busy(&self) -> io::Error {
+    fn busy_error(&self) -> io::Error {
         let path = CONFIRMING_LOCK.path(self.dir());
         let message = format!("another process holds {}", path.display());
         io::Error::new(io::ErrorKind::WouldBlock, message)
@@ -513,10 +527,10 @@ impl Node {
 
     fn change_progress(
         &self,
-        change: impl FnOnce(&mut Progress) -> Result<(), NodeError>,
+        change: impl FnOnce(&mut ConfirmationProgress) -> Result<(), NodeError>,
     ) -> Result<(), NodeError> {
         let changed = self.change_progress_within(LOCK_TIMEOUT, change)?;
-        changed.ok_or_else(|| self.is_busy().into())
+        changed.ok_or_else(|| self.busy_error().into())
     }
 
     /// Runs `change` on the stored progress under the lock. Its changes are stored even if it then fails. Returns
@@ -524,7 +538,7 @@ impl Node {
     fn change_progress_within<T>(
         &self,
         timeout: Duration,
-        change: impl FnOnce(&mut Progress) -> Result<T, NodeError>,
+        change: impl FnOnce(&mut ConfirmationProgress) -> Result<T, NodeError>,
     ) -> Result<Option<T>, NodeError> {
         let attempt = || Lock::attempt(self.dir(), CONFIRMING_LOCK).transpose();
         let Some(_lock) =
@@ -560,7 +574,7 @@ fn count_replicas(count: &mut PointCount, stop: &Stop, replicas: &[ListedReplica
     }
 }
 
-fn queue_events(leases: &[Stored], progress: &mut Progress) {
+fn queue_events(leases: &[Stored], progress: &mut ConfirmationProgress) {
     for Stored { lease, .. } in leases.iter().filter(|stored| stored.lease.is_recorded) {
         let had_ended = progress.recorded.insert(lease.id, lease.end.is_some());
         if had_ended.is_none() {

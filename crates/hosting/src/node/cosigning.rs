@@ -8,7 +8,7 @@ use crate::heads::{merge, sign_head};
 use crate::protocol::role::Reason;
 use crate::protocol::start::Phase;
 use crate::store::installation::guards::has_replicas;
-use crate::store::kept_checkpoints::{self, Change};
+use crate::store::kept_checkpoints::{self, MemberChange};
 use crate::store::place::known_checkpoint;
 use crate::time::{Stamp, stamp};
 use crate::{history, keyring, threads};
@@ -61,7 +61,7 @@ impl Node {
                 return older.ok_or_else(|| too_few(&checkpoint, &view.state));
             }
 
-            if let Some(change) = Change::last(&view.state) {
+            if let Some(change) = MemberChange::last(&view.state) {
                 // Keeping it is optional: without it, later receipts rely on ballots, and say so.
                 let _ = change.keep(&checkpoint, self.dir(), &view.state);
             }
@@ -197,7 +197,7 @@ pub struct CheckpointKeeper {
     /// When the cluster node started, if this is its process.
     node_started_at: Option<Timestamp>,
     head: Option<Head>,
-    change: Option<Change>,
+    change: Option<MemberChange>,
     /// The first state record after the change.
     record: Option<u64>,
     /// The head at which the state was last submitted. A host's write that fails is tried again after the next entry.
@@ -306,7 +306,7 @@ impl CheckpointKeeper {
 
     /// Catches up with the ledger: finds the last change of members, and the first state record after it.
     fn read_on(&mut self, node: &Node, view: &LedgerView) -> Result<(), NodeError> {
-        let change = Change::last(&view.state);
+        let change = MemberChange::last(&view.state);
         if change != self.change {
             *self = Self {
                 node_started_at: self.node_started_at,

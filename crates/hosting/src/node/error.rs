@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::error::CopyError;
-use crate::protocol::queue::Objection;
+use crate::protocol::queue::GuardRefusal;
 use crate::protocol::role::Reason;
 use crate::transport::connection::HostError;
 use althing::authorization::{HeadError, Unavailable};
@@ -136,9 +136,9 @@ impl NodeError {
     }
 }
 
-impl From<Objection> for NodeError {
-    fn from(objection: Objection) -> Self {
-        let Objection {
+impl From<GuardRefusal> for NodeError {
+    fn from(objection: GuardRefusal) -> Self {
+        let GuardRefusal {
             code,
             message,
             hint,
@@ -149,7 +149,7 @@ impl From<Objection> for NodeError {
 
 impl From<Hazard> for NodeError {
     fn from(hazard: Hazard) -> Self {
-        Objection::from(hazard).into()
+        GuardRefusal::from(hazard).into()
     }
 }
 

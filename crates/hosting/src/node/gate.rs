@@ -243,7 +243,7 @@ impl Node {
 
     /// Why the host's history is or may be incomplete.
     fn missing_history(&self, state: &State) -> Option<Reason> {
-        if guards::is_behind(self.dir(), state) {
+        if guards::lacks_signed_entries(self.dir(), state) {
             Some(Reason::Behind)
         } else if self.local().has(Fault::Restored) {
             Some(Reason::Restored)
@@ -364,11 +364,13 @@ impl Node {
         // but a server can't.
         let stored =
             TrustedClock::load(self.dir(), &view.state).filter(|clock| clock.counts(self.now()));
-        let needs_word = (self.server.is_some() || stored.is_some())
+        let needs_confirmation = (self.server.is_some() || stored.is_some())
             && self.now() > view.state.now.saturating_add(MAX_SILENCE);
         let trusted = stored.filter(|clock| !clock.is_lone).map(|clock| clock.at);
-        (gate.trusted_at, gate.is_trusted) =
-            (trusted.or(needs_word.then_some(view.state.now)), None);
+        (gate.trusted_at, gate.is_trusted) = (
+            trusted.or(needs_confirmation.then_some(view.state.now)),
+            None,
+        );
 
         let has_replicas = guards::has_replicas(self.dir());
         let start = gate.new_start(self.dir(), &view.state, self.now());

@@ -4,7 +4,7 @@
 use std::slice;
 
 use super::gate::is_overdue;
-use super::submit::Outcome;
+use super::submit::SubmitResult;
 use super::{Node, NodeError};
 use crate::error::CopyError;
 use crate::lock;
@@ -12,7 +12,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
-use crate::protocol::statements::{Prospect, is_timely_ballot, proposal_of, prospect};
+use crate::protocol::statements::{StatementProspect, is_timely_ballot, proposal_of, prospect};
 use crate::replica::Replica;
 use crate::store::installation::guards;
 use crate::store::place;
@@ -34,7 +34,7 @@ impl Node {
         commands: &[Command],
         queue: &Queue,
         at: Option<Timestamp>,
-    ) -> Result<Vec<Outcome>, NodeError> {
+    ) -> Result<Vec<SubmitResult>, NodeError> {
         let view = self.ledger.view()?;
         let facts = Facts::new(&view.state, self.ledger.now());
         let objections: Vec<_> = commands
@@ -85,7 +85,7 @@ impl Node {
     }
 
     /// Records `commands` after everything in the queue that has to precede them.
-    pub(super) fn record(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
+    pub(super) fn record(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
         self.record_overdue()?;
         let view = self.ledger.view()?;
         let queue = queue::load(self.dir());
@@ -209,14 +209,14 @@ impl Node {
 
     /// Queues statements while a starting host collects the ballots from its outage. It always returns an error, which
     /// says that the statements are kept if the rules would accept them all.
-    pub(super) fn keep(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
+    pub(super) fn keep(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
         let view = self.ledger.view()?;
         let facts = Facts::new(&view.state, self.now());
         let waiting = self.declined(Reason::Starting, &view.state);
         let mut earlier = queue::load(self.dir()).recordable_stops(facts);
         for command in commands {
             let can_wait = is_timely_ballot(command, facts)
-                || prospect(command, facts.now, &earlier, facts) == Prospect::Awaited;
+                || prospect(command, facts.now, &earlier, facts) == StatementProspect::Awaited;
             if !can_wait {
                 return Err(waiting);
             }
@@ -279,7 +279,8 @@ impl Node {
     /// Records each kept ballot at its signed time, so that an outage doesn't reverse a vote.
     pub(super) fn record_overdue(&self) -> Result<(), NodeError> {
         let view = self.ledger.view()?;
-        if !is_overdue(&view.state, self.ledger.now()) || guards::is_behind(self.dir(), &view.state)
+        if !is_overdue(&view.state, self.ledger.now())
+            || guards::lacks_signed_entries(self.dir(), &view.state)
         {
             return Ok(());
         }

@@ -56,7 +56,7 @@ impl Replication<'_> {
         let view = self.node.ledger.view()?;
         let member = self.node.identify(login, &view)?;
         view.state.members.present(member).ok_or_else(no_member)?;
-        if !login::is_borrowed(login.content().at) {
+        if !login::repeats_host_time(login.content().at) {
             self.node.heard_from(member, login.content().at, &view);
         }
         Ok(member)

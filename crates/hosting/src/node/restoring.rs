@@ -8,7 +8,7 @@ use super::{Node, NodeError};
 use crate::history::Seen;
 use crate::lock;
 use crate::protocol::facts::Facts;
-use crate::protocol::restore::{Heard, Report};
+use crate::protocol::restore::{Heard, PeerReport};
 use crate::protocol::role::Reason;
 use crate::store::installation::restored::{self, Wait};
 use crate::store::installation::roster::{ReplicaId, Tokens};
@@ -79,7 +79,7 @@ impl Node {
         Ok(awaited.is_empty())
     }
 
-    fn reports(&self, wait: &Wait, view: &LedgerView) -> Vec<(String, Report)> {
+    fn reports(&self, wait: &Wait, view: &LedgerView) -> Vec<(String, PeerReport)> {
         let state = &view.state;
         let was_elected = wait.spans_election(state);
         let tokens = Tokens::load(self.dir());
@@ -121,13 +121,15 @@ impl Node {
         let mut reports = Vec::new();
         for (name, claim) in claims {
             let report = match claim {
-                None => Report::Silent,
-                Some(Claim::Exact(seen)) if seen.is_in(view, self.dir()) => Report::NothingLater,
-                Some(Claim::Exact(seen)) => Report::Ahead(seen.entries),
-                Some(Claim::Size(entries)) if entries > view.head.seq => Report::Ahead(entries),
+                None => PeerReport::Silent,
+                Some(Claim::Exact(seen)) if seen.is_in(view, self.dir()) => {
+                    PeerReport::NothingLater
+                }
+                Some(Claim::Exact(seen)) => PeerReport::Ahead(seen.entries),
+                Some(Claim::Size(entries)) if entries > view.head.seq => PeerReport::Ahead(entries),
                 // The election may have taken the place of that replica's last entry.
-                Some(Claim::Size(_)) if was_elected => Report::Silent,
-                Some(Claim::Size(_)) => Report::NothingLater,
+                Some(Claim::Size(_)) if was_elected => PeerReport::Silent,
+                Some(Claim::Size(_)) => PeerReport::NothingLater,
             };
             reports.push((name, report));
         }

@@ -27,7 +27,7 @@ pub(super) const BRIEF: Duration = Duration::from_millis(1_800);
 const STARTING: Duration = Duration::from_secs(4);
 
 /// The entries that followed from one statement, or why there are none.
-pub(super) type Outcome = Result<Vec<Entry>, NodeError>;
+pub(super) type SubmitResult = Result<Vec<Entry>, NodeError>;
 
 impl Node {
     /// Submits signed statements in order, and returns the entries that they produced. The host records them in one
@@ -248,7 +248,7 @@ impl Node {
         }
     }
 
-    fn forward(&self, commands: &[Command]) -> Result<Vec<Outcome>, NodeError> {
+    fn forward(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
         let is_in_flight = |sent: &SentStatement| commands.contains(&sent.command);
         if self.sender.try_lock().is_err() && sent(self.dir())?.iter().any(is_in_flight) {
             // Waiting for the lock would deadlock two servers that follow each other.

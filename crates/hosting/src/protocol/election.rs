@@ -88,18 +88,18 @@ pub(crate) fn newest_won<'a>(
 
 /// What the ledger says about this member's candidacy.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum CandidacyStatus {
     Open,
     Won,
     Beaten,
 }
 
-pub(crate) fn standing(own: &HostChange, state: &State) -> Standing {
+pub(crate) fn candidacy_status(own: &HostChange, state: &State) -> CandidacyStatus {
     if state.term == own.term && state.host == own.host {
-        Standing::Won
+        CandidacyStatus::Won
     } else if state.term >= own.term {
-        Standing::Beaten
+        CandidacyStatus::Beaten
     } else {
-        Standing::Open
+        CandidacyStatus::Open
     }
 }

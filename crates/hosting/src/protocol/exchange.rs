@@ -174,7 +174,7 @@ impl SharedStops {
 
         let statements_of = |stops: Vec<SharedStop>| {
             let mut statements = Vec::new();
-            for (index, stop) in in_turns(stops).into_iter().enumerate() {
+            for (index, stop) in round_robin_by_proposer(stops).into_iter().enumerate() {
                 let vote = state.proposals.named(&stop.hash);
                 if let Some(vote) = vote.filter(|vote| is_after(vote, common))
                     && index < MAX_STOPS
@@ -201,7 +201,7 @@ fn is_after(vote: &ProposalState, common: u64) -> bool {
 }
 
 /// Orders stops round-robin by proposer: every proposer's newest stop, then every proposer's second newest, and so on.
-fn in_turns(mut stops: Vec<SharedStop>) -> Vec<SharedStop> {
+fn round_robin_by_proposer(mut stops: Vec<SharedStop>) -> Vec<SharedStop> {
     stops.sort_by_key(|stop| Reverse(stop.created_at));
     let mut counts = BTreeMap::<NodeId, usize>::new();
     let mut ranked = Vec::new();

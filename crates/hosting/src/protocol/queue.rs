@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use super::facts::Facts;
 use super::statements::{
-    Prospect, RETENTION, is_recorded, is_replaced, is_timely_ballot, proposal_of, prospect,
-    stops_first, survives_failover,
+    RETENTION, StatementProspect, is_recorded, is_replaced, is_timely_ballot, proposal_of,
+    prospect, stops_first, survives_failover,
 };
 use super::stops::{Obstacle, Pool};
 use althing::guards::Hazard;
@@ -17,7 +17,7 @@ use althing::{Action, Command, Digest, ProposalStatus, State, Timestamp};
 const BY_FAILOVER: &str = "the host's new history does not include it";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Status {
+pub(crate) enum QueueStatus {
     /// It was submitted to this installation, and is sent until the ledger shows it.
     Waiting,
     /// A failover dropped it from the history, and it is sent to the new host.
@@ -31,7 +31,7 @@ pub(crate) struct Queued {
     pub(crate) command: Command,
     /// When it got its status.
     pub(crate) since: Timestamp,
-    pub(crate) status: Status,
+    pub(crate) status: QueueStatus,
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -46,13 +46,13 @@ pub(crate) struct Queue {
 
 /// Why a statement is neither recorded nor sent on, although the rules would accept it.
 #[derive(Debug)]
-pub(crate) struct Objection {
+pub(crate) struct GuardRefusal {
     pub(crate) code: &'static str,
     pub(crate) message: String,
     pub(crate) hint: &'static str,
 }
 
-impl From<Hazard> for Objection {
+impl From<Hazard> for GuardRefusal {
     fn from(hazard: Hazard) -> Self {
         Self {
             code: hazard.code,
@@ -65,7 +65,7 @@ impl From<Hazard> for Objection {
 impl Queue {
     pub(crate) fn waiting(&self) -> impl Iterator<Item = &Queued> {
         let all = self.statements.iter();
-        all.filter(|queued| queued.status == Status::Waiting)
+        all.filter(|queued| queued.status == QueueStatus::Waiting)
     }
 
     pub(crate) fn waiting_commands(&self) -> Vec<Command> {
@@ -80,7 +80,7 @@ impl Queue {
         self.term = Some(term);
         for command in commands {
             if !self.waiting().any(|queued| queued.command == *command) {
-                self.push(command.clone(), Status::Waiting, since);
+                self.push(command.clone(), QueueStatus::Waiting, since);
             }
         }
     }
@@ -100,20 +100,20 @@ impl Queue {
     /// Forgets a waiting statement whose signer has been given the outcome.
     pub(crate) fn answered(&mut self, command: &Command) {
         self.statements
-            .retain(|queued| queued.status != Status::Waiting || queued.command != *command);
+            .retain(|queued| queued.status != QueueStatus::Waiting || queued.command != *command);
     }
 
     /// Gives up on a waiting statement, and keeps the reason for its signer.
     pub(crate) fn give_up(&mut self, command: &Command, reason: &str, now: Timestamp) {
         self.answered(command);
-        self.push(command.clone(), Status::Lost(reason.to_owned()), now);
+        self.push(command.clone(), QueueStatus::Lost(reason.to_owned()), now);
     }
 
     /// Stops reporting the statements that need a new signature, and returns their number.
     pub(crate) fn dismiss_lost(&mut self) -> usize {
         let before = self.statements.len();
         self.statements
-            .retain(|queued| !matches!(queued.status, Status::Lost(_)));
+            .retain(|queued| !matches!(queued.status, QueueStatus::Lost(_)));
         before - self.statements.len()
     }
 
@@ -122,9 +122,9 @@ impl Queue {
     pub(crate) fn recover(&mut self, commands: &[Command], old: &State, now: Timestamp) {
         for command in commands {
             let status = if survives_failover(command) && !is_obsolete(command, old, now) {
-                Status::Resending
+                QueueStatus::Resending
             } else {
-                Status::Lost(BY_FAILOVER.to_owned())
+                QueueStatus::Lost(BY_FAILOVER.to_owned())
             };
             self.push(command.clone(), status, now);
         }
@@ -148,10 +148,10 @@ impl Queue {
     /// Adds a statement, and removes any that it replaces, such as the voter's earlier ballot. Waiting and dropped
     /// statements don't replace each other, so that signing again does not hide a loss before the new ballot is
     /// recorded.
-    fn push(&mut self, command: Command, status: Status, since: Timestamp) {
-        let is_waiting = status == Status::Waiting;
+    fn push(&mut self, command: Command, status: QueueStatus, since: Timestamp) {
+        let is_waiting = status == QueueStatus::Waiting;
         self.statements.retain(|earlier| {
-            (earlier.status == Status::Waiting) != is_waiting
+            (earlier.status == QueueStatus::Waiting) != is_waiting
                 || !is_replaced(&earlier.command, &command)
         });
         self.statements.push(Queued {
@@ -179,7 +179,8 @@ impl Queue {
             }
             for command in stop.statements {
                 if !outgoing.contains(&command)
-                    && prospect(&command, host_time, &outgoing, at_host) == Prospect::Awaited
+                    && prospect(&command, host_time, &outgoing, at_host)
+                        == StatementProspect::Awaited
                 {
                     outgoing.push(command);
                 }
@@ -193,15 +194,22 @@ impl Queue {
                 prospect(&command, queued.since, &outgoing, at_host),
                 obstacle,
             ) {
-                (Prospect::Recorded, _) => self.answered(&command),
-                (Prospect::Awaited | Prospect::Lost(_), Some(obstacle))
+                (StatementProspect::Recorded, _) => self.answered(&command),
+                (StatementProspect::Awaited | StatementProspect::Lost(_), Some(obstacle))
                     if is_in_favour(&command) =>
                 {
                     self.give_up(&command, obstacle.reason(), host_time);
                 }
-                (Prospect::Lost(reason), _) => self.give_up(&command, &reason, host_time),
-                (Prospect::Awaited, _) if !outgoing.contains(&command) => outgoing.push(command),
-                (Prospect::Awaited | Prospect::Deferred | Prospect::Missing, _) => {}
+                (StatementProspect::Lost(reason), _) => self.give_up(&command, &reason, host_time),
+                (StatementProspect::Awaited, _) if !outgoing.contains(&command) => {
+                    outgoing.push(command)
+                }
+                (
+                    StatementProspect::Awaited
+                    | StatementProspect::Deferred
+                    | StatementProspect::Missing,
+                    _,
+                ) => {}
             }
         }
 
@@ -214,25 +222,25 @@ impl Queue {
         let mut resent = Vec::new();
         self.statements.retain_mut(|queued| {
             let outcome = match queued.status {
-                Status::Waiting => return true,
-                Status::Lost(_) => {
+                QueueStatus::Waiting => return true,
+                QueueStatus::Lost(_) => {
                     return facts.now < queued.since.saturating_add(RETENTION)
                         && !is_recorded(&queued.command, facts.state);
                 }
-                Status::Resending => prospect(&queued.command, queued.since, &resent, facts),
+                QueueStatus::Resending => prospect(&queued.command, queued.since, &resent, facts),
             };
 
             let reason = match outcome {
-                Prospect::Recorded => return false,
-                Prospect::Awaited => {
+                StatementProspect::Recorded => return false,
+                StatementProspect::Awaited => {
                     resent.push(queued.command.clone());
                     return true;
                 }
-                Prospect::Deferred => return true,
-                Prospect::Missing => Obstacle::Closed.reason().to_owned(),
-                Prospect::Lost(reason) => reason,
+                StatementProspect::Deferred => return true,
+                StatementProspect::Missing => Obstacle::Closed.reason().to_owned(),
+                StatementProspect::Lost(reason) => reason,
             };
-            queued.status = Status::Lost(reason);
+            queued.status = QueueStatus::Lost(reason);
             queued.since = facts.now;
             true
         });
@@ -252,7 +260,7 @@ impl Queue {
         let mut before = self.waiting_commands();
         before.retain(|command| {
             matches!(command, Command::Accuse(_))
-                && prospect(command, facts.now, &[], facts) == Prospect::Awaited
+                && prospect(command, facts.now, &[], facts) == StatementProspect::Awaited
         });
 
         let voted: Vec<_> = commands.iter().filter_map(proposal_of).collect();
@@ -303,7 +311,7 @@ impl Queue {
 
     /// Applies the guards to a statement. Besides the ledger's guards, this refuses to advance a revocation that would
     /// end a grant which was proposed after the revocation had enough approvals.
-    pub(crate) fn objection(&self, command: &Command, facts: Facts<'_>) -> Option<Objection> {
+    pub(crate) fn objection(&self, command: &Command, facts: Facts<'_>) -> Option<GuardRefusal> {
         if let Err(hazard) = Hazard::check(facts.state, command) {
             return Some(hazard.into());
         }
@@ -326,7 +334,7 @@ impl Queue {
         stops.receive(std::slice::from_ref(command), &[], facts);
         let judged = stops.judge(facts);
         let stop = judged.iter().find(|stop| stop.hash == hash)?;
-        (stop.obstacle == Some(Obstacle::LaterGrant)).then(|| Objection {
+        (stop.obstacle == Some(Obstacle::LaterGrant)).then(|| GuardRefusal {
             code: "grant.contested",
             message: "this revocation had enough approving votes before the group approved its subject again".to_owned(),
             hint: "to revoke the new approval, run `althing stop SUBJECT --revoke`, which starts a new vote",

@@ -30,12 +30,12 @@ pub(crate) enum Heard {
     /// advances shows that the host is signing now. Both dates are by the host's clock, so skew does not matter.
     Host { previous: Option<u64>, latest: u64 },
     /// On a host: its peers by name.
-    Peers(Vec<(String, Report)>),
+    Peers(Vec<(String, PeerReport)>),
 }
 
 /// What a peer has reported about the length of the ledger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Report {
+pub(crate) enum PeerReport {
     Silent,
     /// It has seen this many entries, and the host's ledger does not contain them all.
     Ahead(u64),
@@ -63,9 +63,9 @@ pub(crate) fn awaited(facts: WaitFacts) -> Vec<Awaited> {
         Heard::Peers(peers) => {
             for (name, report) in peers {
                 match report {
-                    Report::Silent => awaited.push(Awaited::SilentPeer(name)),
-                    Report::Ahead(entries) => awaited.push(Awaited::PeerAhead(name, entries)),
-                    Report::NothingLater => {}
+                    PeerReport::Silent => awaited.push(Awaited::SilentPeer(name)),
+                    PeerReport::Ahead(entries) => awaited.push(Awaited::PeerAhead(name, entries)),
+                    PeerReport::NothingLater => {}
                 }
             }
         }
@@ -131,7 +131,7 @@ mod tests {
 
     #[test]
     fn a_host_waits_for_its_entries_and_for_every_peer() {
-        use Report::{Ahead, NothingLater, Silent};
+        use PeerReport::{Ahead, NothingLater, Silent};
         let peer = || "peer".to_owned();
         for (missing, reports, expected) in [
             (None, vec![], vec![]),

@@ -16,7 +16,7 @@ pub(crate) const RETENTION: Seconds = Seconds::days(90);
 
 /// Whether a statement is in the ledger, or can still get there.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Prospect {
+pub(crate) enum StatementProspect {
     /// It is recorded, or a later statement has replaced it.
     Recorded,
     /// It could still be recorded.
@@ -36,18 +36,18 @@ pub(crate) fn prospect(
     since: Timestamp,
     earlier: &[Command],
     facts: Facts<'_>,
-) -> Prospect {
+) -> StatementProspect {
     let state = facts.state;
     if is_recorded(command, state) {
-        return Prospect::Recorded;
+        return StatementProspect::Recorded;
     }
     if facts.now >= since.saturating_add(RETENTION) {
-        return Prospect::Lost("it could not be delivered for 90 days".to_owned());
+        return StatementProspect::Lost("it could not be delivered for 90 days".to_owned());
     }
     if let Command::Propose(signed) = command
         && is_overtaken(signed.content(), state)
     {
-        return Prospect::Lost("it could undo a later decision".to_owned());
+        return StatementProspect::Lost("it could undo a later decision".to_owned());
     }
 
     let proposal = proposal_of(command);
@@ -64,19 +64,19 @@ pub(crate) fn prospect(
     let now = facts.now.max(state.now);
     let settled = state.settled(now);
     match decide(&settled, command, now, facts.verifier) {
-        Ok(None) => Prospect::Recorded,
+        Ok(None) => StatementProspect::Recorded,
         Ok(Some(_)) | Err(Refusal::FromTheFuture { .. }) => {
             match Hazard::check(&settled, command) {
-                Ok(()) => Prospect::Awaited,
-                Err(hazard) => Prospect::Lost(hazard.to_string()),
+                Ok(()) => StatementProspect::Awaited,
+                Err(hazard) => StatementProspect::Lost(hazard.to_string()),
             }
         }
-        Err(Refusal::UnknownProposal) if follows_proposal() => Prospect::Awaited,
+        Err(Refusal::UnknownProposal) if follows_proposal() => StatementProspect::Awaited,
         Err(Refusal::BudgetSpent { .. }) if matches!(command, Command::Accuse(_)) => {
-            Prospect::Deferred
+            StatementProspect::Deferred
         }
-        Err(Refusal::VoteOver) if was_in_time() => Prospect::Missing,
-        Err(refusal) => Prospect::Lost(refusal.to_string()),
+        Err(Refusal::VoteOver) if was_in_time() => StatementProspect::Missing,
+        Err(refusal) => StatementProspect::Lost(refusal.to_string()),
     }
 }
 

@@ -14,7 +14,7 @@ mod world;
 
 use althing::Decision;
 use oracle::Violation;
-use steps::{Matter, Recipient, Step};
+use steps::{Recipient, Step, Topic};
 use world::World;
 
 fn setting(name: &str, default: u64) -> u64 {
@@ -63,14 +63,14 @@ fn random_schedules_keep_the_invariants() {
 #[test]
 fn members_leave_a_vote_that_an_admission_has_made_too_small() {
     let schedule = [
-        Step::Pass(Matter::Revoke),
-        Step::Pass(Matter::Grant),
+        Step::Pass(Topic::Revoke),
+        Step::Pass(Topic::Grant),
         Step::Propose {
             member: 0,
-            matter: Matter::Revoke,
+            topic: Topic::Revoke,
         },
         Step::Sync { member: 0 },
-        Step::Pass(Matter::Admit),
+        Step::Pass(Topic::Admit),
         Step::StopTogether { revokes: true },
     ];
     run(&[1, 1, 1], &schedule).unwrap();
@@ -93,7 +93,7 @@ fn a_newcomer_denies_for_a_stop_that_was_complete_before_its_admission() {
         approval(2),
         Step::Exchange { one: 2, other: 3 },
         approval(3),
-        Step::Pass(Matter::Admit),
+        Step::Pass(Topic::Admit),
         Step::Sync { member: 3 },
         Step::Sync { member: 4 },
     ];
@@ -119,7 +119,7 @@ fn members_are_asked_to_sign_again_if_the_host_was_given_an_earlier_deciding_bal
         },
         Step::Exchange { one: 2, other: 1 },
         approval(1, 0, -3_600),
-        Step::Pass(Matter::Renew),
+        Step::Pass(Topic::Renew),
         approval(2, 1, 0),
     ];
     run(&[1, 2, 2, 4], &schedule).unwrap();

@@ -10,7 +10,7 @@ use super::Replica;
 use crate::candidacy::{Candidacy, Endorsed};
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, contains, read_batches};
-use crate::protocol::election::{Standing, standing};
+use crate::protocol::election::{CandidacyStatus, candidacy_status};
 use crate::protocol::restore::Awaited;
 use crate::protocol::role::BEHIND_HINT;
 use crate::replica::copy::{LedgerCopy, Synced, check_offset};
@@ -177,13 +177,13 @@ impl Replica {
         let Some(election) = Candidacy::of(&self.settings.dir)? else {
             return Ok(());
         };
-        match standing(election.statement.content(), &self.copy.current()?.state) {
-            Standing::Won => {
+        match candidacy_status(election.statement.content(), &self.copy.current()?.state) {
+            CandidacyStatus::Won => {
                 let old = self.electorate(&election)?;
                 self.become_host(&election, &old, now)?;
             }
-            Standing::Beaten => Candidacy::withdraw(&self.settings.dir)?,
-            Standing::Open => {}
+            CandidacyStatus::Beaten => Candidacy::withdraw(&self.settings.dir)?,
+            CandidacyStatus::Open => {}
         }
         Ok(())
     }

@@ -19,7 +19,7 @@ use althing::{Action, Checkpoint, NodeId, ProposalStatus, State, Timestamp};
 
 /// The last decision that changed who signs checkpoints.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Change {
+pub(crate) struct MemberChange {
     term: u64,
     pub(crate) entry: u64,
     pub(crate) at: Timestamp,
@@ -28,7 +28,7 @@ pub(crate) struct Change {
     newcomer: Option<NodeId>,
 }
 
-impl Change {
+impl MemberChange {
     pub(crate) fn last(state: &State) -> Option<Self> {
         let votes = state
             .proposals

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::queue::{Queued, Status};
+use crate::protocol::queue::{QueueStatus, Queued};
 use crate::protocol::statements::describe;
 use althing::side_files::{DROPPED, OUTBOX};
 use althing::{Command, State, Timestamp};
@@ -76,13 +76,13 @@ impl StatementFiles {
         for queued in statements {
             let command = queued.command.clone();
             let lost = match &queued.status {
-                Status::Waiting => {
+                QueueStatus::Waiting => {
                     let sent_at = queued.since;
                     files.outbox.push(SentStatement { command, sent_at });
                     continue;
                 }
-                Status::Resending => None,
-                Status::Lost(reason) => Some(reason.clone()),
+                QueueStatus::Resending => None,
+                QueueStatus::Lost(reason) => Some(reason.clone()),
             };
             files.dropped.push(DroppedStatement {
                 command,
@@ -97,12 +97,15 @@ impl StatementFiles {
         let dropped = self.dropped.iter().map(|dropped| Queued {
             command: dropped.command.clone(),
             since: dropped.since,
-            status: dropped.lost.clone().map_or(Status::Resending, Status::Lost),
+            status: dropped
+                .lost
+                .clone()
+                .map_or(QueueStatus::Resending, QueueStatus::Lost),
         });
         let waiting = self.outbox.iter().map(|sent| Queued {
             command: sent.command.clone(),
             since: sent.sent_at,
-            status: Status::Waiting,
+            status: QueueStatus::Waiting,
         });
         dropped.chain(waiting).collect()
     }

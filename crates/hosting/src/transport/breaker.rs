@@ -23,9 +23,9 @@ struct Contact {
 
 /// The last reply or timeout of each server.
 #[derive(Debug, Default)]
-struct Contacts(Mutex<BTreeMap<String, Contact>>);
+struct LastContacts(Mutex<BTreeMap<String, Contact>>);
 
-impl Contacts {
+impl LastContacts {
     /// Notes a reply or a timeout. A timeout is ignored while the breaker is open, because a shortened timeout proves
     /// nothing.
     fn note(&self, url: &str, has_replied: bool, at: Instant) {
@@ -42,9 +42,9 @@ impl Contacts {
 
 #[derive(Debug, Default)]
 pub(crate) struct Breaker {
-    requests: Contacts,
+    requests: LastContacts,
     /// A host whose disk hangs still replies to reads, so writes are also counted apart.
-    writes: Contacts,
+    writes: LastContacts,
     followers: AtomicUsize,
 }
 

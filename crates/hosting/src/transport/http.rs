@@ -70,7 +70,7 @@ impl std::fmt::Debug for HttpHost {
 }
 
 /// An HTTP response, with any status.
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
 }
@@ -154,7 +154,7 @@ impl HttpHost {
         Err(self.refusal(&answer))
     }
 
-    fn refusal(&self, answer: &Answer) -> HostError {
+    fn refusal(&self, answer: &HttpResponse) -> HostError {
         #[derive(Deserialize)]
         struct Problem {
             code: String,
@@ -188,7 +188,7 @@ impl HttpHost {
         path: &str,
         body: Option<&str>,
         wait: Duration,
-    ) -> Result<Answer, HostError> {
+    ) -> Result<HttpResponse, HostError> {
         let mut silence = self.timeout;
         if let Some(breaker) = &self.breaker {
             // A host whose disk hangs still answers for its entries from memory, but signs nothing.
@@ -247,7 +247,7 @@ impl HttpHost {
         body: Option<&str>,
         timeouts: Timeouts,
         on_progress: impl Fn(),
-    ) -> Result<Answer, HostError> {
+    ) -> Result<HttpResponse, HostError> {
         let url = format!("{}{path}", self.url);
         let attempt = || match body {
             None => self.prepare(agent.get(&url), timeouts).call(),
@@ -289,7 +289,7 @@ impl HttpHost {
         loop {
             on_progress();
             match reader.read(&mut part) {
-                Ok(0) => return Ok(Answer { status, body }),
+                Ok(0) => return Ok(HttpResponse { status, body }),
                 Ok(length) => body.extend_from_slice(&part[..length]),
                 Err(error) => return Err(failed(error.into())),
             }
@@ -312,7 +312,7 @@ impl HttpHost {
     }
 
     /// Tries to log in with one key after another, until the host knows one. Returns `None` if there is no key.
-    fn send_login(&self, path: &str) -> Result<Option<Answer>, HostError> {
+    fn send_login(&self, path: &str) -> Result<Option<HttpResponse>, HostError> {
         let stored: Vec<_> = self
             .key_store
             .iter()
@@ -337,7 +337,7 @@ impl HttpHost {
         path: &str,
         key: &SigningKey,
         at: Timestamp,
-    ) -> Result<Answer, HostError> {
+    ) -> Result<HttpResponse, HostError> {
         let login = Statement::new(HostLogin {
             at,
             audience: self.audience.clone(),
@@ -385,7 +385,7 @@ impl HostConnection for HttpHost {
             // A removed member may still read up to its removal. Old hosts don't have this route.
             Err(error) if error.code() == login::NO_MEMBER => {
                 match self.send_login(&format!("/v1/removal?after={after}"))? {
-                    Some(Answer { status: 200, body }) if !body.is_empty() => Ok(body),
+                    Some(HttpResponse { status: 200, body }) if !body.is_empty() => Ok(body),
                     _ => Err(error),
                 }
             }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
-use super::{Identity, Progress};
+use super::{ConfirmationProgress, Identity};
 use crate::error::CopyError;
 use crate::node::gossip::TIMEOUT;
 use crate::node::{Node, NodeError};
@@ -23,7 +23,7 @@ impl Node {
         authorizer: &Authorizer,
         leases: &[Stored],
         replicas: &[ListedReplica],
-        progress: &mut Progress,
+        progress: &mut ConfirmationProgress,
         kept: &mut BTreeSet<Uuid>,
     ) -> Result<bool, NodeError> {
         // A member's installation that lacks its new key must not have its points counted as the host's.

@@ -9,7 +9,7 @@ use std::time::UNIX_EPOCH;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::{Progress, Signer};
+use super::{ConfirmationProgress, Signer};
 use althing::Digest;
 use althing::authorization::Authorizer;
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK};
@@ -35,7 +35,7 @@ pub(super) struct Identity {
 }
 
 impl Identity {
-    pub(super) fn of(dir: &Path, progress: &Progress) -> Option<Self> {
+    pub(super) fn of(dir: &Path, progress: &ConfirmationProgress) -> Option<Self> {
         // The lock file is never replaced, so its inode and creation time differ in a copy or a restore. A copy made
         // with hard links shares the lock file, but its directory is newer.
         let lock = CONFIRMING_LOCK.path(dir).symlink_metadata().ok()?;
@@ -57,7 +57,7 @@ impl Identity {
 
     /// As [`of`](Self::of), and also stores the identity in `progress`, so that a backup knows which installation it
     /// came from.
-    pub(super) fn adopt(dir: &Path, progress: &mut Progress) -> Option<Self> {
+    pub(super) fn adopt(dir: &Path, progress: &mut ConfirmationProgress) -> Option<Self> {
         progress.identity = Some(Self::of(dir, progress)?);
         progress.original = Original::Unknown;
         progress.identity
@@ -71,7 +71,7 @@ pub(super) fn id_from(text: &str) -> Uuid {
 
 /// Tells a restored directory what became of its original. Returns the id that the original signed as, if it is known.
 pub fn set_original(dir: &Path, original: Original) -> io::Result<Option<Uuid>> {
-    let Some(mut progress) = CONFIRMING.load::<Progress>(dir)? else {
+    let Some(mut progress) = CONFIRMING.load::<ConfirmationProgress>(dir)? else {
         return Ok(None);
     };
     progress.original = original;
@@ -88,7 +88,7 @@ impl Signer<'_> {
     pub(super) fn succeed_original(
         &mut self,
         authorizer: &Authorizer,
-        progress: &mut Progress,
+        progress: &mut ConfirmationProgress,
     ) -> io::Result<()> {
         if let (Original::Gone, Some(original)) = (progress.original, progress.identity)
             && original.id != self.installation

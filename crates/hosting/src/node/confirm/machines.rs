@@ -7,7 +7,7 @@ use serde::Serialize;
 use uuid::Uuid;
 
 use super::identity::id_from;
-use super::{Progress, Signer};
+use super::{ConfirmationProgress, Signer};
 use crate::lock;
 use crate::node::{EnforcementPoints, Node, NodeError};
 use crate::protocol::leases::{Lease, ListedReplica, ReplicaReport, SILENT_REPLICA, Stop};
@@ -57,7 +57,7 @@ impl EnforcementPoints<'_> {
         let is_older_replica = |client| {
             lock(&self.node.gate)
                 .roster
-                .is_before(client, FIRST_REPORTING_VERSION)
+                .runs_version_before(client, FIRST_REPORTING_VERSION)
         };
         let id = match (report, by_token) {
             (Some(report), _) => report.id,
@@ -158,7 +158,7 @@ impl Signer<'_> {
         &mut self,
         installation: Uuid,
         authorizer: &Authorizer,
-        progress: &mut Progress,
+        progress: &mut ConfirmationProgress,
     ) -> io::Result<()> {
         let Some(enrolment) = self.ever_signed(ENROLMENTS).remove(&installation) else {
             return Ok(());

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use super::count::{Count, Membership, MinorityFreezes};
 use super::stored::{
-    Keys, StoredStop, Verdict, deadline, fingerprint, is_closed, minority_freezes,
+    Keys, StopVerdict, StoredStop, deadline, fingerprint, is_closed, minority_freezes,
 };
 use crate::protocol::facts::Facts;
 use althing::authorization::{PendingDenial, overtakes};
@@ -38,7 +38,7 @@ impl Obstacle {
     }
 }
 
-pub(crate) struct Stop<'a> {
+pub(crate) struct JudgedStop<'a> {
     pub(crate) hash: Digest,
     pub(crate) proposal: &'a Proposal,
     /// The vote, if the ledger has opened it.
@@ -56,7 +56,7 @@ pub(crate) struct Stop<'a> {
     pub(super) rivals: MinorityFreezes,
 }
 
-impl Stop<'_> {
+impl JudgedStop<'_> {
     pub(crate) const fn is_complete(&self) -> bool {
         self.stored.verdict.is_some()
     }
@@ -125,7 +125,7 @@ impl Stop<'_> {
 pub(super) fn judge<'a>(
     stops: &'a BTreeMap<Digest, StoredStop>,
     facts: Facts<'a>,
-) -> Vec<Stop<'a>> {
+) -> Vec<JudgedStop<'a>> {
     let mut sorted = Vec::from_iter(stops);
     sorted.sort_by_key(|(hash, stored)| {
         let decided_at = stored.verdict.as_ref().map(|verdict| verdict.at);
@@ -139,7 +139,7 @@ pub(super) fn judge<'a>(
             continue;
         };
         let earlier = sorted.iter().take(index).map(|(_, earlier)| *earlier);
-        let mut stop = Stop {
+        let mut stop = JudgedStop {
             hash: *hash,
             proposal,
             recorded,
@@ -176,7 +176,7 @@ pub(super) fn judge<'a>(
 /// When the group first made the decision in `verdict`. If an identical revocation was completed while this one was
 /// open, the two are one decision, and the later deciding ballot must not extend it to newer grants.
 fn first_decision(
-    verdict: &Verdict,
+    verdict: &StopVerdict,
     stops: &BTreeMap<Digest, StoredStop>,
     state: &State,
 ) -> Timestamp {
@@ -224,7 +224,7 @@ pub(super) fn grants_since<'a>(
     })
 }
 
-fn obstacle(stop: &Stop<'_>, ends_later_grant: bool, facts: Facts<'_>) -> Option<Obstacle> {
+fn obstacle(stop: &JudgedStop<'_>, ends_later_grant: bool, facts: Facts<'_>) -> Option<Obstacle> {
     let state = facts.state;
     match stop.recorded {
         Some(vote) if is_closed(vote) => return Some(Obstacle::Closed),

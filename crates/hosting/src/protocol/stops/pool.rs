@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::count::{Count, Decided, Membership, MinorityFreezes};
-use super::judged::{Stop, judge};
+use super::judged::{JudgedStop, judge};
 use super::stored::{
-    GRACE, Keys, StoredStop, Verdict, deadline, fingerprint, is_closed, minority_freezes,
+    GRACE, Keys, StopVerdict, StoredStop, deadline, fingerprint, is_closed, minority_freezes,
     replacements,
 };
 use crate::protocol::facts::Facts;
@@ -57,7 +57,7 @@ impl Pool {
     }
 
     /// All stops: the complete ones in the order of their deciding ballots, and then the others.
-    pub(crate) fn judge<'a>(&'a self, facts: Facts<'a>) -> Vec<Stop<'a>> {
+    pub(crate) fn judge<'a>(&'a self, facts: Facts<'a>) -> Vec<JudgedStop<'a>> {
         judge(&self.stops, facts)
     }
 
@@ -145,7 +145,7 @@ impl Pool {
             return false;
         }
         let stop = self.stops.get(&ballot.proposal);
-        if stop.is_some_and(|stop| !takes_place(signed, stop, facts.state)) {
+        if stop.is_some_and(|stop| !replaces_stored_ballot(signed, stop, facts.state)) {
             return false;
         }
 
@@ -335,7 +335,7 @@ impl Pool {
             }
             let stop = self.stops.entry(vote.hash).or_default();
             stop.revived_at = None;
-            stop.verdict.get_or_insert_with(|| Verdict {
+            stop.verdict.get_or_insert_with(|| StopVerdict {
                 proposal: vote.content.clone(),
                 at,
                 signers: BTreeMap::new(),
@@ -438,7 +438,7 @@ fn is_open(hash: &Digest, stop: &StoredStop, facts: Facts<'_>) -> bool {
 }
 
 /// Returns whether a ballot replaces the one that is stored for its voter.
-fn takes_place(signed: &Signed<Ballot>, stop: &StoredStop, state: &State) -> bool {
+fn replaces_stored_ballot(signed: &Signed<Ballot>, stop: &StoredStop, state: &State) -> bool {
     let ballot = signed.content();
     let known = stop.ballot_of(ballot.voter, Keys::Current, state);
     if stop.is_counted(ballot.voter) {
@@ -470,7 +470,7 @@ fn first_count(
     membership: &Membership<'_>,
     rivals: &MinorityFreezes,
     facts: Facts<'_>,
-) -> Option<Verdict> {
+) -> Option<StopVerdict> {
     let state = facts.state;
     let recorded = state.proposals.named(hash);
     if recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed) {
@@ -490,7 +490,7 @@ fn first_count(
         (true, true) => as_now(),
         (true, false) => as_now().and(as_dated()),
     }?;
-    Some(Verdict::new(proposal, decided, state))
+    Some(StopVerdict::new(proposal, decided, state))
 }
 
 /// Recounts a stop that was complete here, leaving out the keys that the group has replaced since. No other later event
@@ -500,7 +500,7 @@ fn recount(
     stop: &StoredStop,
     membership: &Membership<'_>,
     state: &State,
-) -> Option<Verdict> {
+) -> Option<StopVerdict> {
     let recorded = state.proposals.named(hash);
     let proposal = stop.content(recorded)?;
     let approvals = stop.approvals(recorded, Keys::Unreplaced, state);
@@ -511,5 +511,5 @@ fn recount(
     ];
     let mut counts = counts.into_iter().map(Count::ignoring_rivals);
     let decided = counts.find_map(|count| count.decide(&approvals))?;
-    Some(Verdict::new(proposal, decided, state))
+    Some(StopVerdict::new(proposal, decided, state))
 }

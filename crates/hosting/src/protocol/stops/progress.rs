@@ -5,7 +5,7 @@ use std::fmt;
 use serde::Serialize;
 
 use super::count::{Approval, Count, Membership};
-use super::judged::Stop;
+use super::judged::JudgedStop;
 use super::pool::{Pool, latest_date};
 use super::stored::{Keys, StoredStop, minority_freezes};
 use crate::protocol::facts::Facts;
@@ -116,7 +116,7 @@ impl StopProgress {
     }
 
     /// Returns `None` if the stop denies nothing and can no longer be completed.
-    fn of(stop: &Stop<'_>, membership: &Membership<'_>, facts: Facts<'_>) -> Option<Self> {
+    fn of(stop: &JudgedStop<'_>, membership: &Membership<'_>, facts: Facts<'_>) -> Option<Self> {
         let state = facts.state;
         let mut progress = Self::new(&stop.hash, stop.proposal, StopState::Collecting);
         if stop.is_complete() {
@@ -169,17 +169,19 @@ pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress
     // Hide incomplete stops whose twin is already complete, so that members aren't asked to sign them.
     let pending = all.iter().filter(|(_, it)| it.state == StopState::Pending);
     let done: Vec<_> = pending.map(|(stop, _)| *stop).collect();
-    all.retain(|(stop, _)| stop.is_complete() || !done.iter().any(|twin| is_one_with(twin, stop)));
+    all.retain(|(stop, _)| {
+        stop.is_complete() || !done.iter().any(|twin| makes_redundant(twin, stop))
+    });
     all.into_iter().map(|(_, progress)| progress).collect()
 }
 
 /// Returns whether the stop `complete` makes `stop` redundant: both have the same action, and `stop` was proposed
 /// before the end of the other's voting day. A later proposal extends a freeze, or is about newer grants.
-fn is_one_with(complete: &Stop<'_>, stop: &Stop<'_>) -> bool {
+fn makes_redundant(complete: &JudgedStop<'_>, stop: &JudgedStop<'_>) -> bool {
     complete.proposal.action == stop.proposal.action && stop.proposal.created_at < complete.deadline
 }
 
-fn has_recorded_twin(stop: &Stop<'_>, state: &State) -> bool {
+fn has_recorded_twin(stop: &JudgedStop<'_>, state: &State) -> bool {
     state
         .proposals
         .identical(&stop.proposal.action)

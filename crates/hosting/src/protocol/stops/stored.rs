@@ -21,7 +21,7 @@ const DELIVERY: Seconds = Seconds::HOUR;
 
 /// The result of the count that first found enough approvals.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub(super) struct Verdict {
+pub(super) struct StopVerdict {
     /// A copy, because a failover can drop a recorded proposal.
     pub(super) proposal: Proposal,
     /// The date of the deciding ballot.
@@ -32,7 +32,7 @@ pub(super) struct Verdict {
     pub(super) minority: Vec<NodeId>,
 }
 
-impl Verdict {
+impl StopVerdict {
     pub(super) fn new(proposal: &Proposal, decided: Decided, state: &State) -> Self {
         let signers = decided.signers.into_iter();
         Self {
@@ -63,7 +63,7 @@ pub(super) struct StoredStop {
     #[serde(default)]
     pub(super) replacements: BTreeMap<NodeId, u32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) verdict: Option<Verdict>,
+    pub(super) verdict: Option<StopVerdict>,
     /// Version 0.1.1 stored this in place of a verdict, and kept it when a recount failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) honoured: Option<(Timestamp, Vec<NodeId>)>,
@@ -171,7 +171,7 @@ impl StoredStop {
 
     /// Sets `is_timely` if this is a complete revocation whose vote is open, or ended at most [`DELIVERY`] ago.
     pub(super) fn note_timeliness(&mut self, recorded: Option<&ProposalState>, facts: Facts<'_>) {
-        let Some(Verdict { proposal, .. }) = &self.verdict else {
+        let Some(StopVerdict { proposal, .. }) = &self.verdict else {
             self.is_timely = false;
             return;
         };

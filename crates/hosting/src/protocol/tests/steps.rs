@@ -8,7 +8,7 @@ const HOUR: i64 = 3_600;
 const DAY: i64 = 24 * HOUR;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Matter {
+pub(super) enum Topic {
     Freeze { seconds: u64 },
     FreezeAnotherModel,
     Revoke,
@@ -34,7 +34,7 @@ pub(super) enum Step {
     },
     Propose {
         member: usize,
-        matter: Matter,
+        topic: Topic,
     },
     Vote {
         member: usize,
@@ -42,11 +42,11 @@ pub(super) enum Step {
         decision: Decision,
     },
     /// The whole group proposes and approves something at the host.
-    Pass(Matter),
+    Pass(Topic),
     /// The rogue member signs a statement that is dated `offset` seconds from now, and shows it to one member.
     RoguePropose {
         to: Recipient,
-        matter: Matter,
+        topic: Topic,
         offset: i64,
     },
     RogueVote {
@@ -113,17 +113,17 @@ pub(super) fn alphabet() -> [Step; 16] {
         },
         Step::StopTogether { revokes: false },
         Step::StopTogether { revokes: true },
-        Step::Pass(Matter::Grant),
-        Step::Pass(Matter::Renew),
-        Step::Pass(Matter::Admit),
+        Step::Pass(Topic::Grant),
+        Step::Pass(Topic::Renew),
+        Step::Pass(Topic::Admit),
         Step::RoguePropose {
             to,
-            matter: Matter::Freeze { seconds: 1 },
+            topic: Topic::Freeze { seconds: 1 },
             offset: 0,
         },
         Step::RoguePropose {
             to: Recipient::Ledger,
-            matter: Matter::Revoke,
+            topic: Topic::Revoke,
             offset: 0,
         },
         rogue_vote(to, Decision::Approve),
@@ -170,19 +170,19 @@ impl Dice {
         choices[self.below(choices.len())]
     }
 
-    fn matter(&mut self) -> Matter {
+    fn topic(&mut self) -> Topic {
         self.pick(&[
-            Matter::Freeze { seconds: 1 },
-            Matter::Freeze {
+            Topic::Freeze { seconds: 1 },
+            Topic::Freeze {
                 seconds: 3 * 86_400,
             },
-            Matter::FreezeAnotherModel,
-            Matter::Revoke,
-            Matter::Revoke,
-            Matter::RevokeNewestGrant,
-            Matter::RevokeNewestGrant,
-            Matter::Grant,
-            Matter::Renew,
+            Topic::FreezeAnotherModel,
+            Topic::Revoke,
+            Topic::Revoke,
+            Topic::RevokeNewestGrant,
+            Topic::RevokeNewestGrant,
+            Topic::Grant,
+            Topic::Renew,
         ])
     }
 
@@ -192,16 +192,16 @@ impl Dice {
         match self.below(21) {
             0..6 => self.vote_away_from_host(member, honest),
             6..11 => {
-                let matter = self.pick(&[
-                    Matter::Grant,
-                    Matter::Renew,
-                    Matter::Revoke,
-                    Matter::Admit,
-                    Matter::RemoveRogue,
+                let topic = self.pick(&[
+                    Topic::Grant,
+                    Topic::Renew,
+                    Topic::Revoke,
+                    Topic::Admit,
+                    Topic::RemoveRogue,
                 ]);
-                vec![Step::Pass(matter)]
+                vec![Step::Pass(topic)]
             }
-            11 => vec![Step::Pass(Matter::Revoke), Step::Pass(Matter::Grant)],
+            11 => vec![Step::Pass(Topic::Revoke), Step::Pass(Topic::Grant)],
             12..14 => {
                 let to = self.pick(&[Recipient::Peer(member), Recipient::Ledger]);
                 let approval = |proposal| Step::RogueVote {
@@ -223,7 +223,7 @@ impl Dice {
             // A stop that fell short of a majority must not pass once the group has shrunk.
             17 => vec![
                 Step::Wait { seconds: 864_000 },
-                Step::Pass(Matter::RemoveRogue),
+                Step::Pass(Topic::RemoveRogue),
             ],
             _ => vec![self.step()],
         }
@@ -232,12 +232,12 @@ impl Dice {
     /// One member proposes a stop and collects approvals, of which the host may hear afterwards.
     fn vote_away_from_host(&mut self, member: usize, honest: usize) -> Vec<Step> {
         let seconds = 3 * 86_400;
-        let matter = self.pick(&[
-            Matter::Freeze { seconds },
-            Matter::FreezeAnotherModel,
-            Matter::Revoke,
-            Matter::Revoke,
-            Matter::RevokeNewestGrant,
+        let topic = self.pick(&[
+            Topic::Freeze { seconds },
+            Topic::FreezeAnotherModel,
+            Topic::Revoke,
+            Topic::Revoke,
+            Topic::RevokeNewestGrant,
         ]);
 
         let (proposal, decision) = (0, Decision::Approve);
@@ -247,7 +247,7 @@ impl Dice {
             decision,
         };
 
-        let mut steps = vec![Step::Propose { member, matter }, approval(member)];
+        let mut steps = vec![Step::Propose { member, topic }, approval(member)];
         for other in (1..honest).filter(|other| *other != member) {
             if self.below(4) > 0 {
                 let exchange = Step::Exchange { one: member, other };
@@ -290,7 +290,7 @@ impl Dice {
             14..19 => Step::StopTogether { revokes },
             19..25 => Step::Propose {
                 member,
-                matter: self.matter(),
+                topic: self.topic(),
             },
             25..35 => Step::Vote {
                 member,
@@ -298,19 +298,19 @@ impl Dice {
                 decision,
             },
             35..44 => Step::Pass(self.pick(&[
-                Matter::Grant,
-                Matter::Grant,
-                Matter::Renew,
-                Matter::Renew,
-                Matter::Revoke,
-                Matter::Lift,
-                Matter::Admit,
-                Matter::ReplaceRogueKey,
-                Matter::RemoveRogue,
+                Topic::Grant,
+                Topic::Grant,
+                Topic::Renew,
+                Topic::Renew,
+                Topic::Revoke,
+                Topic::Lift,
+                Topic::Admit,
+                Topic::ReplaceRogueKey,
+                Topic::RemoveRogue,
             ])),
             44..52 => Step::RoguePropose {
                 to,
-                matter: self.matter(),
+                topic: self.topic(),
                 offset,
             },
             52..66 => Step::RogueVote {

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use super::oracle::{Observation, Oracle, Violation};
-use super::steps::{Matter, Recipient, Step};
+use super::steps::{Recipient, Step, Topic};
 use crate::protocol::exchange::{SharedStops, id_of as item_id};
 use crate::protocol::facts::Facts;
-use crate::protocol::queue::{Queue, Queued, Status};
-use crate::protocol::statements::{Prospect, prospect};
+use crate::protocol::queue::{Queue, QueueStatus, Queued};
+use crate::protocol::statements::{StatementProspect, prospect};
 use crate::protocol::stops::{
     Pool, StopState, progress_of_all, stop_to_join, stops_to_sign, unsigned_twins,
 };
@@ -32,7 +32,7 @@ const HOST: usize = 0;
 const MESSAGE_SIZE: usize = 16;
 
 #[derive(Clone)]
-struct Installation {
+struct SimulatedInstallation {
     /// The member's index in the group.
     member: usize,
     state: Arc<State>,
@@ -50,7 +50,7 @@ pub(super) struct World {
     now: Timestamp,
     rogue: usize,
     /// The honest members' installations.
-    installations: Vec<Installation>,
+    installations: Vec<SimulatedInstallation>,
     /// Every proposal that a schedule can refer to, oldest first.
     proposals: Vec<Digest>,
     oracle: Oracle,
@@ -92,8 +92,8 @@ impl World {
         match *step {
             Step::Stop { member, revokes } => self.stop(member % count, revokes),
             Step::StopTogether { revokes } => return self.stop_together(revokes),
-            Step::Propose { member, matter } => {
-                let action = self.action(matter, &self.installations[member % count].state.clone());
+            Step::Propose { member, topic } => {
+                let action = self.action(topic, &self.installations[member % count].state.clone());
                 self.propose(member % count, action);
             }
             Step::Vote {
@@ -105,9 +105,9 @@ impl World {
                     self.vote(member % count, hash, decision);
                 }
             }
-            Step::Pass(matter) => self.pass(matter),
-            Step::RoguePropose { to, matter, offset } => {
-                let action = self.action(matter, &self.group.state.clone());
+            Step::Pass(topic) => self.pass(topic),
+            Step::RoguePropose { to, topic, offset } => {
+                let action = self.action(topic, &self.group.state.clone());
                 let at = self.date(offset);
                 let (hash, command) = self.sign_proposal(self.rogue, action, at);
                 self.proposals.push(hash);
@@ -206,7 +206,7 @@ impl World {
     }
 
     pub(super) fn observe(&self) -> Vec<Observation> {
-        let observe = |installation: &Installation| {
+        let observe = |installation: &SimulatedInstallation| {
             let state = &installation.state;
             let mut denied = Vec::new();
             for grant in state.grants.standing(GrantKind::Model, &model(MODEL)) {
@@ -223,9 +223,9 @@ impl World {
             let statements = installation.queue.statements.iter();
             // A ballot that the vote closed without goes on waiting, and is reported as omitted.
             let (lost, waiting): (Vec<&Queued>, _) = statements.partition(|queued| {
-                matches!(queued.status, Status::Lost(_))
+                matches!(queued.status, QueueStatus::Lost(_))
                     || prospect(&queued.command, queued.since, &[], facts(state, self.now))
-                        == Prospect::Missing
+                        == StatementProspect::Missing
             });
             let commands = |all: Vec<&Queued>| all.iter().map(|it| it.command.clone()).collect();
 
@@ -267,7 +267,7 @@ impl World {
         for member in 0..self.group.signers.len() {
             let is_installed = self.installations.iter().any(|it| it.member == member);
             if member != self.rogue && !is_installed {
-                self.installations.push(Installation {
+                self.installations.push(SimulatedInstallation {
                     member,
                     state: Arc::clone(&self.group.state),
                     entries: self.group.history.len(),
@@ -295,30 +295,30 @@ impl World {
         self.proposals.iter().rev().nth(age).copied()
     }
 
-    fn action(&mut self, matter: Matter, state: &State) -> Action {
+    fn action(&mut self, topic: Topic, state: &State) -> Action {
         let subject = model(MODEL);
         let newest = state.grants.standing(GrantKind::Model, &subject).last();
         let target = FreezeTarget::Subject(subject.clone());
-        match matter {
-            Matter::Freeze { seconds } => Action::EmergencyFreeze {
+        match topic {
+            Topic::Freeze { seconds } => Action::EmergencyFreeze {
                 target,
                 duration_seconds: Seconds::new(seconds).unwrap(),
             },
-            Matter::FreezeAnotherModel => freeze("another", 3),
-            Matter::Revoke => revoke(MODEL),
-            Matter::RevokeNewestGrant => Action::RevokeModel(RevocationTerms {
+            Topic::FreezeAnotherModel => freeze("another", 3),
+            Topic::Revoke => revoke(MODEL),
+            Topic::RevokeNewestGrant => Action::RevokeModel(RevocationTerms {
                 grant_id: newest,
                 subject,
             }),
-            Matter::Grant => authorize(MODEL),
-            Matter::Renew => Action::AuthorizeModel(GrantTerms {
+            Topic::Grant => authorize(MODEL),
+            Topic::Renew => Action::AuthorizeModel(GrantTerms {
                 replaces: newest.into_iter().collect(),
                 ..GrantTerms::unlimited(subject)
             }),
-            Matter::Lift => Action::LiftFreeze { target },
-            Matter::Admit => self.group.add(1),
-            Matter::ReplaceRogueKey => self.group.replace_key(self.rogue),
-            Matter::RemoveRogue => Action::RemoveNode {
+            Topic::Lift => Action::LiftFreeze { target },
+            Topic::Admit => self.group.add(1),
+            Topic::ReplaceRogueKey => self.group.replace_key(self.rogue),
+            Topic::RemoveRogue => Action::RemoveNode {
                 node: self.group.id(self.rogue),
             },
         }
@@ -481,8 +481,9 @@ impl World {
 
     fn send(&mut self, from: usize, to: usize) {
         let (sender, receiver) = (&self.installations[from], &self.installations[to]);
-        let shared =
-            |it: &Installation| SharedStops::of(&it.queue.stops, facts(&it.state, self.now));
+        let shared = |it: &SimulatedInstallation| {
+            SharedStops::of(&it.queue.stops, facts(&it.state, self.now))
+        };
         let (own, theirs) = (shared(sender), shared(receiver));
         let recorded = |vote: &ProposalState| self.recorded_statements(vote);
 
@@ -592,8 +593,8 @@ impl World {
         }
     }
 
-    fn pass(&mut self, matter: Matter) {
-        let action = self.action(matter, &self.group.state.clone());
+    fn pass(&mut self, topic: Topic) {
+        let action = self.action(topic, &self.group.state.clone());
         let at = self.date(0);
         let (hash, proposal) = self.sign_proposal(HOST, action, at);
         self.proposals.push(hash);

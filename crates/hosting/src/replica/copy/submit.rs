@@ -9,14 +9,14 @@ use super::{CopyStatus, LedgerCopy, health, resend};
 use crate::error::CopyError;
 use crate::history;
 use crate::protocol::facts::Facts;
-use crate::protocol::statements::{Prospect, is_recorded, prospect};
+use crate::protocol::statements::{StatementProspect, is_recorded, prospect};
 use crate::store::place;
 use crate::store::queue;
 use crate::transport::connection::{HostConnection, HostError};
 use althing::{Command, Entry, Timestamp};
 
 /// The entries that followed from one statement, or why there are none.
-pub(crate) type Outcome = Result<Vec<Entry>, CopyError>;
+pub(crate) type SubmitResult = Result<Vec<Entry>, CopyError>;
 
 impl LedgerCopy {
     /// Submits a statement to the host, and returns the entries that it produced.
@@ -39,7 +39,7 @@ impl LedgerCopy {
         host: &dyn HostConnection,
         commands: &[Command],
         now: Timestamp,
-    ) -> Result<(CopyStatus, Vec<Outcome>), CopyError> {
+    ) -> Result<(CopyStatus, Vec<SubmitResult>), CopyError> {
         let before = self.existing()?;
         let term = before.as_ref().map_or(0, |view| view.state.term);
         let known = before.map_or(0, |view| view.head.seq);
@@ -103,8 +103,10 @@ impl LedgerCopy {
         let queue = queue::load(&self.dir);
         let at_host = facts.at(resend::host_time(&status, now));
         let prospect = prospect(command, now, &queue.recordable_stops(facts), at_host);
-        let is_refused = !matches!(prospect, Prospect::Awaited | Prospect::Deferred)
-            || queue.objection(command, facts).is_some();
+        let is_refused = !matches!(
+            prospect,
+            StatementProspect::Awaited | StatementProspect::Deferred
+        ) || queue.objection(command, facts).is_some();
 
         if is_refused {
             queue::change(&self.dir, |queue| queue.answered(command))?;

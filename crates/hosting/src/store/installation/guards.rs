@@ -86,7 +86,7 @@ pub(crate) fn has_replicas(dir: &Path) -> bool {
 }
 
 /// Returns whether the host in `dir` knows that it lacks entries which it signed.
-pub(crate) fn is_behind(dir: &Path, state: &State) -> bool {
+pub(crate) fn lacks_signed_entries(dir: &Path, state: &State) -> bool {
     let local = Installation::at(dir);
     [Fault::HostBehind, Fault::Fork]
         .into_iter()

@@ -41,10 +41,10 @@ impl ReplicaId {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Roster(BTreeMap<String, Seen>);
+pub(crate) struct Roster(BTreeMap<String, RosterEntry>);
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Seen {
+struct RosterEntry {
     /// Accurate to an hour.
     at: Timestamp,
     /// `None` for a member.
@@ -73,7 +73,7 @@ impl Roster {
         let version = version
             .map(str::to_owned)
             .or_else(|| known?.version.clone());
-        let is_current = |known: &Seen| {
+        let is_current = |known: &RosterEntry| {
             known.version == version
                 && (known.at..known.at.saturating_add(Seconds::HOUR)).contains(&now)
         };
@@ -85,7 +85,7 @@ impl Roster {
             ReplicaId::Member(_) => None,
             ReplicaId::Token { name, .. } => Some(name.clone()),
         };
-        let seen = Seen {
+        let seen = RosterEntry {
             at: now,
             token,
             version,
@@ -195,7 +195,7 @@ impl Roster {
     }
 
     /// Returns whether a replica has reported an earlier version than `first`.
-    pub(crate) fn is_before(&self, replica: &ReplicaId, first: &str) -> bool {
+    pub(crate) fn runs_version_before(&self, replica: &ReplicaId, first: &str) -> bool {
         let version = self
             .0
             .get(&replica.key())
@@ -206,7 +206,7 @@ impl Roster {
     /// Names the replicas that run an earlier version than this one.
     pub(crate) fn outdated(&self, state: &State, now: Timestamp) -> Vec<String> {
         let named = self.current(state).filter_map(|(key, _)| {
-            let Seen {
+            let RosterEntry {
                 version,
                 unversioned_at,
                 ..
