@@ -231,28 +231,41 @@ impl Replica {
         local.clear(Fault::Removed);
 
         if discard_history {
-            if restored::is_waiting(&dir) {
-                let keys = self.settings.keys.as_ref();
-                restored::discard_history(&dir, &synced.status.view, keys, None, now)?;
-                synced
-                    .warning
-                    .take_if(|warning| warning.code() == Reason::Restored.code());
-            }
-            for fault in [
-                Fault::Fork,
-                Fault::CannotStore,
-                Fault::IllegalEntry,
-                Fault::HostBehind,
-            ] {
-                local.clear(fault);
-            }
-            if let Some(keys) = &self.settings.keys {
-                Discarded::note(&dir, keys, &synced.status.view)?;
-            }
+            self.forget_discarded_history(&mut synced, now)?;
         }
 
         self.connection = Some((url.to_owned(), host));
         Ok(synced)
+    }
+
+    /// Ends the wait after a restore, and clears the faults of the history that the operator has just discarded.
+    fn forget_discarded_history(
+        &self,
+        synced: &mut Synced,
+        now: Timestamp,
+    ) -> Result<(), CopyError> {
+        let dir = &self.settings.dir;
+        if restored::is_waiting(dir) {
+            let keys = self.settings.keys.as_ref();
+            restored::discard_history(dir, &synced.status.view, keys, None, now)?;
+            synced
+                .warning
+                .take_if(|warning| warning.code() == Reason::Restored.code());
+        }
+
+        let local = self.copy.local();
+        for fault in [
+            Fault::Fork,
+            Fault::CannotStore,
+            Fault::IllegalEntry,
+            Fault::HostBehind,
+        ] {
+            local.clear(fault);
+        }
+        if let Some(keys) = &self.settings.keys {
+            Discarded::note(dir, keys, &synced.status.view)?;
+        }
+        Ok(())
     }
 
     /// Syncs with the followed server, and moves on to a new host as soon as the ledger proves its election.

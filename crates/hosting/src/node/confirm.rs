@@ -244,6 +244,36 @@ impl Signer<'_> {
         self.sign(enrolment, progress)
     }
 
+    /// Brings this installation's identity, key and enrolment up to date, and then signs its count for each stop.
+    fn report_all(
+        &mut self,
+        stops: &[Stop],
+        counts: Vec<PointCount>,
+        must_enrol: bool,
+        authorizer: &Authorizer,
+        progress: &mut ConfirmationProgress,
+    ) -> io::Result<()> {
+        self.succeed_original(authorizer, progress)?;
+        self.follow_rotation(progress)?;
+
+        let recent: BTreeSet<_> = stops.iter().map(|stop| stop.proposal).collect();
+        // A reported stop that no longer exists was ended by a changed vote or by `unblock --dropped`. Its points may
+        // run again, so the report has to be withdrawn.
+        let has_lapsed = |id: &ProposalId| Stop::ids(authorizer).all(|stop| stop != *id);
+        if (&progress.reported - &recent).iter().any(has_lapsed) {
+            self.withdraw(progress)?;
+        }
+        if must_enrol {
+            self.enrol(progress)?;
+        }
+
+        progress.reported = recent;
+        for (stop, count) in stops.iter().zip(counts) {
+            self.report(stop, count, progress)?;
+        }
+        Ok(())
+    }
+
     /// Signs this installation's count for a stop, unless its last report already says the same.
     fn report(
         &mut self,
@@ -419,24 +449,7 @@ impl Node {
         let Some(mut signer) = signer.flatten() else {
             return Ok(false);
         };
-        signer.succeed_original(authorizer, progress)?;
-        signer.follow_rotation(progress)?;
-
-        let recent: BTreeSet<_> = stops.iter().map(|stop| stop.proposal).collect();
-        // A reported stop that no longer exists was ended by a changed vote or by `unblock --dropped`. Its points may
-        // run again, so the report has to be withdrawn.
-        let has_lapsed = |id: &ProposalId| Stop::ids(authorizer).all(|stop| stop != *id);
-        if (&progress.reported - &recent).iter().any(has_lapsed) {
-            signer.withdraw(progress)?;
-        }
-        if must_enrol {
-            signer.enrol(progress)?;
-        }
-
-        progress.reported = recent;
-        for (stop, count) in stops.iter().zip(counts) {
-            signer.report(stop, count, progress)?;
-        }
+        signer.report_all(&stops, counts, must_enrol, authorizer, progress)?;
         Ok(is_unfinished)
     }
 

@@ -300,17 +300,7 @@ impl Node {
         let (mut gate, now) = (lock(&self.gate), self.now());
         let is_overdue = is_overdue(state, now);
         if self.server.is_none() {
-            // Ballots can only be collected by a server.
-            let is_served = || !matches!(Lock::attempt(self.dir(), HOSTING_LOCK), Ok(Some(_)));
-            let is_gathering = Lock::is_marked(self.dir(), HOSTING_LOCK);
-            let may_wait = (is_overdue || is_gathering)
-                && self.options.given_time.is_none()
-                && REPLICAS.exists(self.dir());
-            return match may_wait.then(is_served) {
-                Some(false) if is_overdue => Phase::Collecting,
-                Some(true) if is_gathering => Phase::Gathering,
-                _ => Phase::Running,
-            };
+            return self.phase_for_command(is_overdue);
         }
 
         if let Some(start) = &mut gate.start {
@@ -339,6 +329,21 @@ impl Node {
             serving.mark(phase != Phase::Running);
         }
         phase
+    }
+
+    /// The phase for a process that is not a server, as it follows from [`HOSTING_LOCK`].
+    fn phase_for_command(&self, is_overdue: bool) -> Phase {
+        // Ballots can only be collected by a server.
+        let is_served = || !matches!(Lock::attempt(self.dir(), HOSTING_LOCK), Ok(Some(_)));
+        let is_gathering = Lock::is_marked(self.dir(), HOSTING_LOCK);
+        let may_wait = (is_overdue || is_gathering)
+            && self.options.given_time.is_none()
+            && REPLICAS.exists(self.dir());
+        match may_wait.then(is_served) {
+            Some(false) if is_overdue => Phase::Collecting,
+            Some(true) if is_gathering => Phase::Gathering,
+            _ => Phase::Running,
+        }
     }
 
     /// Ends the wait for replicas that may be ahead, because a member's statement is about to be recorded.

@@ -103,20 +103,7 @@ impl Node {
             .collect_ballots()
             .and_then(|()| self.sign_head(cosigned.clone(), self.now()));
         if let (Some(given), Ok(all)) = (cosigned, &signed) {
-            let view = self.ledger.view()?;
-            for member in view.state.head_signers() {
-                // Only a verified signature ends up in `all`.
-                if let Some(signature) = given.cosignature_of(member.node, &member.key)
-                    && all.cosignature_of(member.node, &member.key).as_ref() == Some(&signature)
-                {
-                    self.heard_from(member.node, from_seconds(signature.posix_seconds), &view);
-                    self.note_replica(
-                        &ReplicaId::Member(member.node),
-                        None,
-                        Some(given.head().tree.size),
-                    );
-                }
-            }
+            self.note_cosigners(&given, all)?;
         }
 
         match signed {
@@ -131,6 +118,25 @@ impl Node {
             }
             signed => signed,
         }
+    }
+
+    /// Notes the members who have just cosigned `given`: each confirms the clock, and reports the size of its replica.
+    fn note_cosigners(&self, given: &Checkpoint, all: &Checkpoint) -> Result<(), NodeError> {
+        let view = self.ledger.view()?;
+        for member in view.state.head_signers() {
+            // Only a verified signature ends up in `all`.
+            if let Some(signature) = given.cosignature_of(member.node, &member.key)
+                && all.cosignature_of(member.node, &member.key).as_ref() == Some(&signature)
+            {
+                self.heard_from(member.node, from_seconds(signature.posix_seconds), &view);
+                self.note_replica(
+                    &ReplicaId::Member(member.node),
+                    None,
+                    Some(given.head().tree.size),
+                );
+            }
+        }
+        Ok(())
     }
 
     pub(super) fn sign_head(

@@ -77,6 +77,20 @@ impl LedgerCopy {
             self.check_dates(before, state)?;
         }
 
+        self.add_own_signature(host, shown, at_host, view, now)
+    }
+
+    /// Signs the head of `shown` and sends the signature to the host, unless this member must not sign, or the host's
+    /// checkpoint `at_host` already has a recent signature from it.
+    fn add_own_signature(
+        &mut self,
+        host: &dyn HostConnection,
+        shown: &mut Checkpoint,
+        at_host: Checkpoint,
+        view: &LedgerView,
+        now: Timestamp,
+    ) -> Result<(), CopyError> {
+        let state = &*view.state;
         keyring::refresh(&mut self.key, self.keys.as_ref(), state)?;
         let Some(key) = &mut self.key else {
             return Ok(());
