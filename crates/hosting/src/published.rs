@@ -59,7 +59,7 @@ mod tests {
     use althing::values::merkle::TreeRoot;
 
     #[test]
-    fn a_domain_is_its_members_whose_signature_it_shows() {
+    fn a_published_checkpoint_needs_the_signature_of_the_domains_member() {
         let group = TestGroup::default();
         let head = TreeHead {
             origin: LedgerOrigin {

@@ -49,7 +49,7 @@ fn open(dir: &Path, now: Timestamp) -> Arc<Node> {
 }
 
 #[test]
-fn an_installed_group_takes_statements_from_its_keys() {
+fn an_installed_group_accepts_statements_signed_with_its_keys() {
     let group = undecided();
     let original = group.state.proposals.iter().next().unwrap().id;
     let host = TestNode::of(&group);
@@ -99,7 +99,7 @@ fn a_stream_records_no_deadline_on_a_copy_or_before_the_replicas_are_heard() {
 }
 
 #[test]
-fn a_replica_that_is_behind_waits_for_the_cursor_and_then_compares_it() {
+fn a_lagging_replica_waits_for_the_cursors_entry_and_then_compares_its_hash() {
     let mut group = TestGroup::default();
     let dir = tempfile::tempdir().unwrap();
     drop(group.writer_in(dir.path()));

@@ -50,7 +50,7 @@ fn shown(dir: &Path, genesis: &Genesis, entries: usize, minutes: u64) -> (Ledger
 }
 
 #[test]
-fn two_members_who_were_shown_two_histories_find_out() {
+fn members_detect_a_split_view_by_comparing_checkpoints() {
     let dir = tempfile::tempdir().unwrap();
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
     let genesis = genesis(&[1, 1, 1], Policy::default(), signatures);

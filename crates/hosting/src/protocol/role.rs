@@ -202,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_entitled_host_without_doubts_records() {
+    fn only_an_entitled_host_with_no_reason_to_refuse_records() {
         let host = WriteFacts {
             role: Role::Host,
             is_offline: false,

@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unusable_proxy_is_an_error_that_keeps_its_password() {
+    fn an_unusable_proxy_is_an_error_that_hides_its_password() {
         for value in ["socks5://ada:secret@a:1", "http://ada:secret@a b"] {
             let error = chosen("ledger.example", &format!("ALL_PROXY={value}")).unwrap_err();
             let text = error.to_string();

@@ -355,7 +355,7 @@ fn live(lives: std::ops::Range<u64>) -> (usize, usize) {
 }
 
 #[test]
-fn no_settled_entry_is_ever_lost() {
+fn no_majority_cosigned_entry_is_ever_lost() {
     let lives = std::env::var("ALTHING_LIVES").ok();
     let lives: u64 = lives.and_then(|it| it.parse().ok()).unwrap_or(8);
     let half = lives / 2;
@@ -374,7 +374,7 @@ fn no_settled_entry_is_ever_lost() {
 
 /// The line that a test host gives is one of the ledger's.
 #[test]
-fn a_copy_takes_what_the_host_wrote() {
+fn a_replica_stores_the_entries_that_the_host_wrote() {
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
     let mut life = Life::begin(3, &genesis(&[1, 1, 1], Policy::default(), signatures));
     life.write(0);

@@ -171,7 +171,7 @@ fn a_restored_host_gets_its_entries_back_before_it_writes() {
 }
 
 #[test]
-fn a_restore_that_nobody_corrects_is_a_fork_with_a_way_out() {
+fn a_restored_host_that_writes_causes_a_fork_from_which_the_group_can_recover() {
     let world = World::new(3);
     world.pass_at(0, &[0, 1], authorize("y"));
     world.back_up(0);
@@ -445,7 +445,7 @@ fn a_host_whose_clock_jumped_records_nothing() {
 }
 
 #[test]
-fn a_fleet_guards_the_clock_of_a_host_on_whose_machine_everybody_signs() {
+fn a_token_replica_confirms_the_clock_of_a_host_on_whose_machine_all_members_sign() {
     let world = World::of(&Layout {
         founders: vec![Usage::Announced, Usage::Absent, Usage::Absent],
         has_newcomer: false,
@@ -468,7 +468,7 @@ fn a_fleet_guards_the_clock_of_a_host_on_whose_machine_everybody_signs() {
 }
 
 #[test]
-fn a_hundred_quiet_days_end_with_any_confirmation() {
+fn after_a_hundred_quiet_days_any_confirmation_of_the_clock_lets_the_host_write() {
     for by in ["cosignature", "statement", "operator"] {
         let world = World::new(3);
         world.wait(100 * DAY);
@@ -507,7 +507,7 @@ fn a_healthy_host_meets_every_freshness_limit() {
 }
 
 #[test]
-fn a_fleet_gets_checkpoints_while_the_ledger_grows() {
+fn concurrent_checkpoint_requests_succeed_while_the_ledger_grows() {
     let world = World::new(3);
     let (host, is_done) = (
         world.node(0).unwrap(),

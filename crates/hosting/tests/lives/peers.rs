@@ -64,7 +64,7 @@ fn a_stop_that_the_host_showed_to_one_member_without_signing_it_reaches_the_othe
 }
 
 #[test]
-fn a_request_holds_for_one_recipient_one_parcel_and_two_hours() {
+fn a_peer_request_is_valid_only_for_its_recipient_its_message_and_two_hours() {
     let world = World::with_addresses(3, 1);
     let request = requests(&world, 1).remove(0);
     let code = |to: usize, request: &str| {
@@ -111,7 +111,7 @@ fn the_winner_tells_the_former_host_with_its_next_step() {
 }
 
 #[test]
-fn a_fleet_gets_a_stop_once_it_is_complete() {
+fn a_token_replica_gets_a_stop_once_it_is_complete() {
     let (world, fleet) = (World::with_fleet(3, &[1]), 3);
     world.stop(0);
     stop(&world, 1, freeze("x", 3));
@@ -131,7 +131,7 @@ fn a_fleet_gets_a_stop_once_it_is_complete() {
 }
 
 #[test]
-fn a_fleet_is_unavailable_once_its_member_is_removed() {
+fn a_token_replica_is_unavailable_once_its_member_is_removed() {
     let (world, fleet) = (World::with_fleet(4, &[1]), 4);
     world.pass_at(0, &[0, 2, 3], Action::RemoveNode { node: world.ids[1] });
     world.settle();

@@ -422,7 +422,7 @@ fn a_replica_of_an_earlier_release_reports_by_fetching_past_the_stop() {
 }
 
 #[test]
-fn a_restore_retires_the_original_only_on_the_operators_word() {
+fn a_restore_retires_the_original_only_if_the_operator_declares_it_gone() {
     for (original, expected) in [
         (Original::Unknown, Outcome::Unconfirmed),
         (Original::Gone, Outcome::NothingRunning),

@@ -137,7 +137,7 @@ fn objected_during_outage() -> World {
 }
 
 #[test]
-fn objections_from_an_outage_have_a_minute_to_arrive() {
+fn rejections_from_an_outage_have_a_minute_to_arrive() {
     for (delay, expected) in [(20, ProposalStatus::Rejected), (60, ProposalStatus::Passed)] {
         let world = objected_during_outage();
         world.wait(2 * 3_600);
@@ -158,7 +158,7 @@ fn objections_from_an_outage_have_a_minute_to_arrive() {
 }
 
 #[test]
-fn objections_count_if_the_deadline_passes_while_the_host_takes_no_writes() {
+fn rejections_count_if_the_deadline_passes_while_the_host_takes_no_writes() {
     let world = objected_during_outage();
     world.wait(3_600 - 60);
     world.start(0);
@@ -175,7 +175,7 @@ fn objections_count_if_the_deadline_passes_while_the_host_takes_no_writes() {
 }
 
 #[test]
-fn objections_count_after_a_restore_from_before_the_vote_and_another_restart() {
+fn rejections_count_after_a_restore_from_before_the_vote_and_another_restart() {
     let world = objected_during_outage();
     world.wait(8 * DAY);
     world.restore_files(0, true);

@@ -309,7 +309,7 @@ fn a_later_lift_ends_a_pending_freeze() {
 }
 
 #[test]
-fn a_dismissed_stop_stays_dismissed_here_and_still_travels() {
+fn a_dismissed_stop_stays_dismissed_here_and_still_reaches_the_peers() {
     let world = World::new(3);
     let commands = signed(&world, &[0, 1], freeze("x", 3));
     world.stop(0);
