@@ -13,11 +13,17 @@ pub struct BatchAssembler {
 impl BatchAssembler {
     /// Expects the line after `tip`, which must end a batch.
     #[must_use]
-    pub const fn behind(tip: DatedHead) -> Self {
+    pub const fn after(tip: DatedHead) -> Self {
         Self {
             verifier: ChainVerifier::resume(tip),
             open: None,
         }
+    }
+
+    /// The former name of [`after`](Self::after). Use that instead.
+    #[must_use]
+    pub const fn behind(tip: DatedHead) -> Self {
+        Self::after(tip)
     }
 
     /// The last accepted line.
@@ -99,7 +105,7 @@ mod tests {
     fn batches_come_out_as_they_were_written() {
         let sizes = [1, 3, 2];
         let written = batches(&sizes);
-        let mut assembler = BatchAssembler::behind(DatedHead::default());
+        let mut assembler = BatchAssembler::after(DatedHead::default());
         let mut found = Vec::new();
         for line in written.concat().split_inclusive(|byte| *byte == b'\n') {
             found.extend(push(&mut assembler, &line[..line.len() - 1]).unwrap());
@@ -123,7 +129,7 @@ mod tests {
     fn a_refused_line_leaves_the_assembler_unchanged() {
         let written = batches(&[2]).concat();
         let lines: Vec<&[u8]> = written.split(|byte| *byte == b'\n').collect();
-        let mut assembler = BatchAssembler::behind(DatedHead::default());
+        let mut assembler = BatchAssembler::after(DatedHead::default());
         let mut changed = lines[0].to_vec();
         changed[100] ^= 1;
         for wrong in [lines[1], &changed, b""] {

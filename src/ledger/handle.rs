@@ -438,7 +438,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         let live = &self.0.live;
         let view = live.last().ok_or(LedgerError::Starting)?;
         let (wait, verifier) = (live.options.wait, Arc::clone(&live.options.verifier));
-        let mut writer = LedgerWriter::open_behind(&view, &live.files, wait, verifier)?;
+        let mut writer = LedgerWriter::open_after(&view, &live.files, wait, verifier)?;
         if let Some(database) = self.0.database.get() {
             writer.attach(Arc::clone(database), wait)?;
         }

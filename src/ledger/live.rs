@@ -172,7 +172,7 @@ impl<S: Storage> LiveView<S> {
                 .flatten()
             {
                 // The writer may have published more meanwhile.
-                Ok(Some(next)) => self.publish(next, Bookmark::is_behind),
+                Ok(Some(next)) => self.publish(next, Bookmark::is_after),
                 Ok(None) => {}
                 Err(error) => self.adopt_later_term(&last).ok_or(error)?,
             }

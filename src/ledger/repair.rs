@@ -159,7 +159,7 @@ impl RepairPlan {
     /// Counts the bytes and lines after the kept prefix. If the replay found no problem, it records the torn tail or
     /// the damage that `reader` found.
     fn count_losses(&mut self, reader: &LedgerReader) -> io::Result<()> {
-        self.readable = readable(reader.reader_behind(self.kept_bytes))?;
+        self.readable = readable(reader.reader_after(self.kept_bytes))?;
         self.lost_bytes = reader.bytes() - self.kept_bytes;
 
         if let Some(tail) = reader.tail() {

@@ -89,7 +89,7 @@ impl ClockError {
 ///
 /// # Errors
 /// [`ClockError`] if the clock is not trusted.
-pub fn time_behind(
+pub fn time_after(
     head: Timestamp,
     now: Timestamp,
     expected: Option<Timestamp>,
@@ -112,6 +112,18 @@ pub fn time_behind(
         return Err(ClockError::HeadInFuture { head, now });
     }
     Ok(now.max(head))
+}
+
+/// The former name of [`time_after`]. Use that instead.
+///
+/// # Errors
+/// As `time_after`.
+pub fn time_behind(
+    head: Timestamp,
+    now: Timestamp,
+    expected: Option<Timestamp>,
+) -> Result<Timestamp, ClockError> {
+    time_after(head, now, expected)
 }
 
 /// The first trusted reading of the wall clock, and the monotonic time at that moment. They reveal later clock jumps.
@@ -167,7 +179,7 @@ mod tests {
         ];
 
         for (head, now, expected, outcome) in cases {
-            let found = time_behind(at(head), at(now), expected.map(at));
+            let found = time_after(at(head), at(now), expected.map(at));
             let found = found.map_err(|error| error.code());
             assert_eq!(found, outcome.map(at), "{head} {now} {expected:?}");
         }

@@ -140,7 +140,7 @@ fn replay_deferred(
                 head: known.head,
                 timestamp: Some(known.state.now),
             };
-            Replay::behind(deferred, known.state, known.merkle, tip, offset)
+            Replay::after(deferred, known.state, known.merkle, tip, offset)
         }
     };
 

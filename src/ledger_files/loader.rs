@@ -126,7 +126,7 @@ impl ViewLoader {
         let offset = prefix.place.offset();
         let tail_bytes = reader.bytes().checked_sub(offset)?;
         if tail_bytes > 0 {
-            let tail = Watched::new(reader.reader_behind(offset), tail_bytes, watcher);
+            let tail = Watched::new(reader.reader_after(offset), tail_bytes, watcher);
             let checked = checked.filter(|checked| checked.seq > manifest.head.seq);
             let start = Start::After(replayed, offset);
             let replay = || replay_if_good(start, tail, self.verifier.as_ref(), checked);

@@ -152,21 +152,21 @@ impl LedgerView {
         if entries.end_at(&self.bookmark)? {
             return Ok(None);
         }
-        let Some(news) = entries.behind(&self.bookmark)? else {
+        let Some(news) = entries.after(&self.bookmark)? else {
             return Ok(None);
         };
         let appended = news.appended();
         let (state, merkle) = (self.state.clone(), self.merkle.clone());
-        let replay = Replay::behind(verifier, state, merkle, appended.tip, appended.offset);
+        let replay = Replay::after(verifier, state, merkle, appended.tip, appended.offset);
         let replayed = replay.finish_with(appended.bytes)?;
         Ok(Some(Self::new(replayed, news.end.clone())))
     }
 }
 
 impl<S: Storage + Clone> LedgerWriter<FileStore<S>> {
-    /// Opens for writing what `view` knows already: only what came behind it is replayed.
+    /// Opens the ledger for writing, and replays only the entries after `view`.
     #[doc(hidden)]
-    pub fn open_behind(
+    pub fn open_after(
         view: &LedgerView,
         files: &LedgerFiles<S>,
         wait: LockTimeout,
@@ -184,8 +184,19 @@ impl<S: Storage + Clone> LedgerWriter<FileStore<S>> {
 
         let offset = known.place.offset();
         let (state, merkle) = (Arc::clone(&view.state), view.merkle.clone());
-        let replay = Replay::behind(verifier.as_ref(), state, merkle, known.tip, offset);
-        let replayed = replay.finish_with(store.reader_behind(offset))?;
+        let replay = Replay::after(verifier.as_ref(), state, merkle, known.tip, offset);
+        let replayed = replay.finish_with(store.reader_after(offset))?;
         Ok(Self::of(store, replayed, verifier))
+    }
+
+    /// The former name of [`open_after`](Self::open_after). Use that instead.
+    #[doc(hidden)]
+    pub fn open_behind(
+        view: &LedgerView,
+        files: &LedgerFiles<S>,
+        wait: LockTimeout,
+        verifier: SharedVerifier,
+    ) -> Result<Self, LedgerError> {
+        Self::open_after(view, files, wait, verifier)
     }
 }

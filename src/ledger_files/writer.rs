@@ -8,7 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::LedgerError;
-use super::dating::{ClockBaseline, ClockError, time_behind};
+use super::dating::{ClockBaseline, ClockError, time_after};
 use super::history::replay_on_all_cores;
 use crate::chain::entry::Entry;
 use crate::chain::line::{EncodedBatch, Head, NewEntry, encode_batch};
@@ -181,7 +181,7 @@ impl<S: Storage> LedgerWriter<FileStore<S>> {
     pub fn copy_on(&mut self, lines: &[u8]) -> Result<(), LedgerError> {
         let (tip, offset) = (*self.store.tip(), self.store.bytes());
         let (state, merkle) = (Arc::clone(&self.state), self.merkle.clone());
-        let replay = Replay::behind(self.verifier.as_ref(), state, merkle, tip, offset);
+        let replay = Replay::after(self.verifier.as_ref(), state, merkle, tip, offset);
         let replayed = replay.finish_with(lines)?;
         self.store.copy_lines(lines)?;
         self.take(replayed);
@@ -287,7 +287,7 @@ impl<L: EntryStore> LedgerWriter<L> {
     /// # Errors
     /// [`ClockError`] if the clock is not trusted.
     pub fn timestamp(&self, now: Timestamp) -> Result<Timestamp, ClockError> {
-        let at = time_behind(self.state.now, now, self.clock.expected())?;
+        let at = time_after(self.state.now, now, self.clock.expected())?;
         self.clock.note(now);
         Ok(at)
     }
@@ -431,7 +431,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         }
         let (state, merkle) = (Arc::clone(&self.state), self.merkle.clone());
         let verifier = self.verifier.as_ref();
-        let replayed = Replay::behind(verifier, state, merkle, tip, offset).finish_with(bytes)?;
+        let replayed = Replay::after(verifier, state, merkle, tip, offset).finish_with(bytes)?;
         self.take(replayed);
         Ok(())
     }

@@ -95,7 +95,7 @@ impl<'v> Replay<'v> {
     /// Resumes a replay after a verified prefix of the ledger. `tip` is the prefix's last line, which must end a batch,
     /// and `offset` is its length in bytes.
     #[must_use]
-    pub const fn behind(
+    pub const fn after(
         verifier: &'v dyn SignatureVerifier,
         state: Arc<State>,
         merkle: MerkleAccumulator,
@@ -111,6 +111,18 @@ impl<'v> Replay<'v> {
             records: None,
             trusts_records: false,
         }
+    }
+
+    /// The former name of [`after`](Self::after). Use that instead.
+    #[must_use]
+    pub const fn behind(
+        verifier: &'v dyn SignatureVerifier,
+        state: Arc<State>,
+        merkle: MerkleAccumulator,
+        tip: DatedHead,
+        offset: u64,
+    ) -> Self {
+        Self::after(verifier, state, merkle, tip, offset)
     }
 
     /// Accepts state records without computing them, for entries that this machine has verified before.

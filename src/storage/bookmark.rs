@@ -60,11 +60,17 @@ impl Bookmark {
         }
     }
 
-    /// Returns whether this bookmark is *further along* than `other`.
+    /// Returns whether this bookmark is further along than `other`.
     #[must_use]
-    pub fn is_behind(&self, other: &Self) -> bool {
+    pub fn is_after(&self, other: &Self) -> bool {
         let reached = |it: &Self| (it.tip.head.seq, it.segment.first_seq, it.segment.bytes);
         reached(self) > reached(other)
+    }
+
+    /// The former name of [`is_after`](Self::is_after): true means *further along*. Use that instead.
+    #[must_use]
+    pub fn is_behind(&self, other: &Self) -> bool {
+        self.is_after(other)
     }
 
     /// The bookmark's offset from the ledger's first byte.
@@ -155,7 +161,7 @@ impl<S: Storage> LedgerFiles<S> {
     ///
     /// # Errors
     /// [`OpenError`] if the ledger is damaged, or is not the one that was read before.
-    pub fn behind<'a>(
+    pub fn after<'a>(
         &'a self,
         from: &'a Bookmark,
     ) -> Result<Option<AppendedBatches<'a, S>>, OpenError> {
@@ -197,6 +203,17 @@ impl<S: Storage> LedgerFiles<S> {
             segments: found.segments,
             end,
         }))
+    }
+
+    /// The former name of [`after`](Self::after). Use that instead.
+    ///
+    /// # Errors
+    /// As `after`.
+    pub fn behind<'a>(
+        &'a self,
+        from: &'a Bookmark,
+    ) -> Result<Option<AppendedBatches<'a, S>>, OpenError> {
+        self.after(from)
     }
 }
 

@@ -236,8 +236,14 @@ impl<S: Storage> FileStore<S> {
 
     /// Reads the raw bytes of the acknowledged batches, skipping the first `bytes` bytes.
     #[must_use]
-    pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
+    pub fn reader_after(&self, bytes: u64) -> SegmentReader<'_, S> {
         SegmentReader::skipping(&self.storage, self.contents.segments(), bytes)
+    }
+
+    /// The former name of [`reader_after`](Self::reader_after). Use that instead.
+    #[must_use]
+    pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
+        self.reader_after(bytes)
     }
 
     /// Its files, for reading lines by number.
@@ -484,7 +490,7 @@ impl<S: Storage> EntryStore for FileStore<S> {
     }
 
     fn reader(&self) -> io::Result<Box<dyn Read + '_>> {
-        Ok(Box::new(self.reader_behind(0)))
+        Ok(Box::new(self.reader_after(0)))
     }
 
     fn is_poisoned(&self) -> bool {
@@ -539,7 +545,7 @@ impl<S: Storage> EntryStore for FileStore<S> {
         Ok((self.bytes() > offset).then(|| AppendedBytes {
             offset,
             tip,
-            bytes: Box::new(self.reader_behind(offset)),
+            bytes: Box::new(self.reader_after(offset)),
         }))
     }
 

@@ -152,13 +152,19 @@ impl<S: Storage> LedgerReader<S> {
     /// yields every byte, so that a verifier runs into the damage itself.
     #[must_use]
     pub fn reader(&self) -> SegmentReader<'_, S> {
-        self.reader_behind(0)
+        self.reader_after(0)
     }
 
     /// As [`reader`](Self::reader), without the first `bytes` bytes.
     #[must_use]
-    pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
+    pub fn reader_after(&self, bytes: u64) -> SegmentReader<'_, S> {
         SegmentReader::skipping(&self.storage, self.segments.iter().collect(), bytes)
+    }
+
+    /// The former name of [`reader_after`](Self::reader_after). Use that instead.
+    #[must_use]
+    pub fn reader_behind(&self, bytes: u64) -> SegmentReader<'_, S> {
+        self.reader_after(bytes)
     }
 
     /// Returns how many bytes [`reader`](Self::reader) yields.

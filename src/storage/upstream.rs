@@ -300,7 +300,7 @@ impl<S: Storage> FileStore<S> {
     /// # Errors
     /// If they don't continue the chain, or can't be written.
     pub fn copy_lines(&mut self, lines: &[u8]) -> io::Result<()> {
-        let mut batches = BatchAssembler::behind(self.contents.tip);
+        let mut batches = BatchAssembler::after(self.contents.tip);
         for line in lines.split_inclusive(|byte| *byte == b'\n') {
             let line = line.strip_suffix(b"\n").unwrap_or(line);
             let batch = batches.push(line, |_| Ok::<_, VerifyError>(()));
@@ -372,7 +372,7 @@ impl Incoming {
     const fn of(name: String, tip: DatedHead) -> Self {
         Self {
             name,
-            lines: BatchAssembler::behind(tip),
+            lines: BatchAssembler::after(tip),
             has_begun: tip.head.seq == 0,
         }
     }

@@ -178,7 +178,7 @@ pub fn checkpoint<'a>(
 
 /// The weight that signed a checkpoint, the total weight, the number of unknown signatures, and whether a majority
 /// signed.
-fn behind(group: &TestGroup, checkpoint: &Checkpoint) -> (u64, u64, usize, bool) {
+fn support(group: &TestGroup, checkpoint: &Checkpoint) -> (u64, u64, usize, bool) {
     let members = group.state.head_signers();
     let read = Checkpoint::parse(checkpoint.to_string().as_bytes()).unwrap();
     let found = read.endorsement(&members, &StandInVerifier).unwrap();
@@ -202,7 +202,7 @@ fn a_checkpoint_is_settled_when_more_than_half_of_the_weight_has_signed() {
     ] {
         let keys = signers.iter().map(|signer| &group.signers[*signer]);
         let checkpoint = checkpoint(&group, keys);
-        assert_eq!(behind(&group, &checkpoint), (signed, 10, 0, is_settled));
+        assert_eq!(support(&group, &checkpoint), (signed, 10, 0, is_settled));
         let members = group.state.head_signers();
         let found = checkpoint.endorsement(&members, &StandInVerifier).unwrap();
         let expected: Vec<_> = signers.iter().map(|it| (group.id(*it), 1)).collect();
@@ -231,15 +231,15 @@ fn signatures_from_unknown_keys_are_ignored() {
         .unwrap();
     }
     let more = Checkpoint::parse(note.to_string().as_bytes()).unwrap();
-    assert_eq!(behind(&group, &more), (4, 4, 3, true));
+    assert_eq!(support(&group, &more), (4, 4, 3, true));
     // A signature stops counting when its member is removed or rotates its key.
     let leaves = group.remove(2);
     group.pass(&[0, 1, 3], leaves);
-    assert_eq!(behind(&group, &signed), (3, 3, 1, true));
+    assert_eq!(support(&group, &signed), (3, 3, 1, true));
     group.rotate(1).unwrap();
-    assert_eq!(behind(&group, &signed), (2, 3, 2, true));
+    assert_eq!(support(&group, &signed), (2, 3, 2, true));
     group.rotate(0).unwrap();
-    assert_eq!(behind(&group, &signed), (1, 3, 3, false));
+    assert_eq!(support(&group, &signed), (1, 3, 3, false));
 }
 
 #[test]

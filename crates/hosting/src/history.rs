@@ -162,7 +162,7 @@ pub(crate) fn tip(view: &LedgerView) -> DatedHead {
 /// A replay, in memory, of lines that continue `view`.
 pub(crate) fn replay_after(view: &LedgerView) -> Replay<'static> {
     let (state, merkle) = (Arc::clone(&view.state), view.merkle.clone());
-    Replay::behind(&MlDsaVerifier, state, merkle, tip(view), 0)
+    Replay::after(&MlDsaVerifier, state, merkle, tip(view), 0)
 }
 
 /// Reads whole batches after entry `after` of a ledger that ends at `head`, until they include entry `until` or fill

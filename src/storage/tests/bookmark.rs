@@ -12,7 +12,7 @@ fn entries(dir: &Path, storage: &Faulty) -> LedgerFiles<Faulty> {
 /// Reads the bytes after a bookmark, and advances the bookmark past them.
 fn read_on(entries: &LedgerFiles<Faulty>, bookmark: &mut Bookmark) -> Result<Vec<u8>, OpenError> {
     let mut bytes = Vec::new();
-    let end = match entries.behind(bookmark)? {
+    let end = match entries.after(bookmark)? {
         None => return Ok(bytes),
         Some(news) => {
             news.appended().bytes.read_to_end(&mut bytes).unwrap();

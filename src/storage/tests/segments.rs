@@ -63,7 +63,7 @@ fn bytes_can_be_read_from_anywhere() {
     let whole = contents(&ledger);
     for from in 0..=whole.len() {
         let mut rest = Vec::new();
-        let mut reader = ledger.reader_behind(from as u64);
+        let mut reader = ledger.reader_after(from as u64);
         reader.read_to_end(&mut rest).unwrap();
         assert_eq!(rest, whole[from..], "from byte {from}");
     }
@@ -336,7 +336,7 @@ fn writers_take_turns_without_reading_everything_again() {
             let before = ledger.bytes();
             ledger.resume(LockTimeout::No).unwrap();
             let mut others = Vec::new();
-            let mut reader = ledger.reader_behind(before);
+            let mut reader = ledger.reader_after(before);
             reader.read_to_end(&mut others).unwrap();
             let expected = if round == 0 {
                 ledger.head().seq - 5

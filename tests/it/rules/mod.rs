@@ -116,7 +116,7 @@ fn read_on(known: Option<&ReadSoFar>, event: &DatedEvent) -> Result<ReadSoFar, R
         None => Replay::new(&StandInVerifier),
         Some(it) => {
             let (state, merkle) = (Arc::clone(&it.result.state), it.result.merkle.clone());
-            Replay::behind(&StandInVerifier, state, merkle, it.tip, it.offset)
+            Replay::after(&StandInVerifier, state, merkle, it.tip, it.offset)
         }
     };
     let result = replay.finish_with(batch.bytes())?;

@@ -96,7 +96,7 @@ pub(super) fn append_all(source: &LedgerReader, ledger: &mut FileStore) -> Resul
         CliError::new(ExitReason::ChainBroken, error.code(), error.to_string())
     };
     let mut lines = LineReader::new(source.reader());
-    let mut batches = BatchAssembler::behind(DatedHead::default());
+    let mut batches = BatchAssembler::after(DatedHead::default());
     while let Some(line) = lines
         .next_line()
         .map_err(|error| CliError::new(ExitReason::ChainBroken, error.code(), error.to_string()))?

@@ -17,7 +17,7 @@ use crate::store::statements::{SentStatement, sent};
 use crate::threads::{self, Executor};
 use crate::transport::connection::HostError;
 use althing::authorization::{Fault, Role};
-use althing::ledger::time_behind;
+use althing::ledger::time_after;
 use althing::{Command, Digest, Entry, LedgerError, Timestamp};
 
 /// The timeout for a host that is probably down, so that nobody waits for it in an emergency.
@@ -114,7 +114,7 @@ impl Node {
                     && TrustedClock::load(self.dir(), &view.state)
                         .is_none_or(|clock| !clock.counts(self.now())) =>
             {
-                time_behind(view.state.now, self.now(), None)
+                time_after(view.state.now, self.now(), None)
                     .map(drop)
                     .map_err(|error| LedgerError::from(error).into())
             }

@@ -197,7 +197,7 @@ fn a_first_release_database_is_read_and_migrated_but_not_written() {
     let ledger = fs::read(fixture.join(segment)).unwrap();
     let database = table(&url);
     database.set_up().unwrap();
-    let mut batches = BatchAssembler::behind(DatedHead::default());
+    let mut batches = BatchAssembler::after(DatedHead::default());
     for line in ledger.trim_ascii_end().split(|byte| *byte == b'\n') {
         if let Some(batch) = batches.push(line, |_| Ok::<_, VerifyError>(())).unwrap() {
             database.append(&batch).unwrap();

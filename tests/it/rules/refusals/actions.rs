@@ -53,7 +53,7 @@ fn grant(group: &mut TestGroup, change: fn(&mut GrantTerms, Timestamp)) -> Optio
 }
 
 /// Issues `count` grants for the model `triage`, and proposes another.
-fn grant_behind(group: &mut TestGroup, count: usize) -> Option<Refusal> {
+fn grant_after(group: &mut TestGroup, count: usize) -> Option<Refusal> {
     for number in 0..count {
         let granted = Event::AuthorizationGranted {
             expires_at: None,
@@ -193,8 +193,8 @@ pub const GRANTS: &[(&str, Attempt, &str)] = &[
         let never = group.propose(0, authorize("old"));
         replace(group, never)
     }, "grant.unknown"),
-    ("the 1,000th grant of a model", |group| grant_behind(group, Grants::MAX_GRANTS - 1), TAKEN),
-    ("the 1,001st grant of a model", |group| grant_behind(group, Grants::MAX_GRANTS), "grant.limit"),
+    ("the 1,000th grant of a model", |group| grant_after(group, Grants::MAX_GRANTS - 1), TAKEN),
+    ("the 1,001st grant of a model", |group| grant_after(group, Grants::MAX_GRANTS), "grant.limit"),
     // The vote is opened a microsecond later than the terms are made.
     ("a grant that ends with its vote", |group| grant(group, |it, now| {
         it.expires_at = Some(now.next().saturating_add(Seconds::days(7)));

@@ -68,7 +68,7 @@ impl LedgerCopy {
             Some(writer) => writer,
             None => {
                 let view = self.current()?;
-                LedgerWriter::open_behind(&view, &self.files(), self.wait, self.loader.verifier())?
+                LedgerWriter::open_after(&view, &self.files(), self.wait, self.loader.verifier())?
             }
         };
 
