@@ -115,7 +115,8 @@ impl KeyStore {
 }
 
 impl Ledger {
-    /// Signs and records a proposal. Proposing does not count as approving.
+    /// Prefer `Node::propose`, or [`Group::propose`](crate::Group::propose) in memory. Signs and records a proposal.
+    /// Proposing does not count as approving.
     ///
     /// # Errors
     /// If the proposal is invalid, the key is not a member's, or [`submit`](Self::submit) fails.
@@ -131,8 +132,8 @@ impl Ledger {
         Ok(id)
     }
 
-    /// Signs and records a ballot, and returns the proposal's status afterwards. `rationale` may be
-    /// empty.
+    /// Prefer `Node::vote`, or [`Group::vote`](crate::Group::vote) in memory. Signs and records a ballot, and returns
+    /// the proposal's status afterwards. `rationale` may be empty.
     ///
     /// # Errors
     /// If the proposal is unknown, the key may not vote on it, or [`submit`](Self::submit) fails.

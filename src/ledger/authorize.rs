@@ -13,8 +13,8 @@ use crate::values::time::{Seconds, Timestamp};
 type Shared<T> = Result<T, Arc<LedgerError>>;
 
 impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
-    /// Decides whether a subject may act now, by the files as they are. `Node::authorize` in `althing-hosting` also
-    /// has the safeguards that [a `Ledger` lacks](Self).
+    /// Prefer `Node::authorize`, which has the safeguards that [a `Ledger` lacks](Self). Decides whether a subject may
+    /// act now, by the files as they are.
     ///
     /// # Errors
     /// [`Unavailable`] if this installation can't tell. Treat that as a denial.

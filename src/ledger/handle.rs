@@ -31,9 +31,10 @@ use crate::values::id::Subject;
 use crate::values::scope::Context;
 use crate::values::time::{Seconds, Timestamp};
 
-/// A handle to a group's ledger. It answers checks, streams entries and records commands.
+/// A handle to a group's ledger, underneath `Node`, which a service should use instead. It answers checks, streams
+/// entries and records commands.
 ///
-/// **A service should open a `Node`**, from the crate `althing-hosting`. By itself, a `Ledger` follows no host, hears of
+/// `Node` is in the crate `althing-hosting`. By itself, a `Ledger` follows no host, hears of
 /// no stop from peers, notices no rollback unless you [`pin`](Self::pin) it, and signs without a plan's safeguards.
 ///
 /// Clones share one ledger and can be used from any thread. A read sees every write that was acknowledged before it,
@@ -136,7 +137,7 @@ impl<S: Storage> std::fmt::Debug for Ledger<S> {
 }
 
 impl Ledger {
-    /// Opens the ledger in a directory, replaying and verifying every entry.
+    /// Prefer `Node::builder`. Opens the ledger in a directory, replaying and verifying every entry.
     ///
     /// # Errors
     /// [`LedgerError`] if there is no ledger, it is corrupt, or its history breaks the rules.
@@ -144,7 +145,7 @@ impl Ledger {
         Self::open_with(dir, LedgerOptions::default())
     }
 
-    /// As [`open`](Self::open), with options.
+    /// Prefer `Node::builder`. As [`open`](Self::open), with options.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -154,7 +155,7 @@ impl Ledger {
         Ok(Self::from_view(dir, view, options))
     }
 
-    /// Continues from a view of the ledger in `dir`, without replaying it again.
+    /// Prefer `Node::builder`. Continues from a view of the ledger in `dir`, without replaying it again.
     #[must_use]
     pub fn from_view(dir: impl AsRef<Path>, view: LedgerView, options: LedgerOptions) -> Self {
         let ledger = Self::new(LedgerFiles::of_dir(dir.as_ref()), options);
@@ -213,7 +214,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         }))
     }
 
-    /// Creates a handle from an open writer.
+    /// Prefer `Node::builder`. Creates a handle from an open writer.
     ///
     /// # Errors
     /// If its thread can't be started.
@@ -253,8 +254,8 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.0.live.settled(view, now)
     }
 
-    /// Returns whether a subject may act now: the verdict of [`authorize`](Self::authorize). A block appears as a
-    /// freeze.
+    /// Prefer `Node::authorize`. Returns whether a subject may act now: the verdict of [`authorize`](Self::authorize).
+    /// A block appears as a freeze.
     ///
     /// # Errors
     /// If the answer is unavailable: [`LedgerError::Behind`], [`LedgerError::OtherHistory`] after a rollback, or as
@@ -269,9 +270,9 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         Ok(answer.map(Answer::into_verdict)?)
     }
 
-    /// Records a command and its consequences, and returns the new entries once they are durable. The result is empty
-    /// if the command was already recorded. A statement dated up to a minute ahead of this machine's clock waits until
-    /// then.
+    /// Prefer `Node::submit`. Records a command and its consequences, and returns the new entries once they are
+    /// durable. The result is empty if the command was already recorded. A statement dated up to a minute ahead of this
+    /// machine's clock waits until then.
     ///
     /// # Errors
     /// [`LedgerError::Refused`] if the rules refuse the command, which is then not recorded.
@@ -293,9 +294,9 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         }
     }
 
-    /// Queues commands for the writer. `answer` is called on the writer's thread with one result per command, once they
-    /// are durable or refused. It is dropped if the writer panics. With no commands, it is called after the writer's
-    /// next pass.
+    /// Prefer `Node::submit`. Queues commands for the writer. `answer` is called on the writer's thread with one result
+    /// per command, once they are durable or refused. It is dropped if the writer panics. With no commands, it is
+    /// called after the writer's next pass.
     ///
     /// # Errors
     /// [`LedgerError`] if the writer can't be opened, or the ledger is closed, a replica, a copy or rolled back.

@@ -34,7 +34,8 @@ pub struct LedgerView {
 }
 
 impl LedgerView {
-    /// Replays the ledger in `dir` without writing to it.
+    /// Prefer `Node::builder`, or [`replay`](crate::replay::replay) to verify a ledger. Replays the ledger in `dir`
+    /// without writing to it.
     ///
     /// # Errors
     /// [`LedgerError`] if the ledger can't be read, is damaged, or its history breaks the rules.

@@ -29,7 +29,8 @@ pub const MAX_GROUP_BYTES: usize = 4 << 20;
 /// A signature verifier that can be shared between threads.
 pub type SharedVerifier = Arc<dyn SignatureVerifier + Send + Sync>;
 
-/// A ledger, the state that its history gives, and the rules between them.
+/// Applies the rules to commands, and appends the resulting events to a store. Use it for a store of your own; otherwise
+/// use [`Group`](crate::Group) in memory, or `Node` in a service.
 pub struct LedgerWriter<L> {
     store: L,
     state: Arc<State>,
@@ -128,7 +129,7 @@ impl<L> std::fmt::Debug for LedgerWriter<L> {
 }
 
 impl LedgerWriter<FileStore> {
-    /// Opens the ledger in a directory for writing, recovers it from a crash if need be, and
+    /// Prefer `Node::builder`. Opens the ledger in a directory for writing, recovers it from a crash if needed, and
     /// replays it.
     ///
     /// # Errors
@@ -160,7 +161,7 @@ impl<S: Storage> LedgerWriter<FileStore<S>> {
         self.resume(wait)
     }
 
-    /// Begins a copy of a ledger that somebody else writes, with its first lines.
+    /// Starts a replica in an empty store, from the first lines of a ledger that is written elsewhere.
     ///
     /// # Errors
     /// [`LedgerError`] if the lines break the rules, in which case the store stays empty, or if they can't be written.
@@ -224,7 +225,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         })
     }
 
-    /// Replays a ledger.
+    /// Opens a store for writing, and replays it.
     ///
     /// # Errors
     /// [`LedgerError::Replay`] if its history breaks the rules.
@@ -232,8 +233,7 @@ impl<L: EntryStore> LedgerWriter<L> {
         Self::open_checked(store, verifier, None)
     }
 
-    /// As [`open`](Self::open), without a second look at signatures up to an entry up to which this machine has checked
-    /// them.
+    /// As [`open`](Self::open), but skips the signatures up to `checked`, an entry that this machine has already verified.
     ///
     /// # Errors
     /// As [`open`](Self::open).
@@ -397,7 +397,8 @@ impl<L: EntryStore> LedgerWriter<L> {
         self.record(decisions)
     }
 
-    /// Records what follows from one command. Empty where it asks for what is recorded already.
+    /// Unless the store is your own, prefer `Node::submit`. Records a command, and returns the entries that it
+    /// produced: none if it was already recorded.
     ///
     /// # Errors
     /// [`LedgerError`]. The state is unchanged, and so is the ledger unless the error says otherwise.

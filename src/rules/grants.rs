@@ -348,10 +348,11 @@ impl Grants {
             || past.any(|(_, (other, freeze))| is_on(freeze) && other == target)
     }
 
-    /// Returns whether `subject` may act in `context` at `at`, and why (CON-20).
+    /// In a service, prefer `Node::authorize`. Returns whether `subject` may act in `context` at `at`, and why
+    /// (CON-20).
     ///
     /// [Deadlines](super::State::settled) must have been applied up to `at`, which may be in the past. This knows
-    /// only the ledger, and nothing of blocks, pending stops or freshness, so a service should ask `Node::authorize`.
+    /// only the ledger, and nothing of blocks, pending stops or freshness.
     #[must_use]
     pub fn check(
         &self,

@@ -55,8 +55,8 @@ pub struct FollowerBuilder {
 }
 
 impl Follower {
-    /// Prepares to follow into the directory `dir`, which need not exist. Such a follower pins no head, so it notices no
-    /// rollback, and replays everything when it starts. [`NodeBuilder::open_or_join`] can do both.
+    /// Prefer [`NodeBuilder::open_or_join`]. This follows into the directory `dir`, which need not exist, but pins no
+    /// head, so it notices no rollback and replays everything when it starts.
     pub fn builder(dir: impl AsRef<Path>) -> FollowerBuilder {
         FollowerBuilder {
             dir: dir.as_ref().to_owned(),
@@ -80,7 +80,7 @@ impl Follower {
         self.node.ledger()
     }
 
-    /// Has the host record a signed statement, and returns the entries that followed from it.
+    /// Prefer [`Node::submit`]. Has the host record a signed statement, and returns the entries that followed from it.
     ///
     /// # Errors
     /// [`CopyError::Kept`] if the host can't take it now: it is stored and sent later. Otherwise the host's refusal.
