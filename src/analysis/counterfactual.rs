@@ -155,7 +155,10 @@ impl OtherHistory {
             return;
         }
 
-        self.settle(entry.timestamp);
+        if command.follows_time() {
+            self.settle(entry.timestamp);
+        }
+
         // The replay of the real history has already checked the signatures.
         match decide(&self.state, &command, entry.timestamp, &UncheckedSignatures) {
             Ok(Some(event)) => self.state.apply(entry.timestamp, &event),

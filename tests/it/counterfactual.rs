@@ -69,3 +69,22 @@ fn only_entries_that_a_command_caused_can_be_left_out() {
     let refused = counterfactual(&bytes[..], &StandInVerifier, OmittedCause::Entry(3));
     assert_eq!(refused.unwrap_err().code(), "chain.hash");
 }
+
+#[test]
+fn a_failover_extends_an_overdue_vote_in_the_counterfactual_too() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let open = group.propose(0, actions::authorize("triage"));
+    group.vote(0, open, Approve).unwrap();
+    group.vote(2, open, Abstain).unwrap();
+
+    // The deadline passes while there is no host to record it.
+    group.now = group.now.saturating_add(althing::Seconds::days(8));
+    let election = group.election(group.host_change(1), &[1, 2]);
+    group.submit(&election).unwrap();
+    group.vote(1, open, Approve).unwrap();
+
+    let found = without(&group, OmittedCause::Entry(4)).unwrap();
+    assert_eq!(found.left_out, [4]);
+    assert!(found.fallen_away.is_empty(), "{:?}", found.fallen_away);
+    assert!(found.states.authorizations.is_empty());
+}
