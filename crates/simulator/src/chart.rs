@@ -71,6 +71,7 @@ pub(crate) fn timeline(report: &Report) -> Markup {
     let Some(end) = decided.chain(allowed.map(|period| period.end)).max() else {
         return html! {};
     };
+
     let axis = Axis {
         days: seconds(&(START..end)) / DAY + 1,
     };

@@ -1,5 +1,5 @@
-//! Cluster mode. Each member runs Malachite's state machine, and judges values as `althing-cluster` does. This module
-//! plays the part of the engine around it: timers, the network and the mempool.
+//! Cluster mode. Each member runs Malachite's state machine, and validates values as `althing-cluster` does. This
+//! module simulates the rest of the engine: timers, the network and the mempool.
 
 mod byzantine;
 mod context;
@@ -37,7 +37,8 @@ struct Value {
     height: u64,
     previous: Head,
     time: Timestamp,
-    /// What follows from it, if it is valid. Every node at `previous` would compute the same.
+    /// The events that the value leads to, or `None` if it is invalid. All nodes at `previous` would compute the same,
+    /// so they share the result.
     verdict: OnceCell<Option<Decisions>>,
     entries: OnceCell<Vec<Arc<Entry>>>,
 }
@@ -46,7 +47,7 @@ struct Value {
 pub(crate) struct Message {
     from: usize,
     signed: ConsensusMessage,
-    /// The nodes that have it. Real nodes find this out by asking each other.
+    /// The nodes that have received the message. Real nodes find this out by asking each other.
     seen: Cell<MemberSet>,
 }
 
@@ -69,19 +70,20 @@ pub(crate) enum ClusterEvent {
 struct ClusterNode {
     writer: LedgerWriter<MemoryStore>,
     decided: Vec<Decided>,
-    /// `None` while there is nothing to decide. It survives a crash, as the engine's write-ahead log makes it.
+    /// `None` while there is nothing to decide. The driver survives a crash, because a real node restores it from the
+    /// engine's write-ahead log.
     driver: Option<Driver<Context>>,
-    /// The messages of undecided heights, each with the nodes to which this one would send it.
+    /// The messages of undecided heights, each with the peers to which this node resends it.
     log: Vec<(Rc<Message>, MemberSet)>,
     timers: Vec<Timeout>,
-    /// The commands that can be decided, and whether each is this node's own.
+    /// The pending commands, and whether this node's own member submitted each.
     mempool: Vec<(Rc<Command>, bool)>,
     watch: MessageWatch,
     will_resend: bool,
 }
 
 impl ClusterNode {
-    /// The height that it decides next.
+    /// The height that the node decides next.
     fn height(&self) -> u64 {
         self.decided.len() as u64 + 1
     }
@@ -91,7 +93,7 @@ impl ClusterNode {
         waiting.any(|(known, _)| Rc::ptr_eq(known, command) || known == command)
     }
 
-    /// What follows from a value, if it may be decided next.
+    /// Returns the events that a value leads to, or `None` if it is not valid as this node's next value.
     fn judge<'v>(&self, value: &'v Value) -> Option<&'v Decisions> {
         let batch = Batch {
             commands: &value.commands,
@@ -108,7 +110,7 @@ impl ClusterNode {
     }
 }
 
-/// The nodes, and what only the simulator knows of them. It is empty in other modes.
+/// The nodes, and the global bookkeeping that no real node has. It is empty in other modes.
 #[derive(Default)]
 pub(crate) struct Cluster {
     nodes: Vec<ClusterNode>,
@@ -116,11 +118,11 @@ pub(crate) struct Cluster {
     values: BTreeMap<Digest, Rc<Value>>,
     /// The second value of a round whose proposer equivocates.
     twins: BTreeMap<(u64, u32), Digest>,
-    /// The nodes that liars show a second value to, by the honest nodes and their weights.
+    /// A cache of `victims::of`, keyed by the honest nodes and their weights.
     victims: RefCell<BTreeMap<Vec<(usize, u64)>, MemberSet>>,
-    /// The values that liars made to be refused.
+    /// The values that Byzantine nodes have made invalid on purpose.
     invalid: BTreeSet<Digest>,
-    /// The first honest decision of each height, and whose it was.
+    /// For each height, the first value that an honest node decided, and that node.
     chain: Vec<(Digest, usize)>,
     pub(crate) rounds: BTreeMap<(u64, u32), RoundReport>,
     /// The members that sent conflicting messages to honest nodes, with the height and round.
@@ -190,6 +192,7 @@ impl World<'_> {
             }
             ClusterEvent::Polka(_) | ClusterEvent::Timeout(..) => return,
         }
+
         self.tend_node(member);
     }
 
@@ -198,7 +201,7 @@ impl World<'_> {
         while self.checker.breach.is_none() && self.start_height(member) {}
     }
 
-    /// A member hands a command to its own node.
+    /// Adds a member's command to its own node's mempool, and broadcasts it.
     pub(crate) fn order(&mut self, member: usize, command: Command) {
         let (node, command) = (&mut self.cluster.nodes[member], Rc::new(command));
         match is_new(&node.writer, &command, self.now) {
@@ -206,6 +209,7 @@ impl World<'_> {
             Err(objection) => return self.count_refusal(objection.code(), &objection),
             Ok(true) => {}
         }
+
         match node.mempool.iter_mut().find(|(known, _)| *known == command) {
             Some((_, is_own)) => *is_own = true,
             None => {
@@ -224,12 +228,15 @@ impl World<'_> {
             return;
         }
         message.seen.set(message.seen.get().with(member));
+
         let is_honest = self.honest_nodes.contains(member);
         let was_news = self.cluster.nodes[member].watch.is_news(&message.signed);
         self.watch(member, &message.signed);
+        // This message is new and conflicts with a decision, so other nodes may need it to detect equivocation.
         if !was_news && self.cluster.nodes[member].watch.is_news(&message.signed) {
             self.relay(member, message.signed.clone());
         }
+
         let audience = if is_honest {
             self.others(member)
         } else {
@@ -243,7 +250,7 @@ impl World<'_> {
         }
     }
 
-    /// An honest node compares a message with what it has heard, and submits the evidence if they conflict.
+    /// Lets an honest node compare a message with earlier ones, and submit evidence if they conflict.
     fn watch(&mut self, member: usize, signed: &ConsensusMessage) {
         let node = &mut self.cluster.nodes[member];
         let (height, state) = (node.height(), node.writer.state());
@@ -257,7 +264,8 @@ impl World<'_> {
         }
     }
 
-    /// A node starts again with its ledger and the engine's log. It has lost its mempool and its timers.
+    /// Restarts a node after a crash. It keeps its ledger and the engine's log, loses its mempool, and starts its
+    /// timers anew.
     pub(crate) fn restart_node(&mut self, member: usize) {
         let node = &mut self.cluster.nodes[member];
         (node.mempool, node.watch) = Default::default();
@@ -268,7 +276,7 @@ impl World<'_> {
         self.reconnect();
     }
 
-    /// Replays a node's stored lines, as after a long outage.
+    /// Checks that replaying a node's stored lines gives the state that it has in memory.
     pub(crate) fn check_stored(&mut self, member: usize) {
         let writer = &self.cluster.nodes[member].writer;
         let replayed = althing::replay::replay(writer.store().bytes(), &SimulatedVerifier);
@@ -298,6 +306,7 @@ impl World<'_> {
             let found = format!("the cluster halted at height {height}, round {round}; {faulty}");
             self.checker.fail(Promise::Progress, found);
         }
+
         // Nodes relay a conflicting message only once, so a lost one can hide a lie.
         let is_lossy = self.scenario.network.loss_percent > 0
             || self.setup.downtimes(self.scenario).next().is_some()

@@ -1,5 +1,5 @@
-//! Dishonest members. Each knows its key, its replica and what honest members want, and freely chooses what to send, to
-//! whom and when. None is written to be caught.
+//! Dishonest members. Each knows its key, its replica and what honest members want, and chooses what to send, to whom
+//! and when. The behaviours contain no shortcuts that help the honest members to detect them.
 
 use std::sync::Arc;
 
@@ -31,15 +31,15 @@ pub struct Turn<'a> {
     pub(crate) members: usize,
     pub(crate) opinions: &'a Opinions,
     pub(crate) random: &'a mut Random,
-    /// Its statements, each after so many hours.
+    /// The messages to send, each with its delay in hours.
     pub(crate) said: Vec<(u64, Message)>,
 }
 
-/// Something that is said.
+/// A message that a dishonest member sends.
 pub(crate) enum Message {
-    /// To the host, who is to record it.
+    /// A command for the host to record.
     Command(Command),
-    /// To the member of a number, and to nobody else.
+    /// A private message to the member with this index.
     Whisper(usize, Heard),
 }
 
@@ -99,7 +99,7 @@ impl Turn<'_> {
         self.said.push((after_hours, Message::Whisper(to, heard)));
     }
 
-    /// Proposes that a model may run which nobody else wants.
+    /// Proposes a grant that honest members reject.
     fn propose_harm(&mut self) {
         let model = format!("urn:model:harmful-{}", self.below(3));
         let (Ok(subject), Ok(title)) = (model.parse(), "Something harmful".parse()) else {
@@ -117,7 +117,7 @@ impl Turn<'_> {
         self.submit(0, Command::Propose(proposal));
     }
 
-    /// Tells something to somebody by chance, by way of the host or not.
+    /// Sends a ballot after a random delay, either to the host or to a random member.
     fn spread(&mut self, ballot: Signed<Ballot>) {
         let after = self.below(100);
         if self.below(2) == 0 {
@@ -129,7 +129,7 @@ impl Turn<'_> {
     }
 }
 
-/// Lets a member do what it does.
+/// Runs one turn of a member's behaviour.
 pub(crate) fn act(behaviour: Behaviour, turn: &mut Turn<'_>, custom: Option<&Adversary>) {
     match behaviour {
         Behaviour::Honest | Behaviour::Silent => {}
@@ -148,11 +148,12 @@ pub(crate) fn act(behaviour: Behaviour, turn: &mut Turn<'_>, custom: Option<&Adv
     }
 }
 
-/// Signs two ballots for one instant, and now and then two messages for one place of consensus.
+/// On one turn in three, signs two conflicting ballots with the same timestamp, and two conflicting precommits.
 fn lie(turn: &mut Turn<'_>) {
     if turn.below(3) > 0 {
         return;
     }
+
     let state = turn.state;
     if let Some(vote) = turn.random.pick(state.proposals.iter()) {
         let opened = vote.opened_at.as_micros();
@@ -162,6 +163,7 @@ fn lie(turn: &mut Turn<'_>) {
             turn.spread(turn.ballot(vote, decision, instant));
         }
     }
+
     let place = ConsensusPlace {
         height: turn.below(4),
         ledger: state.ledger,
@@ -199,7 +201,7 @@ fn oppose(turn: &mut Turn<'_>) {
     }
 }
 
-/// Votes more often in a minute than a member may in a day, each time dated a little later.
+/// On one turn in twelve, sends more ballots at once than the daily budget allows, with increasing timestamps.
 fn flood(turn: &mut Turn<'_>) {
     let state = turn.state;
     let vote = turn.random.pick(state.proposals.open());
@@ -218,7 +220,7 @@ fn flood(turn: &mut Turn<'_>) {
     turn.propose_harm();
 }
 
-/// Repeats what somebody said, and moves a ballot to another vote under the signature that it has.
+/// Resends a random statement from the ledger. If it is a ballot, also tries its signature on an open proposal.
 fn replay(turn: &mut Turn<'_>) {
     let entries = turn.entries;
     let said = entries.iter().filter(|entry| entry.event.is_cause());
@@ -226,6 +228,7 @@ fn replay(turn: &mut Turn<'_>) {
     let Some(command) = said.and_then(|entry| Command::that_causes(&entry.event)) else {
         return;
     };
+
     let state = turn.state;
     if let (Command::Vote(signed), Some(vote)) =
         (&command, turn.random.pick(state.proposals.open()))
@@ -239,11 +242,12 @@ fn replay(turn: &mut Turn<'_>) {
             turn.submit(0, Command::Vote(moved));
         }
     }
+
     let after = turn.below(100);
     turn.submit(after, command);
 }
 
-/// Votes for somebody else, and makes up that it contradicted itself.
+/// Forges another member's ballot, and evidence that this member equivocated.
 fn forge(turn: &mut Turn<'_>) {
     let state = turn.state;
     let others = state.members.iter().map(|(node, _)| node);
@@ -253,6 +257,7 @@ fn forge(turn: &mut Turn<'_>) {
     let (Some(victim), Some(vote)) = (victim, turn.random.pick(state.proposals.open())) else {
         return;
     };
+
     let made_up = |decision| turn.ballot_of(victim, vote, decision, turn.now);
     let (one, other) = (made_up(Decision::Approve), made_up(Decision::Reject));
     let wanted_least = if turn.unwanted(vote) == Decision::Approve {
@@ -267,7 +272,7 @@ fn forge(turn: &mut Turn<'_>) {
     }
 }
 
-/// Votes and proposes in its own name, which is no member's.
+/// Votes and proposes with a key that belongs to no member.
 fn intrude(turn: &mut Turn<'_>) {
     let state = turn.state;
     for vote in state.proposals.open() {

@@ -15,7 +15,8 @@ use crate::witness::Heard;
 use crate::world::{DAY, HOUR, Happening, World};
 
 impl World<'_> {
-    /// Three quiet days, in which honest members tell each other all that they know, and the final checks.
+    /// Runs three days without faults, in which honest members share all that they know, and then checks the final
+    /// invariants.
     pub(crate) fn settle_up(&mut self) {
         let settled_at = match self.mode {
             Mode::Rules => self.settle_rules(),
@@ -84,7 +85,7 @@ impl World<'_> {
         self.members.iter().filter(|member| member.is_honest())
     }
 
-    /// Two histories that honest members were shown convict the host.
+    /// Checks that an honest member can prove the fork, if the host has shown different histories to honest members.
     fn check_host(&mut self) {
         let ledger = &self.members[0].replica;
         let differs = self.other_face.as_ref().is_some_and(|other| {
@@ -98,11 +99,13 @@ impl World<'_> {
         self.checker.require(is_fine, Promise::Evidence, found);
     }
 
+    /// Checks the final invariants of a run in which the host did not fork.
     fn check_group(&mut self, settled_at: Timestamp) {
         if let Some(halt) = self.halt() {
             let found = format!("{halt}; no other member could take over");
             self.checker.fail(Promise::Progress, found);
         }
+
         let ledger = self.ledger().clone();
         // A real node stops replicating once its member is removed.
         let follows = |member: &&Participant| {
@@ -124,15 +127,18 @@ impl World<'_> {
             self.checker
                 .fail(promise, format!("{} {problem}", member.name));
         }
+
         self.checker
             .finish(&ledger, settled_at.max(ledger.state.now));
         self.check_stops();
+
         let has_way_back = can_decide(&self.members, &ledger.state, self.now);
         let checker = &mut self.checker;
         checker.require(has_way_back, Promise::WayBack, || {
             "the honest members cannot change the policy while the others are silent".to_owned()
         });
-        // Real nodes replay their own lines.
+
+        // In the other modes, real nodes have already replayed their own lines.
         if self.scenario.rules == RuleSet::Althing && self.mode == Mode::Rules {
             let hash = replay(
                 replica::lines(&ledger.entries).as_slice(),

@@ -45,7 +45,7 @@ fn other_rules() -> LedgerError {
     ))
 }
 
-/// Submits each statement again at its time, and checks that the same events follow.
+/// Submits each statement again with a real signature and its original time, and checks that the outcome is the same.
 fn sign_for_real(ledger: &PlayedLedger) -> Result<Vec<u8>, LedgerError> {
     let mut signer = Signer {
         keys: ledger
@@ -56,6 +56,7 @@ fn sign_for_real(ledger: &PlayedLedger) -> Result<Vec<u8>, LedgerError> {
         ledger: ledger.state.ledger,
         hashes: BTreeMap::new(),
     };
+
     let first = ledger.entries.first().ok_or_else(other_rules)?;
     let Event::LedgerCreated(mut genesis) = first.event.clone() else {
         return Err(other_rules());
@@ -70,6 +71,7 @@ fn sign_for_real(ledger: &PlayedLedger) -> Result<Vec<u8>, LedgerError> {
         first.timestamp,
         Arc::new(MlDsaVerifier),
     )?;
+
     for entry in &ledger.entries {
         if let Some(command) = Command::that_causes(&entry.event) {
             let command = signer.command(command).ok_or_else(other_rules)?;
@@ -79,6 +81,7 @@ fn sign_for_real(ledger: &PlayedLedger) -> Result<Vec<u8>, LedgerError> {
         }
     }
     writer.submit_each(&[], WriteTime::At(ledger.state.now))?;
+
     let [real, played] = [writer.state().as_ref(), &ledger.state].map(|state| {
         let ends = state
             .proposals
@@ -99,19 +102,20 @@ fn sign_for_real(ledger: &PlayedLedger) -> Result<Vec<u8>, LedgerError> {
 struct Signer {
     keys: Vec<(SeededKey, usize)>,
     ledger: LedgerId,
-    /// A proposal that contains a signature gets another hash, which its ballots must name.
+    /// Maps each proposal's simulated hash to its real one, which its ballots must name. The two differ if the proposal
+    /// contains a signature.
     hashes: BTreeMap<Digest, Digest>,
 }
 
 impl Signer {
-    /// The real key behind a stand-in.
+    /// Finds the key that made a stand-in signature, and returns its counterpart that makes real signatures.
     fn key(&self, message: &[u8], signature: &Signature) -> Option<SeededKey> {
         let mut keys = self.keys.iter();
         let found = keys.find(|(key, _)| StandInVerifier.verify(key.key(), message, signature));
         found.map(|(_, number)| real_key(*number))
     }
 
-    /// A signature that is no stand-in stays, and the rules judge it.
+    /// Replaces a stand-in signature with a real one. Any other signature is left for the rules to verify.
     fn replace(&self, message: &[u8], signature: &mut Signature) {
         if let Some(key) = self.key(message, signature) {
             *signature = key.sign_message(message);

@@ -53,7 +53,7 @@ impl fmt::Display for ScenarioFile {
     }
 }
 
-/// The TOML too, so that a failed property test prints a file that can be run.
+/// Also prints the TOML, so that a failed property test shows a file that can be run.
 impl fmt::Debug for ScenarioFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Display::fmt(self, f)
@@ -70,12 +70,15 @@ impl FromStr for ScenarioFile {
             "at most 65536 bytes",
             text.len(),
         )?;
+
         let mut fields = Fields {
             text: text.to_owned(),
             spans: Vec::new(),
         };
         let mut table = DeTable::parse(text).map_err(|error| fields.syntax(&error))?;
         fields.add_table("", table.get_ref());
+
+        // One TOML table holds the fields of two structs, and `Scenario` refuses unknown fields, so split it first.
         let mut own = DeTable::new();
         for field in Setup::FIELDS {
             own.extend(table.get_mut().remove_entry(field));
@@ -85,6 +88,7 @@ impl FromStr for ScenarioFile {
             .map_err(|error| fields.syntax(&error))?;
         let setup =
             Setup::deserialize(Deserializer::from(own)).map_err(|error| fields.syntax(&error))?;
+
         if let Err(fault) = scenario.policy.validate() {
             return Err(ScenarioError::Founding(format!(
                 "{}: {fault}",
@@ -98,6 +102,7 @@ impl FromStr for ScenarioFile {
         }
         let checked = setup.validate(&scenario, setup.mode(&scenario, false));
         checked.map_err(|error| fields.locate(error))?;
+
         Ok(Self {
             scenario,
             setup,
@@ -123,7 +128,7 @@ impl FromStr for Scenario {
     }
 }
 
-/// Where each key and value is, by paths such as `votes[1].day`. Parents precede their children.
+/// The position of each key and value in the text, by paths such as `votes[1].day`. Parents precede their children.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Fields {
     text: String,
@@ -194,16 +199,18 @@ impl Fields {
     }
 }
 
-/// Serde describes what it expected by Rust types.
+/// Rewords a serde error, which names Rust types, in the terms of TOML.
 fn in_toml_terms(message: &str) -> String {
     if message.starts_with("wanted ") || message.starts_with("invalid type: unit variant") {
         return r#"expected one choice, such as "silent" or { authorize = "triage" }"#.to_owned();
     }
-    // These are taken out before serde sees the rest.
+
+    // The fields of `Setup` are removed before serde sees the rest, so its list of expected fields lacks them.
     let taken_out = Setup::FIELDS.map(|field| format!("`{field}`, ")).concat();
     let message = message
         .replace("unknown variant", "unknown choice")
         .replace("`outages`, ", &format!("`outages`, {taken_out}"));
+
     let mismatch = ["invalid type: ", "invalid value: ", "invalid "]
         .iter()
         .find_map(|prefix| message.strip_prefix(prefix));

@@ -17,12 +17,12 @@ pub(crate) const START: Timestamp = match Timestamp::from_micros(1_767_225_600_0
     None => Timestamp::MAX,
 };
 
-/// The key of a number. Its signatures are stand-ins, which fit one key and one message.
+/// The seeded key with this number. It makes cheap stand-in signatures, each valid only for one key and message.
 pub(crate) fn key(number: usize) -> SeededKey {
     SeededKey::nth(SignatureMode::MlDsa(KeyAlgorithm::MlDsa44), number).with_stand_ins()
 }
 
-/// The same key with real signatures, which repeat.
+/// The same key as [`key`], but with real, deterministic signatures.
 pub(crate) fn real_key(number: usize) -> SeededKey {
     SeededKey::nth(SignatureMode::Deterministic(KeyAlgorithm::MlDsa44), number)
 }
@@ -50,7 +50,7 @@ impl SignatureVerifier for SimulatedVerifier {
     }
 }
 
-/// Lets the founders of a scenario sign. The key of each has the number that the member has in the scenario.
+/// Builds the founding document, signed by all founders. Each founder's key number is its index in the scenario.
 pub(crate) fn found(scenario: &Scenario, mode: Mode) -> Result<Genesis, ScenarioError> {
     let refused = |why: &dyn std::fmt::Display| ScenarioError::Founding(why.to_string());
     let members = scenario.each_member().into_iter().enumerate();
@@ -68,6 +68,7 @@ pub(crate) fn found(scenario: &Scenario, mode: Mode) -> Result<Genesis, Scenario
             (mode.key(number), founder)
         })
         .unzip();
+
     let statement = Statement::new(Founding {
         created_at: START,
         founders,
@@ -82,6 +83,7 @@ pub(crate) fn found(scenario: &Scenario, mode: Mode) -> Result<Genesis, Scenario
         policy: scenario.policy.clone(),
     });
     let statement = statement.map_err(|error| refused(&error))?;
+
     let message = statement.message();
     let genesis = Genesis {
         signatures: keys.iter().map(|key| key.sign_message(&message)).collect(),

@@ -1,4 +1,4 @@
-//! Random scenarios: a little of everything, from one seed.
+//! Generates random scenarios from a seed, with a mix of behaviours, votes and faults.
 
 use althing::rules::policy::Requirement;
 use althing::values::scope::Scope;
@@ -15,7 +15,7 @@ use crate::rule_set::RuleSet;
 use crate::scenario::{Behaviour, MemberPlan, Network, Outage, Scenario, VotePlan};
 use crate::setup::{Failover, Mode, Restore, Setup};
 
-/// The behaviour of every second member or so.
+/// The dishonest behaviours. About half of the members get one of them.
 const TROUBLE: [Behaviour; 8] = [
     Behaviour::Silent,
     Behaviour::Liar,
@@ -36,6 +36,7 @@ impl Scenario {
         let members: Vec<MemberPlan> = (1..=count)
             .filter_map(|number| member(&mut random, number))
             .collect();
+
         let names: Vec<Slug> = members.iter().map(|member| member.name.clone()).collect();
         let votes = (0..1 + random.below(5)).filter_map(|_| vote(&mut random, &names));
         let mut votes: Vec<VotePlan> = votes.collect();
@@ -43,12 +44,14 @@ impl Scenario {
             .iter()
             .any(|member| member.behaviour == Behaviour::TwoFaced)
         {
-            // Without peers such a host defeats a wanted stop, and random scenarios must hold every invariant.
+            // Without peers, a two-faced host can defeat a wanted stop, but random scenarios must satisfy every
+            // invariant.
             let stops = votes
                 .iter_mut()
                 .filter(|vote| vote.propose.stopped().is_some());
             stops.for_each(|vote| vote.honest = Opinion::Divided);
         }
+
         let outages = (0..random.below(3)).map(|_| outage(&mut random, &names, 12));
         let outages = outages.collect();
         Self {
@@ -100,7 +103,8 @@ fn names(scenario: &Scenario) -> Vec<Slug> {
         .collect()
 }
 
-/// Replaces the members, votes and outages. Everything happens within a few days, so that the faults meet.
+/// Replaces the members, votes and outages: honest founders grant a model and then stop it. Everything happens within a
+/// few days, so that the faults overlap.
 fn grant_and_stop(random: &mut Random, scenario: &mut Scenario) -> Option<()> {
     let members = (1..=4 + random.below(7)).filter_map(|number| member(random, number));
     let founder = |plan| MemberPlan {
@@ -109,6 +113,7 @@ fn grant_and_stop(random: &mut Random, scenario: &mut Scenario) -> Option<()> {
         ..plan
     };
     scenario.members = members.map(founder).collect();
+
     let (names, model): (_, Slug) = (names(scenario), "triage".parse().ok()?);
     let stops = [
         PlannedAction::Revoke(model.clone()),
@@ -131,6 +136,7 @@ fn grant_and_stop(random: &mut Random, scenario: &mut Scenario) -> Option<()> {
         propose,
     });
     scenario.votes = votes.collect();
+
     scenario.outages = (0..random.below(3))
         .map(|_| outage(random, &names, 5))
         .collect();
@@ -138,7 +144,7 @@ fn grant_and_stop(random: &mut Random, scenario: &mut Scenario) -> Option<()> {
     Some(())
 }
 
-/// Some members with less than a third of the weight.
+/// Picks random members that together have less than a third of the weight.
 fn faulty_members(random: &mut Random, scenario: &Scenario) -> Vec<usize> {
     let weights = scenario.members.iter().map(|member| member.weight.get());
     let mut room = (weights.clone().sum::<u64>() - 1) / 3;
@@ -167,6 +173,7 @@ fn round_faults(
         loss_percent: random.pick([0, 0, 5, 20, 50])?,
     };
     setup.latency_ms = random.pick([20, 100, 500, 2_000, 6_000]);
+
     for (number, member) in scenario.members.iter_mut().enumerate() {
         let fault = match faulty.contains(&number) {
             true if random.percent(20) => {
@@ -199,6 +206,7 @@ fn host_faults(
         scenario.members[*member].behaviour =
             random.pick([Behaviour::Silent, Behaviour::Opponent])?;
     }
+
     let until_day = day + 2 + random.below(5) as u32;
     match random.below(4) {
         0 => setup.host.push(HostRule {
@@ -221,6 +229,7 @@ fn host_faults(
             crash: random.percent(50),
         }),
     }
+
     if setup.has_peers() && random.percent(50) {
         let to = random.pick(names[1..].to_vec())?;
         setup.failovers.push(Failover {
@@ -228,6 +237,7 @@ fn host_faults(
             to,
         });
     }
+
     if random.percent(25) {
         let member = if random.percent(50) {
             names.first().cloned()
@@ -266,7 +276,7 @@ fn member(random: &mut Random, number: u64) -> Option<MemberPlan> {
 }
 
 fn vote(random: &mut Random, names: &[Slug]) -> Option<VotePlan> {
-    // Few models, so that grants, revocations and freezes meet.
+    // There are only two models, so that grants, revocations and freezes often affect the same one.
     let model: Slug = random.pick(["triage", "billing"])?.parse().ok()?;
     let member = random.pick(names.iter().cloned())?;
     let propose = match random.below(12) {
@@ -283,6 +293,7 @@ fn vote(random: &mut Random, names: &[Slug]) -> Option<VotePlan> {
             weight: Weight::new(1 + random.below(9))?,
         },
     };
+
     let opinions = [
         Opinion::Approve,
         Opinion::Approve,
@@ -315,7 +326,7 @@ fn outage(random: &mut Random, names: &[Slug], days: u64) -> Outage {
     }
 }
 
-/// None, three members for each grant, or the consent of somebody with a role.
+/// A random policy: no requirement, three approvers for each grant, or approval by a member with the role `safety`.
 fn policy(random: &mut Random) -> Policy {
     let choice = random.below(4);
     let role = "safety".parse().ok().filter(|_| choice == 3);

@@ -1,4 +1,4 @@
-//! The host, which writes and serves the ledger. A two-faced one serves two histories.
+//! The simulated host of rules mode, which writes and serves the ledger. A two-faced host serves two histories.
 
 use std::sync::Arc;
 
@@ -14,16 +14,16 @@ use crate::setup::Mode;
 use crate::witness::{Heard, is_hosts, signed_head};
 use crate::world::World;
 
-/// Entries, and the host's word for the last of them.
+/// New entries, and a head that the host has signed.
 pub(crate) type News = (Vec<Arc<Entry>>, SignedHead);
 
 impl<'s> World<'s> {
-    /// Returns whether the ledger is looked after as it should, whatever its host does as a member.
+    /// Returns whether the host keeps a single history. It may still be dishonest as a member.
     pub(crate) fn has_honest_host(&self) -> bool {
         self.members[0].behaviour != Behaviour::TwoFaced
     }
 
-    /// The host records what is due. A two-faced one begins a second history within two days.
+    /// Lets the host record the events that are due. A two-faced host forks its ledger by day 2.
     pub(crate) fn look_after_ledger(&mut self) {
         let begins = self.day() >= 2 || self.random.below(5) == 0;
         if begins && !self.has_honest_host() && self.other_face.is_none() {
@@ -36,7 +36,7 @@ impl<'s> World<'s> {
         }
     }
 
-    /// The history that the host shows to a member, and the checker that looks at both.
+    /// The history that the host shows to a member. The checker is returned too, so that both can be borrowed at once.
     fn face(&mut self, member: usize) -> (&mut Replica, &mut Checker<'s>) {
         let history = match &mut self.other_face {
             Some(other) if member % 2 == 1 => other,
@@ -50,11 +50,12 @@ impl<'s> World<'s> {
         other.unwrap_or(&self.members[0].replica)
     }
 
-    /// The host takes a command, and records what follows.
+    /// Lets the host record a command and the events that follow from it.
     pub(crate) fn record(&mut self, from: usize, command: &Command) {
         if self.mode == Mode::Host {
             return self.record_at(0, command);
         }
+
         let (now, is_honest) = (self.now, self.has_honest_host());
         let (ledger, checker) = self.face(from);
         let ballot = match command {
@@ -62,20 +63,22 @@ impl<'s> World<'s> {
             _ => None,
         };
         let counting = ballot.filter(|it| is_in_time(&ledger.state.settled(now), it, now));
+
         let mut watch = |before: &_, entry: &_| checker.see(before, entry);
         let outcome = ledger.submit(command, now, &mut watch);
         if let Some(ballot) = counting {
             checker.check_last_word(&ledger.state, ballot, &outcome);
         }
+
         if let Err(refusal) = outcome {
             self.count_refusal(refusal.code(), &refusal);
-            // It may contradict one that is recorded.
+            // A refused ballot may conflict with a recorded one, which would be evidence of equivocation.
             let heard = ballot.map(|ballot| Heard::Ballot(ballot.clone()));
             self.listen(0, heard.as_slice());
         }
     }
 
-    /// Returns what the host shows a member behind so many entries.
+    /// Returns the entries that the host shows to a member that already has `known` entries.
     pub(crate) fn news(&self, member: usize, known: usize) -> News {
         let (host, now) = (self.members[0].key().clone(), self.now);
         let (history, visible) = (self.history_for(member), self.visible(member, known));
@@ -86,7 +89,7 @@ impl<'s> World<'s> {
         )
     }
 
-    /// The same with a decision that nobody took, which a two-faced host adds now and then.
+    /// Like [`Self::news`], but a two-faced host sometimes appends a fabricated decision.
     pub(crate) fn embellished_news(&mut self, member: usize, known: usize) -> News {
         let makes_up = !self.has_honest_host() && self.random.below(5) == 0;
         let (mut entries, head) = self.news(member, known);
@@ -107,7 +110,7 @@ impl<'s> World<'s> {
         (entries, head)
     }
 
-    /// A member checks what the host shows it, entry by entry.
+    /// Lets a member verify and apply the entries from the host, and store the signed head if it matches.
     pub(crate) fn follow(&mut self, member: usize, (entries, head): News) {
         let is_honest = self.has_honest_host();
         let (member, checker) = (&mut self.members[member], &mut self.checker);
@@ -123,6 +126,7 @@ impl<'s> World<'s> {
                 break;
             }
         }
+
         let tree = member.replica.tree(head.size);
         let is_own = tree.is_some_and(|tree| tree.root == head.root);
         if is_own && is_hosts(&head, &member.replica.state) {

@@ -66,7 +66,7 @@ impl World<'_> {
         })
     }
 
-    /// A statement reaches the host.
+    /// Handles a statement that reaches the host. A dishonest host may censor or delay it.
     pub(crate) fn receive(&mut self, from: usize, command: Command) {
         let now = self.now;
         // A resent statement must not overtake its delayed original.
@@ -74,6 +74,7 @@ impl World<'_> {
         if self.delayed.iter().any(|(_, delayed)| *delayed == command) {
             return;
         }
+
         let turn = self.host_turn(from);
         let action = self
             .host_adversaries()
@@ -84,6 +85,7 @@ impl World<'_> {
             Some(HostAction::DelayUntil(until)) if until > now => Some(until),
             _ => return self.record(from, &command),
         };
+
         if let Command::Vote(ballot) = &command
             && is_in_time(turn.state, ballot, now)
         {
@@ -94,7 +96,7 @@ impl World<'_> {
         }
     }
 
-    /// How many entries the host lets a member see that already has `known`.
+    /// The length of the ledger that the host shows to a member that already has `known` entries.
     pub(crate) fn visible(&self, member: usize, known: usize) -> usize {
         let (turn, entries) = (self.host_turn(member), &self.history_for(member).entries);
         let is_hidden = |index: &usize| {

@@ -1,4 +1,4 @@
-//! The `host` list of a scenario file.
+//! The `host` list of a scenario file: built-in attacks by the host, each of which is a [`HostAdversary`].
 
 use althing::values::slug::Slug;
 use althing::{Action, Command, Decision, Entry, Timestamp};
@@ -82,6 +82,7 @@ impl HostRule {
                 name,
             )?;
         }
+
         let hours = self
             .hours
             .map_or("nothing".to_owned(), |hours| hours.to_string());
@@ -100,6 +101,7 @@ impl HostRule {
                 hours,
             )?;
         }
+
         let is_proposal = matches!(
             self.statements,
             Statements::Proposals | Statements::Revocations | Statements::Freezes
@@ -111,6 +113,7 @@ impl HostRule {
             "ballots, approvals or rejections",
             "a kind of proposal",
         )?;
+
         let (from, until) = (self.from_day, self.until_day.unwrap_or(Scenario::MAX_DAY));
         expect(
             from < until && until <= Scenario::MAX_DAY,
@@ -137,12 +140,13 @@ impl HostAdversary for HostRule {
             turn.now.as_micros(),
             u64::from(self.hours.unwrap_or(1)) * HOUR,
         );
+
         let until = match (self.attack, command) {
             _ if !self.applies(turn, command) => None,
             (Attack::Censor, _) => return HostAction::Censor,
             (Attack::Delay, _) => Timestamp::from_micros(now + period),
             (Attack::Reorder, _) => {
-                // Just after the end of the period, and the later a statement came, the sooner.
+                // Release the statements just after the period ends, in reverse order of arrival.
                 let remaining = period - (now - START.as_micros()) % period;
                 Timestamp::from_micros(now + remaining + remaining / 1_000)
             }

@@ -27,7 +27,7 @@ use crate::world::{DAY, Happening, SECOND, World};
 use althing_hosting::internal::Replication;
 use tap::{Tap, whole_batches};
 
-/// What a machine has that others may lack.
+/// A summary of a machine's ledger and pending stops. Comparing two shows whether the machines need to sync.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Holdings {
     term: u64,
@@ -65,6 +65,7 @@ impl World<'_> {
             count,
             tap,
         )?);
+
         machines.set_usage(0, Usage::Announced);
         machines.try_start(0)?;
         self.hosted = Hosted {
@@ -110,7 +111,7 @@ impl World<'_> {
         self.hosted.will_sync.is_empty()
     }
 
-    /// A member hands the statements that it has signed to its own node, which keeps and forwards them.
+    /// Submits a member's signed statements to its own node, which keeps and forwards them.
     pub(crate) fn hand_over(&mut self, member: usize, commands: Vec<Command>) {
         let (Some(machines), Some(node)) = (self.machines(), self.node(member)) else {
             return commands
@@ -122,12 +123,14 @@ impl World<'_> {
                 self.receive(0, command);
                 continue;
             }
+
             // A statement that the network delays or loses stays in the node's outbox until its next sync.
             let is_held_up = !node.is_host() && (self.network_delay() > 0 || self.loses());
             machines.cut_off(member, is_held_up);
             self.hide_from(member);
             let outcome = submit(&node, &command);
             machines.cut_off(member, false);
+
             let ends = (member, self.host_of(member));
             self.trace.arrow(
                 (0, ArrowKind::Statement),
@@ -135,6 +138,7 @@ impl World<'_> {
                 self.now,
                 outcome.is_ok().then_some(0),
             );
+
             // Evidence that a failover drops is not resent, so the member keeps it until the ledger shows it.
             let is_taken = outcome.as_ref().err().is_none_or(NodeError::is_kept);
             if is_taken && !matches!(command, Command::Accuse(_)) {
@@ -149,7 +153,7 @@ impl World<'_> {
         }
     }
 
-    /// A statement reaches a host's node.
+    /// Submits a statement to a host's node, and counts a refusal.
     pub(crate) fn record_at(&mut self, host: usize, command: &Command) {
         if let Some(Err(error)) = self.node(host).map(|node| submit(&node, command))
             && let NodeError::Ledger(error) = error
@@ -172,7 +176,7 @@ impl World<'_> {
         })
     }
 
-    /// The member that another takes for the host.
+    /// The host according to a member's own replica.
     pub(crate) fn host_of(&self, member: usize) -> usize {
         let host = self.members[member].replica.state.host.node;
         self.members
@@ -193,7 +197,7 @@ impl World<'_> {
         }
     }
 
-    /// What a machine does when its member looks at it.
+    /// Runs a member's operator tasks, and schedules a sync if its machine is stale or may have something to exchange.
     pub(crate) fn tend_machine(&mut self, member: usize) {
         self.operate(member);
         let Some(machines) = self
@@ -202,6 +206,7 @@ impl World<'_> {
         else {
             return;
         };
+
         let is_stale = self.now.as_micros() - self.hosted.synced_at[member].as_micros() > 3 * DAY;
         let has_outbox =
             althing_hosting::sent(machines.dir(member)).is_ok_and(|sent| !sent.is_empty());
@@ -210,6 +215,7 @@ impl World<'_> {
         if is_stale || (may_gain && self.links.reachable(member).contains(host)) {
             self.plan_sync(member);
         }
+
         self.observe_answers(member);
         self.notice();
     }
@@ -220,6 +226,7 @@ impl World<'_> {
         let (Some(machines), Some(node)) = (self.machines(), self.node(member)) else {
             return;
         };
+
         self.hosted.synced_at[member] = self.now;
         self.hide_from(member);
         let before = self.holdings(member);
@@ -233,6 +240,7 @@ impl World<'_> {
                 Some(0),
             );
         }
+
         self.gossip_if_useful(member, &node);
         if let Err(error) | Ok(Some(error)) = outcome.map(|warning| warning.map(NodeError::from)) {
             self.follow_advice(member, &error);
@@ -241,7 +249,7 @@ impl World<'_> {
         self.notice();
     }
 
-    /// An exchange with every peer is costly, so a machine makes it only if one has something that it lacks.
+    /// Gossips only if a reachable peer's ledger or stops may be newer, because an exchange with every peer is slow.
     fn gossip_if_useful(&mut self, member: usize, node: &Node) {
         let before = self.holdings(member);
         let source = self.links.reachable(member).iter().find(|peer| {
@@ -273,7 +281,7 @@ impl World<'_> {
         })
     }
 
-    /// Looks at what has changed on the machines, and lets the others fetch it.
+    /// Detects changes on the machines, mirrors them in the simulator's replicas, and schedules syncs for the peers.
     pub(crate) fn notice(&mut self) {
         let Some(machines) = self.machines() else {
             return;
@@ -282,6 +290,7 @@ impl World<'_> {
         for (from, command) in accepted {
             self.receive(from, command);
         }
+
         for member in self.everyone().iter() {
             let holdings = self.holdings(member);
             if holdings.is_none() || holdings == self.hosted.holdings[member] {
@@ -292,6 +301,7 @@ impl World<'_> {
             if let Some(head) = head.filter(|head| *head != self.members[member].replica.head()) {
                 self.mirror(member, head, &LedgerFiles::of_dir(machines.dir(member)));
             }
+
             self.observe_answers(member);
             for other in self.links.reachable(member).without(member).iter() {
                 if self.hosted.holdings[other] != self.hosted.holdings[member] {
@@ -299,6 +309,7 @@ impl World<'_> {
                 }
             }
         }
+
         // A member without an installation reads the host's pages.
         for member in machines
             .all()
@@ -316,13 +327,14 @@ impl World<'_> {
         }
     }
 
-    /// Makes the simulator's copy of a member's ledger end at `head`, and checks the entries that are new to it.
+    /// Updates the simulator's replica of a member's ledger to `head`, and verifies the new entries.
     fn mirror(&mut self, member: usize, head: Head, files: &LedgerFiles) {
         let mut copies = self.members.iter().map(|other| &other.replica);
         if let Some(known) = copies.find(|copy| copy.head() == head) {
             self.members[member].replica = known.clone();
             return self.observe(member);
         }
+
         let entries = |first| read_entries(&lines(files, first, head.seq));
         let (replica, checker) = (&mut self.members[member].replica, &mut self.checker);
         let mut new = entries(replica.head().seq);
@@ -334,6 +346,7 @@ impl World<'_> {
             drop(replica.rewind());
             new = entries(1);
         }
+
         let mut watch = |before: &_, entry: &_| checker.see(before, entry);
         let is_legal = new
             .iter()
@@ -352,7 +365,7 @@ impl World<'_> {
         Some(lines(&files, 1, self.members[member].replica.head().seq))
     }
 
-    /// Asks a node about each model that someone wants to stop.
+    /// Asks a node about each model with a planned stop, and notes which it denies although its ledger allows them.
     fn observe_answers(&mut self, member: usize) {
         let Some(node) = self.node(member) else {
             return;
@@ -360,6 +373,7 @@ impl World<'_> {
         let Some(view) = node.ledger().last_view() else {
             return;
         };
+
         let (state, mut denied) = (view.state.settled(self.now), BTreeSet::new());
         for model in self
             .scenario
@@ -378,6 +392,7 @@ impl World<'_> {
                 denied.insert(model);
             }
         }
+
         let denials = &mut self.members[member].denials;
         if denials.last().is_none_or(|(_, last)| *last != denied) {
             denials.push((self.now, denied));
@@ -403,6 +418,7 @@ impl World<'_> {
             &Replication::of(&node).entries(known as u64).ok()?,
             visible as u64,
         );
+
         let state = &host.replica.state;
         let head = TreeHead {
             origin: LedgerOrigin {
@@ -419,6 +435,7 @@ impl World<'_> {
                 .key()
                 .sign_message(&head.message(host.node, posix_seconds)),
         };
+
         let mut checkpoint = Checkpoint::unsigned(head).ok()?;
         checkpoint.sign(&cosignature, host.key().key()).ok()?;
         Some(checkpoint)

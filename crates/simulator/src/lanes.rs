@@ -1,4 +1,5 @@
-//! The members as lanes: the whole run by days, and single heights of consensus message by message.
+//! The report's swimlane diagrams, with one lane per member: an overview of the run, and the messages of single heights
+//! of consensus.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -24,7 +25,7 @@ const LANE: u64 = 38;
 const RED: &str = "#d9503c";
 const GREY: &str = "#8b9098";
 
-/// The most heights that are drawn, and the most rounds in one table.
+/// The maximum number of heights to draw, and of rounds in one table.
 const HEIGHTS: usize = 5;
 const ROUNDS: usize = 400;
 
@@ -46,7 +47,7 @@ const fn middle(member: usize) -> u64 {
 struct Scale(BTreeMap<u64, u64>);
 
 impl Scale {
-    /// No gap between two of the times counts for more than `longest`.
+    /// Builds a scale through `times`. Gaps longer than `longest` are shortened to it.
     fn through(times: &BTreeSet<u64>, longest: u64) -> Self {
         let (mut position, mut last) = (0, None);
         let points = times.iter().map(|time| {
@@ -121,7 +122,7 @@ impl Scale {
         }
     }
 
-    /// The lanes with the faults, messages and marks of a height, over `behind`.
+    /// Draws the lanes with the faults, messages and marks of a height, on top of a background.
     fn draw(&self, report: &Report, height: u64, label: &str, behind: &Markup) -> Markup {
         let trace = &report.trace;
         html! {
@@ -187,6 +188,7 @@ pub(crate) fn overview(report: &Report) -> Markup {
     let days = ends.map(day_of).max().unwrap_or(0) + 1;
     let midnight = |day| START.as_micros() + day * DAY;
     let scale = Scale::through(&[midnight(0), midnight(days)].into(), u64::MAX);
+
     let behind = html! {
         @for day in (0..days).step_by(days.div_ceil(12) as usize) {
             (tick(report, scale.x(midnight(day)), 1, &format!("day {day}")))
@@ -200,6 +202,7 @@ pub(crate) fn overview(report: &Report) -> Markup {
             }
         }
     };
+
     html! {
         h2 { "The run" }
         (scale.draw(report, 0, "The members over the days of the run", &behind))
@@ -219,6 +222,7 @@ pub(crate) fn rounds(report: &Report) -> Markup {
     let Some(last) = heights.pop() else {
         return html! {};
     };
+
     heights.sort_by_key(|rounds| {
         std::cmp::Reverse((
             rounds.iter().any(RoundReport::has_equivocation),
@@ -236,6 +240,7 @@ pub(crate) fn rounds(report: &Report) -> Markup {
         },
         last,
     );
+
     let steps = [
         ConsensusStep::Propose,
         ConsensusStep::Prevote,
@@ -245,6 +250,7 @@ pub(crate) fn rounds(report: &Report) -> Markup {
         .map(|step| (colour(ArrowKind::Step(step)), step.name()))
         .to_vec();
     colours.extend([(RED, "conflicting or invalid"), (GREY, "resent")]);
+
     html! {
         h2 { "Rounds" }
         (legend(&colours, "○ timeout · ■ decision · long waits are shortened"))
@@ -266,6 +272,7 @@ fn height(report: &Report, rounds: &[RoundReport]) -> Markup {
     let times = ends
         .chain(marks.map(|(_, at, _)| at.as_micros()))
         .chain([start]);
+
     let (scale, shown) = (
         Scale::through(&times.collect(), SECOND / 25),
         &rounds[..rounds.len().min(6)],
@@ -276,6 +283,7 @@ fn height(report: &Report, rounds: &[RoundReport]) -> Markup {
             (tick(report, scale.x(round.started_at.as_micros()), row, &format!("round {}, +{after}: {}", round.round, round.proposer)))
         }
     };
+
     html! {
         h3 { "Height " (height) ", day " (day_of(rounds[0].started_at)) }
         (scale.draw(report, height, &format!("The messages of height {height}"), &behind))

@@ -253,7 +253,7 @@ impl<'f> Simulation<'f> {
         )
     }
 
-    /// Refuses a script that the run would ignore, and a scenario that lacks one.
+    /// Refuses a custom engine or adversary that the mode would ignore, and a `custom` member without an adversary.
     fn validate(&self, scenario: &Scenario, mode: Mode) -> Result<(), ScenarioError> {
         let scripts = [
             (
@@ -272,6 +272,7 @@ impl<'f> Simulation<'f> {
         for (is_ignored, expected) in scripts {
             expect(!is_ignored, "mode", expected, mode)?;
         }
+
         for (index, member) in scenario.members.iter().enumerate() {
             expect(
                 member.behaviour != Behaviour::Custom
@@ -297,7 +298,7 @@ impl<'f> Simulation<'f> {
     pub fn smallest_file(&self, file: &ScenarioFile, seed: u64) -> ScenarioFile {
         shrink::smallest(file, |file| {
             let report = self.run_file(file, seed).ok()?;
-            // With a third of the weight faulty a cluster may fail anyway, which would hide the cause.
+            // A cluster may fail anyway once a third of the weight is faulty, so shrinking must not cross that line.
             let (mut faulty, mut total) = (0, 0);
             for member in file.scenario.each_member() {
                 let is_faulty =

@@ -59,7 +59,7 @@ pub struct Machine {
     usage: Mutex<Usage>,
 }
 
-/// The machines, the true time, and what goes wrong between them.
+/// The machines, the true time, and the faults of the network between them.
 pub struct Network<F> {
     /// The members' machines, and then those of a fleet, which have a token and no key.
     pub machines: Vec<Machine>,
@@ -98,7 +98,7 @@ impl<F: Faults> Drop for Machines<F> {
     }
 }
 
-/// Each value is replaced as a whole, so a panic can't leave it inconsistent.
+/// Ignores poisoning. Each value is replaced as a whole, so a panic can't leave it inconsistent.
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -161,7 +161,8 @@ impl<F: Faults> Network<F> {
         from == to || !(is_cut_off(from) || is_cut_off(to) || self.faults.separates(from, to))
     }
 
-    /// Waits for a host's writer thread if a deadline has passed. It records those, and a run has to repeat.
+    /// If a deadline has passed, waits until the host's writer thread has recorded it. Otherwise thread timing would
+    /// make runs differ.
     pub fn await_deadlines(&self, machine: usize) {
         if let Some(node) = self.node(machine)
             && let Some(view) = node.ledger().last_view()
@@ -180,7 +181,7 @@ impl<F: Faults> Machines<F> {
         members: usize,
         faults: F,
     ) -> Result<Self, NodeError> {
-        // Nothing has to survive, and waiting for a disk would take most of the time.
+        // The files are temporary, and syncing them to a disk would take most of the run's time.
         let dir = tempfile::tempdir_in("/dev/shm").or_else(|_| tempfile::tempdir())?;
         let machines = usages.iter().enumerate().map(|(machine, usage)| Machine {
             dir: dir.path().join(machine.to_string()),
@@ -191,11 +192,13 @@ impl<F: Faults> Machines<F> {
             usage: (*usage).into(),
         });
         let machines: Vec<Machine> = machines.collect();
+
         let mut ids = Vec::new();
         for (member, machine) in machines.iter().enumerate().take(members) {
             let stored = machine.keys.import("first", &nth_signing_key(member), None);
             ids.push(stored.map_err(CopyError::from)?.node);
         }
+
         let at = genesis.statement.content().created_at;
         let network = Network {
             machines,
@@ -203,6 +206,7 @@ impl<F: Faults> Machines<F> {
             time: ((at.as_micros() / 1_000_000) as i64).into(),
             faults,
         };
+
         let store = FileStore::create(network.dir(0)).map_err(LedgerError::from)?;
         LedgerWriter::found(store, genesis, at, Arc::new(MlDsaVerifier))?;
         Ok(Self {
@@ -239,7 +243,7 @@ impl<F: Faults> Machines<F> {
         self.builder(machine).open()
     }
 
-    /// Runs a command in a machine's directory, beside the server.
+    /// Runs a command in a machine's directory, while its server may be running.
     pub fn cli<T>(
         &self,
         machine: usize,

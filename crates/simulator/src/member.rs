@@ -1,4 +1,4 @@
-//! Members, and the routine of an honest one.
+//! Simulated members, and how an honest member votes and detects equivocation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,47 +20,47 @@ use crate::scenario::{Behaviour, MemberPlan};
 use crate::setup::Setup;
 use crate::witness::{Finding, Heard, Witness, is_hosts, two_histories};
 
-/// Somebody with keys and a copy of the ledger.
+/// A simulated member or outsider, with its keys and its replica of the ledger.
 pub(crate) struct Participant {
     pub(crate) name: Slug,
     pub(crate) behaviour: Behaviour,
-    /// Its place in the scenario.
+    /// The member's index in the scenario.
     pub(crate) number: usize,
     pub(crate) node: NodeId,
     first_key: SeededKey,
-    /// Keys that the group was to register since, with their numbers.
+    /// The replacement keys that have been proposed for the member, with their numbers.
     pub(crate) later_keys: Vec<(usize, SeededKey)>,
     pub(crate) replica: Replica,
-    /// Every state that its replica had, and since when.
+    /// Every state that the replica has had, with the time at which it began.
     pub(crate) states: Vec<(Timestamp, State)>,
-    /// What its real node denied although its ledger allowed it, and since when.
+    /// The models that the member's real node denied although its ledger allowed them, and since when.
     pub(crate) denials: Vec<(Timestamp, BTreeSet<Subject>)>,
     /// In rules mode, whether it has crashed and not restarted yet.
     pub(crate) is_down: bool,
-    /// Commands that it wants to be recorded.
+    /// The commands that the member resends until they are recorded.
     pub(crate) outbox: Vec<Command>,
-    /// Its last word on each vote. It outlives a crash, as a signing journal does.
+    /// The member's latest ballot on each proposal. It survives a crash, as a signing journal does.
     pub(crate) said: BTreeMap<ProposalId, (Timestamp, Decision)>,
-    /// How long it takes to vote. Without a delay, it votes at some time when it wakes.
+    /// How long the member takes to vote, in microseconds. Without a delay, it votes on a random waking.
     pub(crate) delay: Option<u64>,
-    /// With a delay, when it votes on each proposal that it has heard of.
+    /// With a delay, when the member votes on each proposal that it has heard of.
     pub(crate) votes_at: BTreeMap<ProposalId, Timestamp>,
     mistake_percent: u64,
     witness: Witness,
-    /// The number of entries that its witness knows.
+    /// The number of entries that have been passed to the witness.
     read: usize,
-    /// Things that others have told it, which it passes on.
+    /// The messages from other members, which this member passes on.
     heard: Vec<Heard>,
-    /// The last head that the host has signed for it.
+    /// The latest signed head that the host has sent to this member.
     pub(crate) shown: Option<SignedHead>,
     /// Evidence that the host showed two histories.
     pub(crate) proof: Option<Box<Evidence>>,
 }
 
-/// The opinions of honest members. They reject what nobody planned.
+/// The opinions of honest members, by proposal. They reject every unplanned proposal.
 pub(crate) type Opinions = BTreeMap<ProposalId, Opinion>;
 
-/// The opinion of the honest member with a number.
+/// How the honest member with this index wants to vote.
 pub(crate) fn opinion(opinions: &Opinions, proposal: ProposalId, member: usize) -> Decision {
     opinions
         .get(&proposal)
@@ -110,7 +110,7 @@ impl Participant {
         self.behaviour == Behaviour::Honest
     }
 
-    /// The key that votes for it, as far as it knows.
+    /// The member's current voting key, according to its own replica.
     pub(crate) fn key(&self) -> &SeededKey {
         self.later_key().map_or(&self.first_key, |(_, key)| key)
     }
@@ -127,7 +127,7 @@ impl Participant {
         })
     }
 
-    /// Votes on what is open, after some thought, and corrects its mistakes.
+    /// Signs ballots on open proposals once the member has had time to think, and corrects mistaken ballots.
     pub(crate) fn vote(
         &mut self,
         state: &State,
@@ -137,6 +137,7 @@ impl Participant {
     ) {
         let member = state.members.get(self.node);
         let replacements = member.map_or(0, |member| member.replacements);
+
         let mut ballots = Vec::new();
         for proposal in state.proposals.open() {
             let Some(elector) = proposal.electorate.get(&self.node) else {
@@ -144,7 +145,7 @@ impl Participant {
             };
             let wanted = opinion(opinions, proposal.id, self.number);
             let last = self.said.get(&proposal.id);
-            // What it signed before the group gave it another key has to be said again.
+            // Replacing a member's key voids its ballots, so it has to vote again.
             let vote = elector.vote.as_ref();
             let is_void = vote.is_some_and(|vote| vote.replacements < replacements);
             let decision = match last {
@@ -153,6 +154,7 @@ impl Participant {
                 Some((_, said)) if *said == wanted && !is_void => continue,
                 _ => wanted,
             };
+
             let cast_at = last.map_or(now, |(last, _)| now.max(last.next()));
             self.said.insert(proposal.id, (cast_at, decision));
             ballots.push(Ballot {
@@ -164,6 +166,7 @@ impl Participant {
                 voter: self.node,
             });
         }
+
         for ballot in ballots {
             let signed = self.key().sign(ballot);
             self.outbox.push(Command::Vote(signed));
@@ -177,7 +180,7 @@ impl Participant {
         }
     }
 
-    /// Is told something by somebody else, and passes it on if it is new.
+    /// Handles gossip from another member: submits any evidence, and stores a new message to pass it on.
     pub(crate) fn listen(&mut self, heard: &Heard) {
         if let Heard::Head(head) = heard {
             if self.proof.is_none() && is_hosts(head, &self.replica.state) {
@@ -187,6 +190,7 @@ impl Participant {
             }
             return;
         }
+
         match self.witness.hear(heard, &self.replica.state) {
             Finding::Nothing => return,
             Finding::News => {}
@@ -195,13 +199,13 @@ impl Participant {
         self.heard.push(heard.clone());
     }
 
-    /// Everything that it passes on.
+    /// The messages that the member gossips to others.
     pub(crate) fn knowledge(&self) -> Vec<Heard> {
         let shown = self.shown.iter().cloned().map(Heard::Head);
         self.heard.iter().cloned().chain(shown).collect()
     }
 
-    /// Looks through the entries that came since it last did.
+    /// Checks the ballots in new entries for equivocation.
     pub(crate) fn read_news(&mut self) {
         let entries: Vec<Arc<Entry>> = self
             .replica
@@ -222,7 +226,7 @@ impl Participant {
         }
     }
 
-    /// Everything that is still to be recorded, as far as it knows.
+    /// Returns the commands that may still be recorded, according to the member's replica, and drops the others.
     pub(crate) fn unrecorded(&mut self, now: Timestamp) -> Vec<Command> {
         if self.outbox.is_empty() {
             return Vec::new();
@@ -237,7 +241,7 @@ impl Participant {
 fn may_be_recorded(state: &State, command: &Command, now: Timestamp) -> bool {
     match decide(state, command, now, &SimulatedVerifier) {
         Ok(event) => event.is_some(),
-        // Tomorrow, or once it knows more, it may be otherwise.
+        // These refusals may end with a new day's budget, more entries or a later time.
         Err(refusal) => matches!(
             refusal,
             Refusal::BudgetSpent { .. } | Refusal::UnknownProposal | Refusal::FromTheFuture { .. }

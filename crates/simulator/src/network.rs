@@ -1,4 +1,4 @@
-//! Who is up, who reaches whom, and what the network loses.
+//! The simulated network: crashes, partitions, message loss and delays.
 
 use althing::State;
 
@@ -51,7 +51,7 @@ impl FromIterator<usize> for MemberSet {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Links {
     up: MemberSet,
-    /// For each member, those on its side of every partition.
+    /// For each member, the members that are on its side of every partition.
     pub(crate) sides: Vec<MemberSet>,
 }
 
@@ -92,7 +92,7 @@ impl World<'_> {
         self.everyone().without(member)
     }
 
-    /// Applies the outages that are in effect from now on, and that stay so for `length`.
+    /// Applies the outages that are in effect now. They don't change for the next `length` microseconds.
     pub(crate) fn apply_outages(&mut self, length: u64) {
         let now = self.now;
         let mut links = Links::whole(self.members.len());
@@ -124,6 +124,7 @@ impl World<'_> {
                 }
             }
         }
+
         let before = std::mem::replace(&mut self.links, links);
         if before == self.links {
             return;

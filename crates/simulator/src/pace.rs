@@ -1,4 +1,4 @@
-//! What a scenario times in seconds: outages, how soon members vote, and the freshness of grants.
+//! The settings of a scenario that are given in seconds: outages, voting delays and the freshness limit of grants.
 //!
 //! Everything else moves in hours and days. Ticking every second would make a run of weeks far too slow, so these are
 //! scheduled only for the instants at which they matter.
@@ -41,7 +41,7 @@ pub(crate) struct MemberDelay {
     seconds: u32,
 }
 
-/// An outage of either kind.
+/// An [`Outage`] or a [`TimedOutage`], with its period as timestamps.
 pub(crate) struct Downtime<'a> {
     pub(crate) members: &'a [Slug],
     pub(crate) period: Range<Timestamp>,
@@ -80,7 +80,7 @@ impl Setup {
         (end.unwrap_or(START).as_micros() - START.as_micros()).div_ceil(DAY)
     }
 
-    /// A member's delay in microseconds. A rule that names it comes before one for everyone.
+    /// A member's delay in microseconds. A rule that names the member takes precedence over a rule for everyone.
     pub(crate) fn delay_of(&self, member: &Slug) -> Option<u64> {
         let named = self.delays.iter().find(|rule| {
             rule.members
@@ -161,7 +161,7 @@ impl World<'_> {
         waits.fold(DAY - (now - START.as_micros()) % DAY, u64::min)
     }
 
-    /// Lets the members with a delay do at once what a new day or the end of an outage allows.
+    /// Wakes the honest members that have a delay, because a new day or the end of an outage may let them act.
     pub(crate) fn prompt_members(&mut self) {
         for member in self.honest_members().iter() {
             if self.members[member].delay.is_some() {
@@ -170,7 +170,7 @@ impl World<'_> {
         }
     }
 
-    /// Plans the ballots on the proposals that members with a delay have heard of since something happened to `affected`.
+    /// After an event at `affected`, schedules the ballots of members with a delay on proposals that are new to them.
     pub(crate) fn plan_ballots(&mut self, affected: usize) {
         for member in 0..self.members.len() {
             // Only real nodes learn something during another member's turn.
@@ -198,7 +198,8 @@ impl World<'_> {
         }
     }
 
-    /// Answers are timed only while a stop is due and some member's ledger lacks it.
+    /// Returns whether there is a freshness limit, and a stop is due that has not passed in every member's ledger. Only
+    /// then do the nodes' answers affect the measured times.
     pub(crate) fn does_freshness_matter(&self) -> bool {
         let is_under_way = |(plan, planned): (&VotePlan, &Planned)| {
             let has_it = |member: &Participant| {
@@ -219,8 +220,8 @@ impl World<'_> {
                 .any(is_under_way)
     }
 
-    /// Real nodes sync four times per freshness limit. Only the last round before something happens can affect that, so
-    /// the earlier ones are left out.
+    /// Syncs all nodes, at most four times per freshness limit, as real nodes do. Only the last sync before an event
+    /// can affect that event, so the earlier ones are skipped.
     pub(crate) fn keep_fresh(&mut self) {
         let Some(limit) = self.setup.fresh_within else {
             return;
@@ -238,7 +239,7 @@ impl World<'_> {
         }
     }
 
-    /// Looks at every node again once an outage that begins now would have made it stale.
+    /// Schedules a sync on every node for the time at which an outage that begins now makes it stale.
     pub(crate) fn await_staleness(&mut self) {
         if let Some(limit) = self.setup.fresh_within {
             for member in self.everyone().iter() {

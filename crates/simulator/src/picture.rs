@@ -6,7 +6,7 @@ use maud::{Markup, html};
 use crate::sweep::{Sweep, SweepRow};
 
 const WIDTH: u64 = 940;
-/// The left edges of the two bars of a row, and their width, which stands for the whole weight.
+/// The left edges of a row's two bars, and their width, which represents the total weight.
 const SILENT: u64 = 220;
 const AGAINST: u64 = 580;
 const BAR: u64 = 336;
@@ -14,10 +14,10 @@ const BAR_HEIGHT: u64 = 26;
 const ROW: u64 = 38;
 const HEAD: u64 = 132;
 
-/// The most members, or the highest weight, that are drawn one by one.
+/// The highest total weight for which a bar is divided into one cell per unit.
 const MOST_CELLS: u64 = 24;
 
-/// The fates of a group, from good to bad. The colours differ in brightness, too.
+/// The outcomes for a group, from good to bad. The colours also differ in brightness.
 #[derive(Clone, Copy)]
 enum Fate {
     Works,
@@ -49,6 +49,7 @@ impl Sweep {
         let rows: Vec<&SweepRow> = self.rows.iter().filter(does_more).collect();
         let groups: Vec<&[&SweepRow]> =
             rows.chunk_by(|one, next| one.group == next.group).collect();
+
         let height = |rows: &[&SweepRow]| HEAD + ROW * rows.len() as u64 + 20;
         let total: u64 = groups.iter().map(|rows| height(rows)).sum();
         let mut top = 0;
@@ -71,6 +72,7 @@ fn group(rows: &[&SweepRow]) -> Markup {
         return html! {};
     };
     let bottom = HEAD + ROW * rows.len() as u64;
+
     html! {
         text x="20" y="34" font-size="20" font-weight="bold" { (first.group) }
         (head(SILENT, "If this many lose their keys …", &[
@@ -99,7 +101,7 @@ fn group(rows: &[&SweepRow]) -> Markup {
     }
 }
 
-/// The matter of a row, where its rules have another row.
+/// Labels a row that covers only grants, or only members and keys, because the rule set treats them differently.
 fn part_of(row: &SweepRow) -> &'static str {
     match [Matter::Grant, Matter::Order].map(|matter| row.matters.contains(&matter)) {
         [true, false] => "for grants",
@@ -119,7 +121,7 @@ fn head(left: u64, title: &str, legend: &[(Fate, &str)]) -> Markup {
     }
 }
 
-/// A bar in parts. Each begins at a weight, and goes on until the next. What holds for nobody holds from the first one on.
+/// Draws a bar of coloured parts. Each part runs from its weight to the next part's. Weight 0 is drawn as 1.
 fn bar<const N: usize>(left: u64, y: u64, total: u64, parts: [(Option<u64>, Fate); N]) -> Markup {
     let x = |weight: u64| left + BAR * (weight - 1) / total.max(1);
     let begin = |(from, fate): (Option<u64>, Fate)| Some((from?.max(1), fate));
@@ -131,6 +133,7 @@ fn bar<const N: usize>(left: u64, y: u64, total: u64, parts: [(Option<u64>, Fate
         .map(|(from, _)| *from)
         .chain([total + 1])
         .collect();
+
     html! {
         @for ((from, fate), end) in parts.iter().zip(ends) {
             @if end > *from {

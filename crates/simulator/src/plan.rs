@@ -34,12 +34,12 @@ pub enum Opinion {
     Reject,
     /// They abstain.
     Abstain,
-    /// Every second one rejects.
+    /// Every second honest member rejects, and the others approve.
     Divided,
 }
 
 impl Opinion {
-    /// The vote of the honest member with a number.
+    /// How the honest member with this index votes.
     pub(crate) const fn of(self, member: usize) -> Decision {
         match self {
             Self::Divided if member % 2 == 1 => Decision::Reject,
@@ -84,7 +84,7 @@ fn model(name: &Slug) -> Option<Subject> {
 }
 
 impl PlannedAction {
-    /// The model that it revokes or freezes.
+    /// The model that the action revokes or freezes.
     pub(crate) fn stopped(&self) -> Option<Subject> {
         match self {
             Self::Revoke(name) | Self::Freeze(name) => model(name),
@@ -92,7 +92,7 @@ impl PlannedAction {
         }
     }
 
-    /// The model that it lets run.
+    /// The model that the action grants or unfreezes.
     pub(crate) fn allowed(&self) -> Option<Subject> {
         match self {
             Self::Authorize(name) | Self::Lift(name) => model(name),
@@ -100,7 +100,7 @@ impl PlannedAction {
         }
     }
 
-    /// The member that it is about.
+    /// The member that the action is about.
     pub(crate) const fn member(&self) -> Option<&Slug> {
         match self {
             Self::Admit(member)
@@ -128,14 +128,14 @@ impl fmt::Display for PlannedAction {
     }
 }
 
-/// What became of a planned vote.
+/// The progress of a planned vote.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Planned {
     /// Its proposals, and when they were signed. Only a stop that lapses is proposed again.
     pub(crate) attempts: Vec<(ProposalId, Timestamp)>,
     /// Why it could not be proposed.
     pub(crate) refusal: Option<(&'static str, String)>,
-    /// The day on which the proposer's own copy first refused it.
+    /// The first day on which the rules refused the proposal on the proposer's own replica.
     refused_on: Option<u64>,
 }
 
@@ -154,11 +154,11 @@ impl Planned {
     }
 }
 
-/// Days for which a proposer tries again where its own copy says that the rules refuse it: it may not know all yet.
+/// For how many days a proposer retries a proposal that its own replica refuses. The replica may be lagging.
 const PATIENCE: u64 = 3;
 
 impl World<'_> {
-    /// Lets a member propose what is planned for it.
+    /// Lets a member sign its planned proposals that are due, and propose a lapsed stop again.
     pub(crate) fn propose_planned(&mut self, member: usize) {
         let scenario = self.scenario;
         for (place, plan) in scenario.votes.iter().enumerate() {
@@ -193,6 +193,7 @@ impl World<'_> {
         let (Some(action), Ok(title)) = (self.action(&plan.propose), title) else {
             return;
         };
+
         let (now, day) = (self.now, self.day());
         let proposer = &mut self.members[member];
         let proposal = proposer.key().try_sign(Proposal {
@@ -211,6 +212,7 @@ impl World<'_> {
                 return;
             }
         };
+
         let id = id_of(&hash_of(&proposal.statement));
         let command = Command::Propose(proposal);
         let state = proposer.replica.state.settled(now);
@@ -284,7 +286,7 @@ impl World<'_> {
         })))
     }
 
-    /// Makes another key for a member, which signs with it from when its copy of the ledger has it.
+    /// Creates a replacement key. The member signs with it once its own replica shows the replacement.
     fn other_keys(&mut self, member: usize) -> MemberKeys {
         let made: usize = self.members.iter().map(|it| it.later_keys.len()).sum();
         let number = 1_000 + made;

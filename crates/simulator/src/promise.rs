@@ -72,14 +72,14 @@ pub struct Breach {
 /// A custom invariant. It is called with each entry and the state before it, and returns an error for a violation.
 pub type CustomPromise = dyn Fn(&State, &Entry) -> Result<(), String> + Sync;
 
-/// A checker that looks over the shoulders of honest members.
+/// Checks the invariants on the entries and messages of a run, and stores the first violation.
 pub(crate) struct Checker<'f> {
     pub(crate) custom: Option<&'f CustomPromise>,
     pub(crate) engine: Engine,
     pub(crate) honest: BTreeSet<NodeId>,
-    /// The entries that were looked at.
+    /// The hashes of the entries that have been checked.
     seen: BTreeSet<Digest>,
-    /// The state that belongs to each last entry.
+    /// The state hash that was first seen at each head, by the head's hash.
     states: BTreeMap<Digest, Digest>,
     witness: Witness,
     contradictions: Vec<Evidence>,
@@ -104,12 +104,12 @@ impl<'f> Checker<'f> {
         }
     }
 
-    /// Notes that a promise is broken. The first one says most.
+    /// Notes a violation. Only the first is kept, because later ones may be its consequences.
     pub(crate) fn fail(&mut self, promise: Promise, found: String) {
         self.breach.get_or_insert((promise, found));
     }
 
-    /// Notes that a promise is broken unless it `holds`.
+    /// Notes a violation unless the condition `holds`.
     pub(crate) fn require(
         &mut self,
         holds: bool,
@@ -121,11 +121,12 @@ impl<'f> Checker<'f> {
         }
     }
 
-    /// Looks at an entry, and the state before it.
+    /// Checks an entry against the state before it. Each entry is checked only once.
     pub(crate) fn see(&mut self, before: &State, entry: &Entry) {
         if !self.seen.insert(entry.hash) {
             return;
         }
+
         let event = &entry.event;
         self.require(is_signed(before, event), Promise::Signatures, || {
             format!("entry {}, {}", entry.seq, event.operation())
@@ -133,12 +134,14 @@ impl<'f> Checker<'f> {
         self.require(entry.timestamp >= before.now, Promise::Progress, || {
             format!("entry {}, {}, comes too late", entry.seq, event.operation())
         });
+
         if let Event::ConsensusReached(decision) = event
             && decision.has_passed()
             && let Some(found) = minority(before, decision)
         {
             self.fail(Promise::Majority, format!("entry {}: {found}", entry.seq));
         }
+
         if let Event::VoteCast(ballot) = event {
             self.hear(&Heard::Ballot(ballot.clone()), before);
         }
@@ -153,19 +156,20 @@ impl<'f> Checker<'f> {
                 format!("entry {} against {name}", entry.seq)
             });
         }
+
         if let Some(Err(found)) = self.custom.map(|custom| custom(before, entry)) {
             self.fail(Promise::Custom, format!("entry {}: {found}", entry.seq));
         }
     }
 
-    /// Hears what an honest member is told.
+    /// Notes a message that an honest member received. Any equivocation that it reveals must reach the ledger.
     pub(crate) fn hear(&mut self, heard: &Heard, state: &State) {
         if let Finding::Contradiction(found) = self.witness.hear(heard, state) {
             self.contradictions.push(*found);
         }
     }
 
-    /// Compares a replica with all that came to the same entry.
+    /// Checks that a replica has the same state as every replica that was at the same head.
     pub(crate) fn compare(&mut self, replica: &Replica) {
         let head = replica.head();
         let hash = replica.state.hash();
@@ -175,7 +179,8 @@ impl<'f> Checker<'f> {
         });
     }
 
-    /// Checks that a ballot which reached the host in time counts now, or a later one of its voter.
+    /// Checks that a ballot that reached the host in time is counted, unless its voter has signed a later one or spent
+    /// the daily budget.
     pub(crate) fn check_last_word(
         &mut self,
         after: &State,
@@ -196,7 +201,7 @@ impl<'f> Checker<'f> {
         });
     }
 
-    /// Looks at the ledger of an honest host once everybody has said what it had to say.
+    /// Checks the final ledger of an honest host, once all members have sent their remaining statements.
     pub(crate) fn finish(&mut self, ledger: &Replica, now: Timestamp) {
         let state = &ledger.state;
         for found in std::mem::take(&mut self.contradictions) {
@@ -212,10 +217,12 @@ impl<'f> Checker<'f> {
                 )
             });
         }
+
         let due = althing::rules::due(state, now);
         self.require(due.is_none(), Promise::Progress, || {
             "a vote did not end in time".to_owned()
         });
+
         let other = self.with_last_words_only(ledger, now);
         for vote in state.proposals.iter() {
             let status = other.proposals.get(vote.id).map(|other| other.status);
@@ -230,7 +237,7 @@ impl<'f> Checker<'f> {
         }
     }
 
-    /// Lives through a history again without the ballots that their voters replaced before the vote ended.
+    /// Replays a history with only each voter's last ballot from before the vote ended, and returns the state.
     fn with_last_words_only(&self, ledger: &Replica, now: Timestamp) -> State {
         let mut last: BTreeMap<(ProposalId, NodeId), u64> = BTreeMap::new();
         for entry in &ledger.entries {
@@ -247,12 +254,14 @@ impl<'f> Checker<'f> {
             }
         }
         let last: BTreeSet<u64> = last.into_values().collect();
+
         let mut state = ledger.start.as_ref().clone();
         for entry in &ledger.entries {
             let is_vote = matches!(entry.event, Event::VoteCast(_));
             let command = Command::that_causes(&entry.event);
             if matches!(entry.event, Event::HostChanged(_)) {
-                // It extends missed deadlines, and its signatures are over the history with all ballots.
+                // A failover extends missed deadlines. It is applied without verification, because its signatures cover
+                // the history with all ballots.
                 (self.engine.apply)(&mut state, entry.timestamp, &entry.event);
                 self.engine.settle(&mut state, entry.timestamp, |_, _| ());
             } else if let Some(command) = command.filter(|_| !is_vote || last.contains(&entry.seq))
@@ -266,7 +275,7 @@ impl<'f> Checker<'f> {
     }
 }
 
-/// Returns whether an elector really signed a ballot, on a vote that is still open.
+/// Returns whether a ballot is validly signed by a member of the electorate, on a vote that is still open at `at`.
 pub(crate) fn is_in_time(state: &State, ballot: &Signed<Ballot>, at: Timestamp) -> bool {
     let it = ballot.content();
     let key = state
@@ -282,7 +291,7 @@ pub(crate) fn is_in_time(state: &State, ballot: &Signed<Ballot>, at: Timestamp) 
     is_open && is_theirs && it.cast_at <= at && it.ledger == state.ledger
 }
 
-/// Returns whether a proposal or a ballot is signed with the key that its member has.
+/// Returns whether a proposal or ballot is signed with its member's current key. Other events always pass.
 fn is_signed(before: &State, event: &Event) -> bool {
     let key = event
         .actor()
@@ -296,8 +305,8 @@ fn is_signed(before: &State, event: &Event) -> bool {
     }
 }
 
-/// Returns what is wrong with a decision for which too few are. Weight counts as it was at the opening and is now, against
-/// it as it was.
+/// Describes the violation if a proposal passed with too little support. An approval counts with the lower of the
+/// member's weights at the opening and now; a rejection counts with the weight at the opening.
 fn minority(before: &State, decision: &Consensus) -> Option<String> {
     let vote = before.proposals.get(decision.proposal_id)?;
     let (mut approvers, mut approving, mut rejecting) = (0, 0, 0);
@@ -316,6 +325,7 @@ fn minority(before: &State, decision: &Consensus) -> Option<String> {
             Decision::Abstain => {}
         }
     }
+
     let total = before.members.total_weight();
     let is_enough = match vote.content.action.matter() {
         Matter::Brake => 3 * approving > total,
@@ -325,13 +335,14 @@ fn minority(before: &State, decision: &Consensus) -> Option<String> {
             2 * approving > total && approving >= 2 * rejecting && !is_alone
         }
     };
+
     let title = &vote.content.title;
     (!is_enough).then(|| {
         format!("\"{title}\" passed with {approving} of {total} for and {rejecting} against")
     })
 }
 
-/// Who belongs to the group, and with what weight.
+/// The members and their weights.
 fn seats(state: &State) -> Vec<(NodeId, u64)> {
     let members = state.members.iter();
     members

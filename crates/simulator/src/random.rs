@@ -2,7 +2,7 @@
 
 use althing::Digest;
 
-/// A stream of numbers: hashes of a purpose, a seed and a count.
+/// A stream of pseudorandom numbers. Each is the hash of a purpose, a seed and a counter.
 #[derive(Debug, Clone)]
 pub(crate) struct Random {
     purpose: &'static str,
@@ -19,7 +19,7 @@ impl Random {
         }
     }
 
-    /// A number below `limit`; 0 where that is 0.
+    /// A number below `limit`, or 0 if `limit` is 0.
     pub(crate) fn below(&mut self, limit: u64) -> u64 {
         self.drawn += 1;
         let place = format!("{} {} {}", self.purpose, self.seed, self.drawn);
@@ -28,12 +28,12 @@ impl Random {
         u64::from_be_bytes(start).checked_rem(limit).unwrap_or(0)
     }
 
-    /// Returns whether something happens that happens so many times in a hundred.
+    /// Returns true with a probability of `percent` in 100.
     pub(crate) fn percent(&mut self, percent: u64) -> bool {
         self.below(100) < percent
     }
 
-    /// One of several; `None` where there are none.
+    /// A random item, or `None` if there are no items.
     pub(crate) fn pick<T>(&mut self, from: impl IntoIterator<Item = T>) -> Option<T> {
         let mut all: Vec<T> = from.into_iter().collect();
         let place = self.below(all.len() as u64) as usize;

@@ -10,7 +10,7 @@ use althing::{Command, Entry, Event, Genesis, Refusal, SignatureVerifier, State,
 
 use crate::founding::SimulatedVerifier;
 
-/// The event that a command leads to, none where it is recorded already, or why there is none.
+/// A command's event, `None` if the command is already recorded, or the reason for refusing it.
 type Decided = Result<Option<Event>, Refusal>;
 
 /// The three functions that implement the rules. Replace one to see the effect of a change or a bug.
@@ -41,11 +41,11 @@ impl fmt::Debug for Engine {
     }
 }
 
-/// The most events that one entry can lead to. More come of rules that never rest.
+/// The maximum number of due events in a row. It keeps a faulty custom engine from looping forever.
 const MOST_AT_ONCE: usize = 100_000;
 
 impl Engine {
-    /// Lets everything happen that is due, and shows each event with the state before it.
+    /// Applies every event that is due by `until`. `record` is called with each event and the state before it.
     pub(crate) fn settle(
         &self,
         state: &mut State,
@@ -61,7 +61,7 @@ impl Engine {
         }
     }
 
-    /// Lets a command happen, if the rules let it, and all that follows.
+    /// Applies a command's event and those that follow from it. A refused command is ignored.
     pub(crate) fn submit(&self, state: &mut State, command: &Command, at: Timestamp) {
         if let Ok(Some(event)) = (self.decide)(state, command, at, &SimulatedVerifier) {
             (self.apply)(state, at, &event);
@@ -70,7 +70,7 @@ impl Engine {
     }
 }
 
-/// A copy of the ledger, or the ledger itself.
+/// An in-memory ledger: either the host's or a member's replica of it.
 #[derive(Debug, Clone)]
 pub(crate) struct Replica {
     engine: Engine,
@@ -83,7 +83,7 @@ pub(crate) struct Replica {
     trees: Vec<TreeRoot>,
 }
 
-/// Is shown each entry with the state before it.
+/// A callback that receives each entry with the state before it.
 pub(crate) type Watch<'a> = &'a mut dyn FnMut(&State, &Entry);
 
 impl Replica {
@@ -112,7 +112,7 @@ impl Replica {
             .map_or(Head::GENESIS, |last| last.head())
     }
 
-    /// The tree over so many first entries.
+    /// The Merkle tree over the first `size` entries.
     pub(crate) fn tree(&self, size: u64) -> Option<TreeRoot> {
         let place = usize::try_from(size.checked_sub(1)?).ok()?;
         self.trees.get(place).copied()
@@ -139,7 +139,7 @@ impl Replica {
         }
     }
 
-    /// Records what follows from a command, as the host does.
+    /// Records a command's event and all due events, as the host does.
     pub(crate) fn submit(
         &mut self,
         command: &Command,
@@ -156,13 +156,14 @@ impl Replica {
         Ok(())
     }
 
+    /// Applies and appends an entry without verifying it.
     pub(crate) fn take(&mut self, entry: Arc<Entry>, watch: Watch<'_>) {
         watch(&self.state, &entry);
         (self.engine.apply)(&mut self.state, entry.timestamp, &entry.event);
         self.push(entry);
     }
 
-    /// Takes the next entry of the host, if it is what the rules give. Returns whether it was.
+    /// Appends the host's next entry if the rules produce the same one. Returns whether they do.
     pub(crate) fn follow(&mut self, entry: &Arc<Entry>, watch: Watch<'_>) -> bool {
         let Entry {
             timestamp, event, ..
@@ -178,6 +179,7 @@ impl Replica {
             let at = *timestamp;
             decided.ok().flatten().map(|event| DatedEvent { at, event })
         });
+
         let is_legal = expected.is_some_and(|it| (it.at, &it.event) == (*timestamp, event));
         if is_legal {
             self.take(Arc::clone(entry), watch);
@@ -185,7 +187,7 @@ impl Replica {
         is_legal
     }
 
-    /// Starts again from the stored entries. Returns whether they are all what the rules give.
+    /// Rebuilds the state from the stored entries. Returns whether the rules produce all of them.
     pub(crate) fn restart(&mut self) -> bool {
         let mut stored = self.rewind();
         stored.all(|entry| self.follow(&entry, &mut |_, _| ()))
@@ -210,7 +212,7 @@ pub(crate) fn read_entries(lines: &[u8]) -> Vec<Arc<Entry>> {
     entries.map(Arc::new).collect()
 }
 
-/// The lines of a ledger's entries, for those who read nothing else.
+/// Encodes entries as the lines of a real ledger, for replay and for the report's page.
 pub(crate) fn lines(entries: &[Arc<Entry>]) -> Vec<u8> {
     let mut head = Head::GENESIS;
     let mut lines = Vec::new();
@@ -228,7 +230,7 @@ pub(crate) fn lines(entries: &[Arc<Entry>]) -> Vec<u8> {
     lines
 }
 
-/// An event as the entry behind `head`. One that can't be written gets no hash, so that no ledger with it replays.
+/// Builds the entry after `head`. An event that can't be encoded gets a zero hash, so that replay rejects the ledger.
 pub(crate) fn entry_behind(head: Head, event: DatedEvent) -> Entry {
     let line = event.to_entry().ok();
     let batch = line.and_then(|line| encode_batch(&head, &[line]).ok());

@@ -122,11 +122,13 @@ impl Report {
                 .collect(),
             signed_lines: world.stored_lines(reader),
         };
+
         world.trace.lanes = world
             .members
             .iter()
             .map(|member| (member.name.clone(), faults(&world, member)))
             .collect();
+
         let state = &ledger.state;
         let votes = scenario.votes.iter().zip(&world.planned);
         let is_accused = |it: &&Participant| {
@@ -172,7 +174,7 @@ impl Report {
     }
 }
 
-/// Says so if a third of the weight or more was faulty in any state of the run.
+/// Returns a warning if a third of the weight or more was faulty in any state of the run.
 fn warning(world: &World<'_>, last: &State) -> Option<String> {
     let earlier = world.members.iter().flat_map(|member| &member.states);
     let states = earlier.map(|(_, state)| state).chain([last]);
@@ -183,6 +185,7 @@ fn warning(world: &World<'_>, last: &State) -> Option<String> {
             (3 * faulty >= total).then(|| format!("{faulty} of {total}"))
         })
     };
+
     if world.mode == Mode::Cluster
         && let Some(share) = share_outside(world.honest_nodes)
     {
@@ -215,7 +218,7 @@ fn refusal_reasons(scenario: &Scenario, world: &World<'_>, state: &State) -> Vec
     lines
 }
 
-/// What is wrong with a member throughout the run.
+/// Lists a member's permanent faults, for the label of its lane.
 fn faults(world: &World<'_>, member: &Participant) -> String {
     let rules = world
         .setup
@@ -276,6 +279,7 @@ fn reason(vote: &ProposalState) -> String {
             missing.join("; ")
         }
     });
+
     let parts: Vec<String> = count.into_iter().chain(end.failure.clone()).collect();
     parts.join("; ")
 }
@@ -319,6 +323,7 @@ impl Report {
                 .unwrap_or_default();
             format!("{}: {status}{after}, {}", vote.title, vote.reason)
         });
+
         let exposures = self
             .exposures
             .chunk_by(Exposure::has_same_revocation)
@@ -332,6 +337,7 @@ impl Report {
                     times.collect::<Vec<_>>().join(", ")
                 )
             });
+
         let accused: Vec<&str> = self.accused.iter().map(Slug::as_str).collect();
         let caught = format!("Caught equivocating: {}", accused.join(", "));
         let promises = match &self.breach {
@@ -347,6 +353,7 @@ impl Report {
         let caveat = (self.mode == Mode::Cluster && !self.stops.is_empty()).then(|| {
             "Only stops in the ledger count here. A real cluster also denies pending ones, without a quorum".to_owned()
         });
+
         (self.warning.iter().cloned())
             .chain(stops)
             .chain(caveat)
@@ -391,6 +398,7 @@ impl Report {
         let lines = (self.ledger.signed_lines.clone()).unwrap_or_else(|| replica::lines(entries));
         let rows = lines.split(|byte| *byte == b'\n').zip(1..=self.entries);
         let rows = rows.filter_map(|(line, seq)| timeline.row(seq, line));
+
         let mut tree = MerkleAccumulator::new();
         entries.iter().for_each(|it| tree.push(&it.hash));
         let head = entries.last().map_or(Digest::ZERO, |it| it.hash);
@@ -402,6 +410,7 @@ impl Report {
             simulation: Some(self.result().into_iter().chain(lesson).collect()),
             ..document
         });
+
         let pictures = [
             lanes::overview(self),
             chart::timeline(self),

@@ -60,6 +60,7 @@ impl RuleSet {
             Self::Everybody => share("1/1"),
             Self::Quorum => None,
         };
+
         let quorum = share("2/3").filter(|_| self == Self::Quorum);
         let rule = Rule {
             weight,
@@ -68,6 +69,7 @@ impl RuleSet {
             voting: Seconds::days(7),
             ..Rule::default()
         };
+
         Constitution {
             brake: rule.clone(),
             recall: rule.clone(),

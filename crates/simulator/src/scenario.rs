@@ -175,7 +175,7 @@ impl ScenarioError {
     }
 }
 
-/// Refuses a value unless it is as expected.
+/// Returns a [`ScenarioError::Value`] unless `is_fine`.
 pub(crate) fn expect(
     is_fine: bool,
     place: &str,
@@ -241,6 +241,7 @@ impl Scenario {
             "names of at most 64 characters, with their numbers",
             "a longer one",
         )?;
+
         let plans = self.members.iter().enumerate();
         let indexes =
             plans.flat_map(|(index, plan)| (0..plan.count.unwrap_or(1)).map(move |_| index));
@@ -268,6 +269,7 @@ impl Scenario {
                 name,
             )?;
         }
+
         self.validate_network(&names)?;
         self.validate_votes(&names)?;
         let policy = self.policy.validate();
@@ -291,6 +293,7 @@ impl Scenario {
             "at most 90",
             loss_percent,
         )?;
+
         for (index, outage) in self.outages.iter().enumerate() {
             let (from, until) = (outage.from_day, outage.until_day);
             let is_fine = from < until && until <= Self::MAX_DAY;
@@ -316,6 +319,7 @@ impl Scenario {
     fn validate_votes(&self, names: &BTreeSet<&Slug>) -> Checked {
         let count = self.votes.len();
         expect(count <= 64, "votes", "at most 64", count)?;
+
         for (index, vote) in self.votes.iter().enumerate() {
             expect(
                 vote.day <= Self::MAX_DAY,

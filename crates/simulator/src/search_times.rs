@@ -11,7 +11,7 @@ use crate::timing::{StopReport, in_words};
 /// Collects the times of runs.
 #[derive(Debug, Default)]
 pub struct SearchTimes {
-    /// By the vote's place and title, or under `None` for the votes of different scenarios.
+    /// Keyed by the vote's index and title. The votes of different scenarios are pooled under `None`.
     votes: BTreeMap<Option<(usize, String)>, Samples>,
 }
 
@@ -42,7 +42,7 @@ struct Spread {
     median_seconds: Option<u64>,
     worst_seconds: Option<u64>,
     worst_seed: u64,
-    /// How often it did not happen at all. That counts as longer than any time.
+    /// The number of samples in which the vote never ended or the stop never took effect. They sort as the longest.
     never: usize,
     count: usize,
 }

@@ -1,4 +1,4 @@
-//! The part of a scenario file that says what runs the ledger, and the faults that only one mode has.
+//! The part of a scenario file that selects the mode, and the settings and faults that depend on it.
 
 use althing::values::slug::Slug;
 use serde::{Deserialize, Serialize};
@@ -32,7 +32,7 @@ impl std::fmt::Display for Mode {
     }
 }
 
-/// The fields of a scenario file that the released [`Scenario`] has no room for.
+/// The fields of a scenario file that are not in [`Scenario`], because adding fields to that type would break callers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Setup {
@@ -108,7 +108,8 @@ impl Setup {
         self.peers != Some(false)
     }
 
-    /// The mode that the file names. Otherwise it is host mode, unless real installations can't play the scenario.
+    /// The mode that the file names. The default is host mode, or rules mode if real installations can't run the
+    /// scenario.
     pub(crate) fn mode(&self, scenario: &Scenario, has_own_engine: bool) -> Mode {
         let needs_rules = has_own_engine || needs_rules(scenario).is_some();
         self.mode
@@ -151,6 +152,7 @@ impl Setup {
         for (field, count) in lists {
             expect(count <= 64, field, "at most 64", count)?;
         }
+
         self.validate_pace(scenario)?;
         let mistakes = self.mistake_percent.unwrap_or(0);
         expect(mistakes <= 100, "mistake_percent", "at most 100", mistakes)?;
@@ -164,6 +166,7 @@ impl Setup {
         for (index, rule) in self.host.iter().enumerate() {
             rule.validate(index, scenario)?;
         }
+
         let members = scenario.each_member();
         let named = |name: &Slug| members.iter().find(|member| member.name == *name);
         let founder = |name: &Slug, place: String| {
@@ -174,6 +177,7 @@ impl Setup {
                 name,
             )
         };
+
         for (index, rule) in self.rounds.iter().enumerate() {
             let place = format!("rounds[{index}].members");
             expect(!rule.members.is_empty(), &place, "a member", "none")?;
@@ -181,6 +185,7 @@ impl Setup {
                 expect(named(name).is_some(), &place, "a member", name)?;
             }
         }
+
         let mut last = (None, &members[0].name);
         for (index, Failover { day, to }) in self.failovers.iter().enumerate() {
             let place = |field| format!("failovers[{index}].{field}");
@@ -200,6 +205,7 @@ impl Setup {
             )?;
             last = (Some(*day), to);
         }
+
         for (
             index,
             Restore {
@@ -256,6 +262,7 @@ impl Setup {
                 "latency_ms instead",
             ),
         ];
+
         let rules =
             needs_rules(scenario).map(|field| (field, mode != Mode::Rules, "mode = \"rules\""));
         for (field, is_misplaced, expected) in fields.into_iter().chain(rules) {
@@ -265,7 +272,7 @@ impl Setup {
     }
 }
 
-/// The field that real nodes can't play, if there is one.
+/// Returns the scenario's field that real nodes can't simulate, if there is one.
 fn needs_rules(scenario: &Scenario) -> Option<&'static str> {
     let is_two_faced = |host: &MemberPlan| host.behaviour == Behaviour::TwoFaced;
     if scenario.rules == RuleSet::Althing {

@@ -6,10 +6,10 @@ use crate::file::ScenarioFile;
 use crate::scenario::{Behaviour, Network, Scenario};
 use crate::setup::Setup;
 
-/// The most scenarios that are tried.
+/// The maximum number of candidate scenarios to run.
 const MOST_RUNS: usize = 300;
 
-/// Takes away whatever can go while `breaks` says the same.
+/// Simplifies a scenario step by step, as long as `breaks` returns the same violation.
 pub(crate) fn smallest<T: PartialEq>(
     file: &ScenarioFile,
     breaks: impl Fn(&ScenarioFile) -> Option<T>,
@@ -25,7 +25,8 @@ pub(crate) fn smallest<T: PartialEq>(
     let Some(breach) = breaks(&smallest) else {
         return file.clone();
     };
-    // After a success it goes on from the same edit, because those before it have just failed.
+
+    // After a success, continue at the same index, because the earlier edits have just failed.
     let (mut next, mut failures) = (0, 0);
     for _ in 0..MOST_RUNS {
         let mut candidates = smaller(&smallest);
@@ -43,7 +44,7 @@ pub(crate) fn smallest<T: PartialEq>(
     smallest
 }
 
-/// All scenarios that are a little simpler.
+/// All scenarios that are one edit simpler.
 fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
     let (scenario, setup) = (&file.scenario, &file.setup);
     let mut all = Vec::new();
@@ -54,6 +55,7 @@ fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
             all.push(simpler);
         }
     };
+
     for (place, member) in scenario.members.iter().enumerate().rev() {
         offer(&|scenario, setup| {
             scenario.members.remove(place);
@@ -79,6 +81,7 @@ fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
             setup.rounds.retain(|rule| !rule.members.is_empty());
         });
     }
+
     for place in (0..scenario.votes.len()).rev() {
         offer(&|scenario, _| drop(scenario.votes.remove(place)));
     }
@@ -91,6 +94,7 @@ fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
     for place in 0..setup.rounds.len() {
         offer(&|_, setup| drop(setup.rounds.remove(place)));
     }
+
     offer(&|_, setup| drop(setup.host.pop()));
     offer(&|_, setup| drop(setup.failovers.pop()));
     offer(&|_, setup| drop(setup.restores.pop()));
@@ -101,6 +105,7 @@ fn smaller(file: &ScenarioFile) -> Vec<ScenarioFile> {
     offer(&|_, setup| setup.fresh_within = None);
     offer(&|_, setup| setup.mistake_percent = None);
     offer(&|scenario, _| scenario.network = Network::default());
+
     for place in 0..scenario.members.len() {
         offer(&|scenario, _| scenario.members[place].behaviour = Behaviour::Honest);
         offer(&|scenario, _| scenario.members[place].weight = Weight::ONE);

@@ -11,7 +11,7 @@ use crate::rule_set::RuleSet;
 use crate::setup::Mode;
 use crate::world::World;
 
-/// Returns whether a settled state lets a model run.
+/// Returns whether a state, with its deadlines already applied, lets a model run.
 pub(crate) fn allows(state: &State, model: &Subject, at: Timestamp) -> bool {
     let verdict = state
         .grants
@@ -53,7 +53,8 @@ impl World<'_> {
         members.collect()
     }
 
-    /// Returns whether a member's node honours a stop that its ledger does not show. A freeze may have run out since.
+    /// Returns whether a member's node denies a model although its ledger allows it, which shows that it obeys a
+    /// pending stop. A freeze expires, so for a freeze any denial since the proposal counts.
     fn honours(&self, member: usize, place: usize, model: &Subject) -> bool {
         let (denials, since) = (
             &self.members[member].denials,
@@ -71,10 +72,11 @@ impl World<'_> {
 
     /// Returns whether a wanted stop failed for lack of ballots in time, so that its proposer signs it again.
     pub(crate) fn has_lapsed(&self, member: usize, place: usize) -> bool {
-        // A forked ledger never settles, so the run would not end.
+        // A forked ledger never converges, so the run would not end.
         if !self.has_honest_host() {
             return false;
         }
+
         let (Some(model), Some((id, signed_at))) =
             (self.wanted_stop(place), self.planned[place].attempts.last())
         else {
@@ -87,9 +89,10 @@ impl World<'_> {
         {
             return false;
         }
+
         match state.proposals.get(*id).map(|vote| vote.status) {
-            // A node drops an incomplete stop that it could not deliver within a day.
-            // And nobody records a proposal whose key the group has replaced meanwhile.
+            // A node drops an incomplete stop that it could not deliver within a day. The rules also refuse a proposal
+            // whose signing key the group has since replaced.
             status @ (None | Some(ProposalStatus::Open)) => {
                 let seat = state.members.get(self.members[member].node);
                 let may_be_void =
@@ -124,7 +127,7 @@ impl World<'_> {
         })
     }
 
-    /// With two histories there is no common ledger, so each honest member's own is examined.
+    /// Checks the stops in each honest member's own ledger, because after a fork there is no common ledger.
     pub(crate) fn check_stops_after_fork(&mut self) {
         for (place, plan) in self.scenario.votes.iter().enumerate() {
             let Some(model) = self.wanted_stop(place) else {
@@ -145,12 +148,14 @@ impl World<'_> {
         }
     }
 
+    /// Checks that every wanted stop took effect, and that every honest node can answer checks again.
     pub(crate) fn check_stops(&mut self) {
         if let Some(place) = self.ineffective_stop() {
             let title = &self.scenario.votes[place].propose;
             let found = format!("an honest majority wants \"{title}\", and it never took effect");
             self.checker.fail(Promise::Progress, found);
         }
+
         for member in self.obeying().iter() {
             let models = self
                 .scenario
@@ -168,8 +173,8 @@ impl World<'_> {
         }
     }
 
-    /// Checks that a member knows of the stops that its peers have proposed, and obeys those that they have signed with
-    /// a majority, host or no host.
+    /// Checks that a member knows of the stops that its peers have proposed, and obeys those that a majority has
+    /// signed, even if the host is unreachable.
     pub(crate) fn check_pending_stops(&mut self, member: usize) {
         let votes = &self.scenario.votes;
         let peers = self.links.reachable(member).and(self.obeying());
@@ -180,6 +185,7 @@ impl World<'_> {
         if is_exempt || !self.is_synced() || !peers.contains(member) {
             return;
         }
+
         let peers: MemberSet = peers
             .iter()
             .filter(|peer| self.members[*peer].outbox.is_empty())
@@ -195,6 +201,7 @@ impl World<'_> {
             } else {
                 continue;
             };
+
             let grants = votes
                 .iter()
                 .filter(|vote| vote.propose.allowed().as_ref() == Some(&model));
@@ -207,7 +214,7 @@ impl World<'_> {
         }
     }
 
-    /// Returns whether a majority of these members approved a stop within its voting day, and it is still in force.
+    /// Returns whether approvals by `members` alone gave a stop a majority within a day, and it has not expired.
     fn is_signed_by(&self, place: usize, members: MemberSet) -> bool {
         let state = &self.ledger().state;
         self.planned[place].attempts.iter().any(|(id, signed_at)| {
@@ -225,7 +232,7 @@ impl World<'_> {
         })
     }
 
-    /// Returns whether one of `peers` has proposed a stop in the last day that a member can't vote on.
+    /// Returns whether one of `peers` proposed the stop within the last day, and `member` has not received it.
     fn is_unheard(&self, member: usize, place: usize, peers: MemberSet) -> bool {
         let proposer = self.proposer(&self.scenario.votes[place]);
         self.planned[place]

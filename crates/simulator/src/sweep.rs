@@ -49,10 +49,10 @@ pub struct SweepRow {
     pub objection_helps: bool,
 }
 
-/// The most parts of a group that are looked at. Ten members that all differ have so many.
+/// The maximum number of coalitions to try. Ten members that all differ form this many.
 const MOST_PARTS: usize = 1_024;
 
-/// Groups to begin with.
+/// The built-in groups, as scenario files.
 const TYPICAL: [&str; 4] = [
     "name = 'Twelve equal members'\nmembers = [{ name = 'member', count = 12 }]",
     "name = 'Three equal members'\nmembers = [{ name = 'member', count = 3 }]",
@@ -98,6 +98,7 @@ impl Sweep {
                 }
             }
         }
+
         Ok(Self { rows })
     }
 }
@@ -123,10 +124,12 @@ fn actions(policy: &Policy) -> Vec<Action> {
     ]
 }
 
-/// The parts of a group. Of members that are alike it does not matter which.
+/// The possible coalitions of a group. Members with the same weight and roles are interchangeable, so only one
+/// coalition is listed for each number of them.
 struct Parts {
     keys: Vec<SeededKey>,
     weights: Vec<u64>,
+    /// For each coalition, whether each founder belongs to it.
     parts: Vec<Vec<bool>>,
 }
 
@@ -137,8 +140,10 @@ impl Parts {
         let alike = |one: &MemberPlan, other: &MemberPlan| {
             (one.weight, &one.roles) == (other.weight, &other.roles)
         };
+
         let mut parts: Vec<Vec<bool>> = vec![Vec::new()];
         for (place, (_, member)) in members.iter().enumerate() {
+            // A member joins only coalitions that contain the previous member of its kind, which avoids duplicates.
             let before = members[..place]
                 .iter()
                 .rposition(|(_, other)| alike(member, other));
@@ -156,6 +161,7 @@ impl Parts {
                 });
             }
         }
+
         Ok(Self {
             keys: members.iter().map(|(number, _)| key(*number)).collect(),
             weights: members
@@ -166,7 +172,7 @@ impl Parts {
         })
     }
 
-    /// The weight of the members that are in a part, or of those that are not.
+    /// The weight of a coalition's members or, if `are_in` is false, of all other members.
     fn weight(&self, part: &[bool], are_in: bool) -> u64 {
         let members = part.iter().zip(&self.weights);
         members
@@ -182,16 +188,18 @@ impl Parts {
                 .map(|is_in| if *is_in { Stance::Approve } else { others });
             trial.passes(stances)
         };
-        // The least weight that stops a vote which all others approve.
+        // The smallest weight that blocks a proposal that all other members approve.
         let stops = |others| {
             let failing = self.parts.iter().filter(|part| !passes(part, others));
             failing.map(|part| self.weight(part, false)).min()
         };
+
         let is_helped = |part: &&Vec<bool>| self.is_helped(part, trial);
         let (deciding, failing): (Vec<_>, Vec<_>) =
             (self.parts.iter()).partition(|part| passes(part, Stance::Silent));
         let helped: Vec<_> = failing.iter().copied().filter(is_helped).collect();
         let decides = || deciding.iter().chain(&helped);
+
         let total = self.weights.iter().sum();
         let is_alone = |part: &[bool]| part.len() > 1 && part.iter().filter(|it| **it).count() == 1;
         let is_minority = |part: &[bool]| 2 * self.weight(part, true) <= total;
@@ -202,6 +210,7 @@ impl Parts {
         };
         let takeovers = decides().filter(is_takeover);
         let lockups = (failing.iter()).filter(|part| !is_minority(part) && !is_alone(part));
+
         SweepRow {
             group: group.to_owned(),
             rules,
@@ -217,7 +226,7 @@ impl Parts {
         }
     }
 
-    /// Returns whether a part that can't decide alone can do it once some others object, the first of them first.
+    /// Returns whether a coalition that can't decide alone succeeds once the first few other members vote to reject.
     fn is_helped(&self, part: &[bool], trial: &Trial) -> bool {
         let others = part.iter().filter(|is_in| !**is_in).count();
         (1..=others).any(|objectors| {
@@ -288,6 +297,7 @@ impl fmt::Display for Sweep {
                     "rules", "vote on"
                 )?;
             }
+
             let number = |weight: Option<u64>| weight.map_or("–".to_owned(), |it| it.to_string());
             let [decides, silence] = [row.decides, row.silence].map(number);
             let [rejection, lies] = [row.rejection, row.lies].map(number);
@@ -297,6 +307,7 @@ impl fmt::Display for Sweep {
             );
             writeln!(f, "{}", line.trim_end())?;
         }
+
         f.write_str(
             "Take-over: a single member, or at most half of the weight, can decide.\n\
              Lock-up: members with a majority of the weight cannot decide while the others are silent.\n",

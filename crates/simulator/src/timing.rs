@@ -1,4 +1,4 @@
-//! How long decisions took, and how long each member kept allowing what the group had revoked.
+//! How long decisions took, and how long each member kept allowing a model after a stop.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -91,6 +91,7 @@ impl StopReport {
     fn reach(&self) -> String {
         let missed = self.members.iter().filter(|reach| reach.seconds.is_none());
         let missed: Vec<&str> = missed.map(|reach| reach.member.as_str()).collect();
+
         match self.members.iter().max_by_key(|reach| reach.seconds) {
             _ if missed.len() == self.members.len() => "stopped nobody".to_owned(),
             Some(StopReach {
@@ -158,6 +159,7 @@ fn freeze_end(vote: &ProposalState, state: &State) -> Option<Timestamp> {
     else {
         return None;
     };
+
     let (start, lift) = (
         passed_at(vote)?,
         Action::LiftFreeze {
@@ -183,7 +185,7 @@ fn allows(state: &State, grants: &BTreeSet<GrantId>, at: Timestamp) -> bool {
 }
 
 impl World<'_> {
-    /// Remembers what a member's replica holds from now on.
+    /// Adds the current state of a member's replica to its history, if the state has changed.
     pub(crate) fn observe(&mut self, member: usize) {
         let Participant {
             replica, states, ..
@@ -226,6 +228,7 @@ impl World<'_> {
                 .filter(|_| plan.honest == Opinion::Approve)?;
             let (proposed_at, (_, signed_last)) =
                 (planned.proposed_at()?, planned.attempts.last()?);
+
             let older = state
                 .grants
                 .of(GrantKind::Model, &model)
@@ -238,6 +241,7 @@ impl World<'_> {
             if grants.is_empty() {
                 return None;
             }
+
             let is_freeze = matches!(plan.propose, PlannedAction::Freeze(_));
             let end = planned.vote(state).and_then(|vote| vote.ended.as_ref());
             let decided_at = end.map_or(*signed_last, |end| end.at);
@@ -246,7 +250,8 @@ impl World<'_> {
                 let is_member = seat.left_at.is_none_or(|at| at > decided_at);
                 is_member.then_some((member, seat.joined_at))
             });
-            // What stops a member after a freeze is over is not that freeze.
+
+            // Stop measuring when a freeze ends, because a later denial has another cause.
             let over = planned.vote(state).and_then(|vote| freeze_end(vote, state));
             let is_unrecorded = is_freeze && over.is_none();
             let earliest_end = is_unrecorded.then(|| signed_last.saturating_add(FREEZE));
@@ -258,6 +263,7 @@ impl World<'_> {
                 .map_or(self.observed_until(), |over| {
                     over.min(self.observed_until())
                 });
+
             let members = members.filter_map(|(member, joined_at)| {
                 let since = joined_at.clamp(proposed_at, self.observed_until().max(proposed_at));
                 let mut periods = self.allowing(member, (&model, &grants), since, earliest_end);
@@ -265,6 +271,7 @@ impl World<'_> {
                 periods
                     .iter_mut()
                     .for_each(|period| period.end = period.end.min(over));
+
                 let end = periods.last().map_or(proposed_at, |last| last.end);
                 let mut crashes = self.crashes(member);
                 let is_missed =
@@ -285,7 +292,8 @@ impl World<'_> {
         stops.collect()
     }
 
-    /// When a freeze that was never recorded has ended at the latest. It was `signed` once or more.
+    /// The latest time at which a freeze that was never recorded has ended. `signed` runs from its first signing to its
+    /// last.
     fn pending_freeze_end(&self, model: &Subject, signed: Range<Timestamp>) -> Timestamp {
         let denials = self.members.iter().flat_map(|member| &member.denials);
         let denials = denials.filter(|(at, denied)| *at >= signed.start && denied.contains(model));
@@ -328,11 +336,12 @@ impl World<'_> {
                 }));
             }
         }
+
         exposures
     }
 
-    /// The periods after `since` in which a member honoured one of these grants. A freeze that was never recorded has
-    /// no exact end, so a member that allows again after its `earliest_end` may be right to.
+    /// The periods after `since` in which a member allowed the subject under one of `grants`. A freeze that was never
+    /// recorded has no exact end, so once a member has obeyed it, periods that begin after `earliest_end` don't count.
     fn allowing(
         &self,
         member: &Participant,
@@ -356,6 +365,7 @@ impl World<'_> {
                     .flatten(),
             );
         }
+
         let changes = changes.range(since..=self.observed_until()).copied();
         let mut periods: Vec<Range<Timestamp>> = Vec::new();
         let mut has_denied = false;
@@ -368,6 +378,7 @@ impl World<'_> {
                     .is_some_and(|(_, state)| state.settled(start).grants.is_frozen(subject, start))
             };
             has_denied = has_denied || earliest_end.is_some() && (is_denied || is_frozen());
+
             if known.is_some_and(|(_, state)| allows(state, grants, start))
                 && !is_denied
                 && !crashes.iter().any(|crash| crash.contains(&start))

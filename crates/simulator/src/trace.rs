@@ -10,7 +10,7 @@ use serde::Serialize;
 
 use crate::world::HOUR;
 
-/// The most messages that are kept of one height, outside of heights, and of the whole run.
+/// The maximum number of messages to keep for one height, for the overview, and for the whole run.
 const ARROWS_PER_HEIGHT: usize = 800;
 const ARROWS_IN_OVERVIEW: usize = 3_000;
 const ARROWS: usize = 200_000;
@@ -122,10 +122,10 @@ pub(crate) enum Fault {
     Partition,
 }
 
-/// Arrows and marks are by height. Height 0 has those that belong to none.
+/// The data for the report's diagrams. Arrows and marks are keyed by height, and height 0 is the overview.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Trace {
-    /// Each member's name, and what is wrong with it throughout.
+    /// Each member's name, and a label with its permanent faults.
     pub(crate) lanes: Vec<(Slug, String)>,
     pub(crate) faults: Vec<(usize, Range<Timestamp>, Fault)>,
     pub(crate) arrows: BTreeMap<u64, Vec<Arrow>>,
@@ -156,6 +156,7 @@ impl Trace {
         if from == to || height == 0 && is_repeated() {
             return;
         }
+
         let most = if height == 0 {
             ARROWS_IN_OVERVIEW
         } else {
@@ -165,6 +166,7 @@ impl Trace {
             self.truncated.insert(height);
             return;
         }
+
         self.arrow_count += 1;
         arrows.push(Arrow {
             kind,

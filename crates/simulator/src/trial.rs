@@ -16,12 +16,12 @@ use crate::replica::Engine;
 pub(crate) enum Stance {
     Approve,
     Reject,
-    /// Signs both for one instant, and is found out.
+    /// Signs an approval and a rejection with the same timestamp, and the evidence is recorded.
     Lie,
     Silent,
 }
 
-/// A vote that is open, and what each member could say.
+/// An open vote, and the commands that each voter could send.
 pub(crate) struct Trial {
     state: State,
     vote: ProposalId,
@@ -32,7 +32,7 @@ pub(crate) struct Trial {
 }
 
 impl Trial {
-    /// Opens a vote, which the first voter proposes; `None` where the rules don't let it.
+    /// Opens a vote that the first voter proposes. Returns `None` if the rules refuse it.
     pub(crate) fn open(
         state: &State,
         voters: &[SeededKey],
@@ -53,6 +53,7 @@ impl Trial {
         let hash = hash_of(&proposal.statement);
         Engine::default().submit(&mut state, &Command::Propose(proposal), at);
         let vote = state.proposals.named(&hash)?;
+
         let choices = voters.iter().filter_map(|voter| {
             let sign = |decision| {
                 voter.sign(Ballot {
@@ -69,6 +70,7 @@ impl Trial {
             let both = Command::Accuse(Box::new(both));
             Some([Command::Vote(one), Command::Vote(other), both])
         });
+
         Some(Self {
             vote: vote.id,
             at,
@@ -78,7 +80,7 @@ impl Trial {
         })
     }
 
-    /// Returns whether it passes if each voter does what `stances` says.
+    /// Returns whether the proposal passes if each voter takes its stance.
     pub(crate) fn passes(&self, stances: impl IntoIterator<Item = Stance>) -> bool {
         let mut state = self.state.clone();
         for ([approve, reject, lie], stance) in self.choices.iter().zip(stances) {
@@ -96,8 +98,8 @@ impl Trial {
     }
 }
 
-/// Returns whether honest members can change the policy while all others are silent. Nobody expects it of half of the
-/// weight, or of one member of several.
+/// Returns whether the honest members can change the policy while all others are silent. It also returns true if they
+/// are not expected to: if they have at most half of the weight, or are one member of several.
 pub(crate) fn can_decide(members: &[Participant], state: &State, now: Timestamp) -> bool {
     let honest = members.iter().filter(|it| it.is_honest());
     let honest: Vec<_> = honest
@@ -113,6 +115,7 @@ pub(crate) fn can_decide(members: &[Participant], state: &State, now: Timestamp)
     if is_alone || 2 * weight <= state.members.total_weight() {
         return true;
     }
+
     let policy = state.policy.clone();
     let keys: Vec<SeededKey> = honest.into_iter().map(|(key, _)| key).collect();
     let trial = Trial::open(state, &keys, Action::UpdatePolicy { policy }, now);

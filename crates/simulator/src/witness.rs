@@ -25,25 +25,25 @@ pub enum Heard {
     Head(SignedHead),
 }
 
-/// A memory for what can be said only once.
+/// Remembers signed ballots and consensus messages, in order to detect equivocation.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Witness {
     ballots: BTreeMap<(NodeId, Digest, Timestamp), Vec<Signed<Ballot>>>,
     choices: BTreeMap<(NodeId, u64, u32, &'static str), Vec<SignedChoice>>,
 }
 
-/// The opinion of a witness.
+/// The result of comparing a message with earlier ones.
 pub(crate) enum Finding {
-    /// It was known, or the member did not sign it with a key that still stands for it.
+    /// The message is already known, is a head, or is not signed with one of the member's valid keys.
     Nothing,
-    /// It is new.
+    /// The message is new.
     News,
-    /// It contradicts what the same member signed before.
+    /// The message conflicts with one that the same member signed before.
     Contradiction(Box<Evidence>),
 }
 
 impl Witness {
-    /// Takes what somebody signed, and compares it with what the same one signed before.
+    /// Stores a signed message, and compares it with the member's first message for the same slot.
     pub(crate) fn hear(&mut self, heard: &Heard, state: &State) -> Finding {
         let keys = |node| -> Vec<&PublicKey> {
             let member = state.members.get(node);
@@ -52,6 +52,7 @@ impl Witness {
                 .flat_map(|member| member.voting_keys())
                 .collect()
         };
+
         let first = match heard {
             Heard::Ballot(ballot) => {
                 let it = ballot.content();
@@ -85,6 +86,7 @@ impl Witness {
             }
             Heard::Head(_) => None,
         };
+
         match first {
             None => Finding::Nothing,
             Some(None) => Finding::News,
@@ -93,7 +95,8 @@ impl Witness {
     }
 }
 
-/// Keeps what is new and signed, and returns what was said first in its place.
+/// Stores a message for one slot. Returns `None` if it is known or wrongly signed, and otherwise the slot's first
+/// message, if there was an earlier one.
 fn remember<'k, T: Clone + PartialEq>(
     known: &'k mut Vec<T>,
     said: &T,
@@ -153,6 +156,7 @@ pub(crate) fn two_histories(
     if began == tree_of(told) || shown.size < told.size || own.tree(shown.size)? != tree_of(shown) {
         return None;
     }
+
     let divergence = if shown.size == told.size {
         None
     } else {
@@ -164,6 +168,7 @@ pub(crate) fn two_histories(
         let root = began.root;
         Some(TreeDivergence { path, root })
     };
+
     let found = ContradictingHeads {
         divergence,
         first: told.clone(),
@@ -174,7 +179,7 @@ pub(crate) fn two_histories(
     Some(Box::new(Evidence::Heads(found.ordered())))
 }
 
-/// Returns whether the host of this group has signed a head.
+/// Returns whether a head is signed by the group's host.
 pub(crate) fn is_hosts(head: &SignedHead, state: &State) -> bool {
     let host = state.host.node;
     let cosignature = Cosignature {

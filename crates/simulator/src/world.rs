@@ -1,4 +1,9 @@
-//! The run of a scenario: members that wake a few times a day, and messages between them.
+//! The discrete-event loop of a run: members that wake a few times a day, and messages between them.
+//!
+//! [`World`] holds the whole state of a run, and other modules add methods to it. `host`, `hosted` and `cluster`
+//! implement the rules, host and cluster modes; `network`, `pace` and `plan` carry out the scenario; `stops` and
+//! `ending` check invariants; and `timing` measures the results. Durations are in microseconds unless their names say
+//! otherwise, and members are identified by their index in the scenario.
 
 use std::cell::Cell;
 use std::collections::BTreeMap;
@@ -23,24 +28,24 @@ use crate::setup::{Mode, Setup};
 use crate::trace::{ArrowKind, Trace};
 use crate::witness::Heard;
 
-/// Something that happens to a member.
+/// A scheduled event. The queue stores it with the member at which it happens.
 pub(crate) enum Happening {
     Wakes,
-    /// It has a delay, and its time to propose or vote has come.
+    /// A member with a voting delay is due to propose or vote.
     Acts,
-    /// The host, or in a cluster the member's own node, gets a command of this member.
+    /// The host, or in a cluster the sender's own node, receives a command from the given member.
     Receives(usize, Box<Command>),
-    /// The host records a command of this member that it had delayed.
+    /// The host records a command from the given member that it had delayed.
     Releases(usize, Box<Command>),
     Hears(Vec<Heard>),
-    /// In rules mode, the host is asked by this member for what comes behind so many entries.
+    /// In rules mode, the given member asks the host for the entries after the given number.
     IsAsked(usize, usize),
     IsAnswered(News),
-    /// In host mode, its server wants to sync, and then does.
+    /// In host mode, the member's server schedules a sync, which happens as `Syncs`.
     Polls,
     Syncs,
     Cluster(ClusterEvent),
-    /// Its cluster node is back after a short crash.
+    /// The member's cluster node restarts after a short crash.
     Recovers,
 }
 
@@ -51,13 +56,13 @@ pub(crate) const DAY: u64 = 24 * HOUR;
 /// Days after the last planned vote or fault on which the network still delays and loses messages.
 const LATE_DAYS: u64 = 8;
 
-/// Further days in which whatever is still unrecorded must get through.
+/// Additional days without faults, in which every remaining statement must be recorded.
 const CALM_DAYS: u64 = 8;
 
 /// Days after which even the longest vote must be over.
 const MOST_DAYS: u64 = 95;
 
-/// The most events of a run. Only an adversary that keeps a cluster busy for weeks comes near it.
+/// The maximum number of events in a run. Only an adversary that keeps a cluster busy for weeks comes near it.
 const MOST_EVENTS: u64 = 20_000_000;
 
 pub(crate) const fn day_of(time: Timestamp) -> u64 {
@@ -104,7 +109,7 @@ pub(crate) struct World<'s> {
     pub(crate) delayed: Vec<(Timestamp, Command)>,
     /// The ballots that reached the host in time and were censored or delayed.
     pub(crate) withheld: Vec<Ballot>,
-    /// Timings end here. After it nobody signs anything new.
+    /// When the measurement of times ended. After that, members cast no new ballots and make no new proposals.
     pub(crate) observed_until: Option<Timestamp>,
     /// When the nodes sync again to stay fresh.
     pub(crate) next_heartbeat: Timestamp,
@@ -125,6 +130,7 @@ impl<'s> World<'s> {
             scenario.rules.constitution(),
             simulation.engine.unwrap_or_default(),
         );
+
         let plans = scenario.each_member();
         let is_byzantine = |plan: &MemberPlan| {
             setup.is_byzantine(plan)
@@ -140,6 +146,7 @@ impl<'s> World<'s> {
             .iter()
             .filter(|member| member.is_honest() && honest_nodes.contains(member.number));
         let innocent = innocent.map(|member| member.node).collect();
+
         let mut world = Self {
             scenario,
             setup,
@@ -174,6 +181,7 @@ impl<'s> World<'s> {
             next_heartbeat: START,
             error: None,
         };
+
         let failed = |error: &dyn std::fmt::Display| ScenarioError::Founding(error.to_string());
         match mode {
             Mode::Rules => {}
@@ -186,7 +194,7 @@ impl<'s> World<'s> {
         Ok(world)
     }
 
-    /// Plays until the faults have ended and every planned vote is over, and then lets the group settle.
+    /// Runs until the faults have ended and every planned vote is over, and then runs the final checks.
     pub(crate) fn play(&mut self) -> Result<(), ScenarioError> {
         for member in 0..self.members.len() {
             let first = self.random.below(3 * HOUR);
@@ -221,7 +229,7 @@ impl<'s> World<'s> {
         self.error.get_or_insert(ScenarioError::Founding(problem));
     }
 
-    /// Lets time pass. A violated invariant stops the clock.
+    /// Processes the events of the next `length` microseconds. A violated invariant stops the clock.
     pub(crate) fn run_for(&mut self, length: u64) {
         let end = self.after(length);
         while self.is_running() {
@@ -230,6 +238,7 @@ impl<'s> World<'s> {
                 self.set_clocks();
                 return self.keep_fresh();
             };
+
             let ((at, _), (member, happening)) = next.remove_entry();
             self.now = at;
             self.set_clocks();
@@ -238,6 +247,7 @@ impl<'s> World<'s> {
             }
             self.happen(member, happening);
             self.plan_ballots(member);
+
             if self.queued > MOST_EVENTS {
                 self.error = Some(ScenarioError::Value {
                     place: "members".to_owned(),
@@ -316,13 +326,14 @@ impl<'s> World<'s> {
         &self.members[self.reference()].replica
     }
 
-    /// Sends something through the network.
+    /// Sends an event through the network, which may delay or lose it.
     fn send(&mut self, from: usize, to: usize, after: u64, happening: Happening) {
         if from == to {
             return self.schedule(after, to, happening);
         }
         let arrives = self.links.sides[from].contains(to) && !self.loses();
         let delay = arrives.then(|| after.saturating_add(self.network_delay()));
+
         let kind = match &happening {
             Happening::Receives(..) => Some(ArrowKind::Statement),
             Happening::IsAnswered((entries, _)) if !entries.is_empty() => Some(ArrowKind::Entries),
@@ -332,6 +343,7 @@ impl<'s> World<'s> {
             let delay = delay.filter(|delay| *delay < MOST_DAYS * DAY && !self.links.is_down(to));
             self.trace.arrow((0, kind), (from, to), self.now, delay);
         }
+
         if let Some(delay) = delay {
             self.schedule(delay, to, happening);
         }
@@ -342,6 +354,7 @@ impl<'s> World<'s> {
         if passed <= LATE_DAYS {
             return false;
         }
+
         let state = self.ledger().state.settled(self.now);
         let mut votes = self
             .planned
@@ -352,6 +365,7 @@ impl<'s> World<'s> {
         {
             return passed > MOST_DAYS;
         }
+
         let is_unrecorded =
             |planned: &Planned| !planned.attempts.is_empty() && planned.vote(&state).is_none();
         let is_waiting =
@@ -362,6 +376,7 @@ impl<'s> World<'s> {
     fn happen(&mut self, member: usize, happening: Happening) {
         let is_down = self.links.is_down(member);
         self.members[member].is_down |= is_down && self.mode == Mode::Rules;
+
         match happening {
             Happening::Cluster(event) => self.on_cluster_event(member, event),
             Happening::Recovers => {
@@ -402,6 +417,7 @@ impl<'s> World<'s> {
             Happening::IsAnswered(news) => self.follow(member, news),
             Happening::Hears(heard) => self.listen(member, &heard),
         }
+
         self.observe(member);
     }
 
@@ -418,6 +434,7 @@ impl<'s> World<'s> {
                 self.misbehave(member);
             }
         }
+
         let commands = self.members[member].unrecorded(self.now);
         if self.mode == Mode::Host {
             return self.hand_over(member, commands);
@@ -427,7 +444,7 @@ impl<'s> World<'s> {
         }
     }
 
-    /// What a member's machine does when the member wakes.
+    /// Runs the background work of a member's machine, such as fetching entries.
     pub(crate) fn tend(&mut self, member: usize) {
         self.restart(member);
         match self.mode {
@@ -458,7 +475,7 @@ impl<'s> World<'s> {
         );
     }
 
-    /// Starts again after a crash, with nothing but the stored entries.
+    /// In rules mode, restarts a crashed member from its stored entries, and checks that it reaches the same state.
     pub(crate) fn restart(&mut self, member: usize) {
         let member = &mut self.members[member];
         if std::mem::take(&mut member.is_down) {
@@ -471,7 +488,7 @@ impl<'s> World<'s> {
         }
     }
 
-    /// An honest member is told something.
+    /// Delivers gossip to a member. Dishonest members ignore it.
     pub(crate) fn listen(&mut self, member: usize, heard: &[Heard]) {
         let member = &mut self.members[member];
         if member.is_honest() {
@@ -482,7 +499,7 @@ impl<'s> World<'s> {
         }
     }
 
-    /// An honest member tells another what it has heard, and what the host has shown it.
+    /// Sends a member's gossip, including the host's latest signed head, to a random member.
     fn gossip(&mut self, member: usize) {
         let to = self.random.below(self.members.len() as u64) as usize;
         let known = self.members[member].knowledge();

@@ -1,4 +1,4 @@
-//! Faults that are planted in the rules, each of which some promise has to find.
+//! Plants faults in the rules, and checks that an invariant detects each.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "tests fail loudly")]
 
@@ -29,7 +29,7 @@ fn believe_ballots(
     )
 }
 
-/// A member can't change its mind.
+/// Refuses every ballot after a member's first.
 fn take_the_first_ballot(
     state: &State,
     it: &Command,
@@ -46,7 +46,7 @@ fn take_the_first_ballot(
     rules::decide(state, it, at, by)
 }
 
-/// Contradictions are nobody's business.
+/// Never records evidence of equivocation.
 fn drop_evidence(
     state: &State,
     it: &Command,
@@ -74,12 +74,12 @@ fn ask_for_no_majority(state: &State, until: Timestamp) -> Option<DatedEvent> {
     without(state, until, |it| matches!(it, Shortfall::Weight { .. }))
 }
 
-/// A rejection doesn't count.
+/// Ignores rejections.
 fn ignore_rejections(state: &State, until: Timestamp) -> Option<DatedEvent> {
     without(state, until, |it| matches!(it, Shortfall::Assent { .. }))
 }
 
-/// Takes conditions out of the decisions.
+/// Removes the shortfalls that match `condition` from each decision.
 fn without(
     state: &State,
     until: Timestamp,
@@ -92,7 +92,7 @@ fn without(
     Some(next)
 }
 
-/// Deadlines come and go.
+/// Never ends a vote at its deadline.
 fn forget_deadlines(state: &State, _: Timestamp) -> Option<DatedEvent> {
     rules::due(state, state.now)
 }
@@ -117,7 +117,7 @@ fn forget_now_and_then(state: &mut State, at: Timestamp, event: &Event) {
     }
 }
 
-/// The first random scenario in which a fault breaks a promise.
+/// The first random scenario in which the simulation violates the given invariant.
 fn find(simulation: &Simulation<'_>, promise: Promise) -> (Scenario, Report) {
     let mut found = (0..200).filter_map(|seed| {
         let scenario = Scenario::generate(seed);
@@ -130,7 +130,7 @@ fn find(simulation: &Simulation<'_>, promise: Promise) -> (Scenario, Report) {
         .unwrap_or_else(|| panic!("{promise:?} is not broken"))
 }
 
-/// Strangers who replay the ledger find every one of them. Each is also seen for what it is.
+/// An independent replay would detect any of these faults, so this test requires the specific invariant.
 #[test]
 fn each_planted_fault_breaks_the_promise_that_is_for_it() {
     let rules = Engine::default();
@@ -199,6 +199,7 @@ fn each_planted_fault_breaks_the_promise_that_is_for_it() {
             Promise::SameState,
         ),
     ];
+
     for (engine, promise) in cases {
         find(&Simulation::default().with_engine(engine), promise);
     }

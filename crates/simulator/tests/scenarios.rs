@@ -1,4 +1,4 @@
-//! The scenarios of the gallery with what they teach, texts that are none, and a search through random ones.
+//! Runs the example scenarios, invalid scenario files, and random scenarios.
 
 #![allow(
     clippy::disallowed_methods,
@@ -32,7 +32,7 @@ fn gallery() -> PathBuf {
 fn a_run_is_a_page_with_the_sentences_of_the_report() {
     let text = std::fs::read_to_string(gallery().join("one-liar.toml")).unwrap();
     let report = run(&text.parse().unwrap(), 0).unwrap();
-    // Names lead to members there.
+    // The page links members' names, so compare its text without the tags.
     let page = report.page();
     let parts = page.split('>').filter_map(|it| it.split('<').next());
     let words = parts.collect::<String>().replace("&quot;", "\"");
@@ -43,7 +43,7 @@ fn a_run_is_a_page_with_the_sentences_of_the_report() {
     assert!(report.timeline.len() > 20 && page.contains("Simulation"));
 }
 
-/// The ends of the votes that were opened.
+/// The final statuses of the votes that were opened.
 fn statuses(report: &Report) -> Vec<ProposalStatus> {
     report.votes.iter().filter_map(|vote| vote.status).collect()
 }
@@ -77,6 +77,7 @@ fn each_scenario_of_the_gallery_ends_as_it_says() {
         ("quorum", (&[Rejected, Passed], &[], Some(Promise::WayBack))),
         ("unanimity", (&[Rejected], &[], Some(Promise::WayBack))),
     ];
+
     let files = std::fs::read_dir(gallery()).unwrap().count();
     assert_eq!(files, cases.len() + modes::SCENARIOS);
     for (name, (votes, accused, breach)) in cases {
@@ -165,6 +166,7 @@ fn a_scenario_that_does_not_fit_together_is_refused_with_what_was_expected() {
             "authorize-model",
         ),
     ];
+
     for (text, code, message) in cases {
         let text = format!("name = 'x'\n{}", text.replace("MEMBERS", members));
         let text = text.replace("name = 'x'\nname = 'x'", "name = 'x'");
@@ -174,7 +176,7 @@ fn a_scenario_that_does_not_fit_together_is_refused_with_what_was_expected() {
     }
 }
 
-/// Two ballots for one instant, and two messages in one place of consensus. A host with two faces is in the gallery.
+/// Covers conflicting ballots and conflicting consensus messages. The example scenarios cover a host that forks.
 #[test]
 fn whatever_time_can_not_explain_is_recorded() {
     let text = std::fs::read_to_string(gallery().join("one-liar.toml")).unwrap();
@@ -196,7 +198,7 @@ fn whatever_time_can_not_explain_is_recorded() {
     }
 }
 
-/// As many random scenarios as `ALTHING_SIMULATIONS` says: no take-over, no lock-up, and no other broken promise.
+/// Runs as many random scenarios as `ALTHING_SIMULATIONS` says, 25 by default.
 #[test]
 fn random_groups_keep_every_promise() {
     let runs = std::env::var("ALTHING_SIMULATIONS").map_or(25, |runs| runs.parse().unwrap());
@@ -212,6 +214,7 @@ fn random_groups_keep_every_promise() {
             .count() as u64;
         met.extend(report.refusals.keys().copied());
         met.extend(report.accused.first().map(|_| "accused"));
+
         if seed % 10 == 0 {
             assert_eq!(scenario.to_string().parse(), Ok(scenario.clone()));
             assert_eq!(
@@ -221,8 +224,9 @@ fn random_groups_keep_every_promise() {
             );
         }
     }
-    // A search that sees too little finds nothing.
+    // Make sure that the scenarios reached the interesting cases.
     assert!(passed * 2 > runs, "only {passed} votes passed");
+
     for what in [
         "accused",
         "member.unknown",
@@ -234,7 +238,7 @@ fn random_groups_keep_every_promise() {
     }
 }
 
-/// The same search finds what is wrong with rules that others have.
+/// The same search finds the weaknesses of the alternative rule sets.
 #[test]
 fn random_groups_take_over_and_lock_up_under_other_rules() {
     for (rules, expected) in [
@@ -291,6 +295,7 @@ fn no_other_decision_hides_that_a_member_missed_a_freeze() {
             outages = [{{ members = ["a-5"], from_day = {from}, until_day = {until} }}]
             "#
         ));
+
         let missed = report.stops.iter().map(|stop| {
             let missed = stop.members.iter().filter(|reach| reach.seconds.is_none());
             Vec::from_iter(missed.map(|reach| reach.member.as_str()))
@@ -320,6 +325,7 @@ fn a_stop_does_not_reach_a_newcomer_that_is_cut_off() {
             {fault}
             "#
         ));
+
         let newcomer = report.stops[0].members.last().unwrap();
         assert_eq!(newcomer.member.as_str(), "n", "{report}");
         assert!(newcomer.seconds > Some(86_400), "{report}");
@@ -377,6 +383,7 @@ fn a_host_that_a_restore_has_halted_is_replaced_or_reported() {
             restores.join(", ")
         ))
     };
+
     let many = with_others(4);
     assert_eq!((&many.breach, many.notes.len()), (&None, 1), "{many}");
 

@@ -1,4 +1,4 @@
-//! Thresholds of rules, as the engine gives them.
+//! The coalition weights that a sweep finds for each rule set.
 
 #![allow(clippy::unwrap_used, reason = "tests fail loudly")]
 
@@ -17,6 +17,7 @@ fn twelve_equal_members_decide_and_stop_at_these_weights() {
             (row.rules, row.votes_on(), weights, row.remarks())
         })
         .collect();
+
     let lockup = "lock-up";
     let expected = [
         (RuleSet::Althing, "freezes", [5, 8, 8, 8], ""),
@@ -39,6 +40,7 @@ fn twelve_equal_members_decide_and_stop_at_these_weights() {
             &format!("take-over; {lockup}; an objection can help"),
         ),
     ];
+
     let expected = expected.map(|(rules, matter, weights, remarks)| {
         (rules, matter.to_owned(), weights, remarks.to_owned())
     });

@@ -1,4 +1,4 @@
-//! Faulty cluster nodes. Each runs the honest state machine, and then chooses what each peer gets to see.
+//! Faulty cluster nodes. Each runs the honest state machine, and then chooses what to send to each peer.
 
 use std::cell::Cell;
 use std::rc::Rc;
@@ -90,7 +90,7 @@ impl World<'_> {
         rules.any(|rule| rule.fault == fault && rule.members.contains(name))
     }
 
-    /// Signs a node's proposal or vote, and sends it, or what its faults make of it.
+    /// Signs a node's proposal or vote, and sends it to each peer. A faulty node may drop, delay or replace it.
     pub(super) fn publish(
         &mut self,
         from: usize,
@@ -107,7 +107,8 @@ impl World<'_> {
             step,
         };
         let own = self.sign(from, place, value, earlier_round);
-        // Each version, with the nodes that are meant to get it.
+
+        // Each version of the message, with the peers to which it may be resent.
         let mut versions = vec![(Delivery::Send, Rc::clone(&own), MemberSet::default())];
         for to in self.others(from).iter() {
             let (delivery, after) = match self.delivery(from, to, &place, value) {
@@ -115,6 +116,7 @@ impl World<'_> {
                 Delivery::Delay(milliseconds) => (Delivery::Send, u64::from(milliseconds) * 1_000),
                 delivery => (delivery, 0),
             };
+
             let known = versions.iter().position(|(known, ..)| *known == delivery);
             let index = known.unwrap_or_else(|| {
                 let other = self.other_value(from, &place, value, delivery);
@@ -125,6 +127,7 @@ impl World<'_> {
                 ));
                 versions.len() - 1
             });
+
             let (_, message, audience) = &mut versions[index];
             if after == 0 {
                 *audience = audience.with(to);
@@ -138,6 +141,7 @@ impl World<'_> {
             self.transmit((from, to), after, (place.height, kind), event);
             self.note_vote(from, message);
         }
+
         let told = versions
             .iter()
             .filter(|(.., audience)| !audience.and(self.honest_nodes).is_empty());
@@ -148,12 +152,14 @@ impl World<'_> {
         {
             self.cluster.equivocations.push((from, place.height, round));
         }
+
         let logged = versions
             .into_iter()
             .map(|(_, message, audience)| (message, audience));
         self.cluster.nodes[from].log.extend(logged);
         self.plan_resend(from);
         self.feed(from, &own);
+
         if self.has_fault(from, RoundFault::CrashLoop) && !self.is_calm() && self.random.percent(10)
         {
             self.crash_briefly(from);
@@ -186,6 +192,7 @@ impl World<'_> {
         if self.honest_nodes.contains(from) {
             return Delivery::Send;
         }
+
         if let (Behaviour::Custom, Some(adversary)) = (member.behaviour, self.simulation.rounds) {
             self.calls.round.set(true);
             return adversary(&Outgoing {
@@ -197,7 +204,9 @@ impl World<'_> {
                 value,
             });
         }
-        // Evidence takes a height of its own. Lying there again would go on until the day's statements are used up.
+
+        // Recording evidence takes another height. A node that equivocated there too would cause more evidence, until
+        // the daily statement budget was spent, so it stops once it has been caught that day.
         let today = member.replica.state.evidence.iter().rev();
         let mut today = today.take_while(|found| day_of(found.at) == self.day());
         let is_victim = self.victims(from).contains(to);
@@ -207,6 +216,7 @@ impl World<'_> {
             .cluster
             .twins
             .contains_key(&(place.height, place.round));
+
         match place.step {
             _ if member.behaviour == Behaviour::Silent => Delivery::Drop,
             ConsensusStep::Propose if has(RoundFault::SilentProposer) => Delivery::Drop,
@@ -224,7 +234,7 @@ impl World<'_> {
         }
     }
 
-    /// The nodes that a liar shows a second value to, by the weights in its own ledger.
+    /// The honest nodes to which `liar` sends its second value, chosen by the weights in its own ledger.
     fn victims(&self, liar: usize) -> MemberSet {
         let state = self.cluster.nodes[liar].writer.state();
         let weight = |node| self.weight(state, MemberSet::default().with(node));
@@ -235,7 +245,7 @@ impl World<'_> {
             .or_insert_with_key(|honest| victims::of(honest))
     }
 
-    /// What a lying node signs in place of `value`.
+    /// Returns the value that a Byzantine node signs instead of `value`.
     fn other_value(
         &mut self,
         from: usize,
@@ -245,6 +255,7 @@ impl World<'_> {
     ) -> Option<Digest> {
         let slot = (place.height, place.round);
         if lie == Delivery::Invalid {
+            // The rules refuse this ballot, because its proposal does not exist.
             let ballot = self.members[from].key().sign(Ballot {
                 cast_at: self.now,
                 decision: Decision::Approve,
@@ -257,12 +268,14 @@ impl World<'_> {
             self.cluster.invalid.insert(id);
             return Some(id);
         }
+
         if place.step == ConsensusStep::Propose {
             let first = self.cluster.values.get(&value?)?;
             let twin = self.new_value(from, first.commands.clone(), first.time.next());
             self.cluster.twins.insert(slot, twin);
             return Some(twin);
         }
+
         let twin = self.cluster.twins.get(&slot).copied();
         let opposite = value.is_none().then_some(Digest::ZERO);
         twin.filter(|twin| Some(*twin) != value).or(opposite)

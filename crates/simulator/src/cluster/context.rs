@@ -12,7 +12,7 @@ use arc_malachitebft_core_types::{
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Context;
 
-/// A height, a value's id or a validator's address, under the engine's traits.
+/// Wraps a height, a value's id or a validator's address, so that the engine's traits can be implemented for it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Id<T>(pub(crate) T);
 
@@ -193,7 +193,7 @@ impl core::Proposal<Context> for Proposal {
     }
 }
 
-/// A value travels whole, with its proposal.
+/// Values are not streamed in parts, so a proposal is its own only part.
 impl core::ProposalPart<Context> for Proposal {
     fn is_first(&self) -> bool {
         true

@@ -16,7 +16,8 @@ use crate::world::{Happening, SECOND, World};
 const RESEND: u64 = 2 * SECOND;
 
 impl World<'_> {
-    /// Sends something between two nodes, `after` some time. `label` is its height and kind in the picture.
+    /// Sends an event to another node, after `after` microseconds plus the network's latency. `label` is the height and
+    /// the kind of arrow in the report's diagram.
     pub(super) fn transmit(
         &mut self,
         (from, to): (usize, usize),
@@ -57,7 +58,7 @@ impl World<'_> {
         (0..self.members.len()).for_each(|member| self.plan_resend(member));
     }
 
-    /// Sends each reachable peer what it lacks, and does so again until nothing is left.
+    /// Sends each reachable peer what it lacks, and schedules another attempt if anything was sent.
     pub(super) fn resend(&mut self, from: usize) {
         // A silent member sends nothing, except a proposal that the scenario gives it.
         let is_silent = self.members[from].behaviour == Behaviour::Silent;
@@ -72,6 +73,7 @@ impl World<'_> {
         }
     }
 
+    /// What `from` has and `to` lacks: later decisions if `to` is lagging, and otherwise commands and messages.
     fn missing(&self, from: usize, to: usize) -> Vec<ClusterEvent> {
         let (node, peer) = (&self.cluster.nodes[from], &self.cluster.nodes[to]);
         if let Some(later @ [next, ..]) = node.decided.get(peer.decided.len()..) {
@@ -81,6 +83,7 @@ impl World<'_> {
         if node.writer.head() != peer.writer.head() {
             return Vec::new();
         }
+
         let commands = node.mempool.iter().filter(|(command, is_own)| {
             *is_own
                 && !peer.has(command)
@@ -88,6 +91,7 @@ impl World<'_> {
         });
         let commands = commands.map(|(command, _)| ClusterEvent::Command(Rc::clone(command)));
         let mut events: Vec<ClusterEvent> = commands.collect();
+
         let unseen = node.log.iter().filter(|(message, audience)| {
             audience.contains(to) && !message.seen.get().contains(to)
         });
@@ -97,7 +101,8 @@ impl World<'_> {
         } else if let (Some(ours), Some(theirs)) = (&node.driver, &peer.driver)
             && node.height() == peer.height()
         {
-            // A peer that has counted an equivocator's other vote can learn of a polka only as a whole.
+            // A peer that has counted an equivocator's other vote can't assemble the polka (a quorum of prevotes) from
+            // single votes, so it needs the certificate.
             let polkas = ours.polka_certificates().iter();
             let polkas = polkas.filter(|polka| {
                 theirs

@@ -22,7 +22,7 @@ use crate::world::{HOUR, Happening, World};
 /// few minutes, for days.
 const SLOW_ROUND: u32 = 30;
 
-/// Those of real nodes.
+/// The timeouts of real nodes.
 fn timeouts() -> LinearTimeouts {
     LinearTimeouts {
         propose: timeouts::PROPOSE,
@@ -48,6 +48,7 @@ impl World<'_> {
         {
             return false;
         }
+
         let is_worthwhile = |message: &Message| {
             let value = self.proposed_value(message);
             value.is_some_and(|value| {
@@ -63,6 +64,7 @@ impl World<'_> {
         {
             return false;
         }
+
         let validators = Validators::of(state, &self.cluster.ids);
         let early = Vec::from_iter(node.log.iter().map(|(message, _)| Rc::clone(message)));
         let thresholds = ThresholdParams::default();
@@ -99,7 +101,7 @@ impl World<'_> {
         self.cluster.values.get(&id)
     }
 
-    /// Gives a message of the current height to the state machine, with the verdict on a proposed value.
+    /// Passes a message of the current height to the state machine. A proposal is validated first.
     pub(super) fn feed(&mut self, member: usize, message: &Message) {
         let (node, (place, choice)) = (&self.cluster.nodes[member], &message.signed);
         let Some(driver) = node
@@ -109,6 +111,7 @@ impl World<'_> {
         else {
             return;
         };
+
         let (height, round, from) = (Id(place.height), Round::new(place.round), Id(message.from));
         let vote = |kind| {
             let value = choice
@@ -123,6 +126,7 @@ impl World<'_> {
             };
             Input::Vote(SignedMessage::new(vote, ()))
         };
+
         let input = match place.step {
             ConsensusStep::Prevote => vote(VoteType::Prevote),
             ConsensusStep::Precommit => vote(VoteType::Precommit),
@@ -153,7 +157,7 @@ impl World<'_> {
     pub(super) fn drive(&mut self, member: usize, input: Input<Context>) {
         let node = &mut self.cluster.nodes[member];
         let height = node.height();
-        // The state machine refuses messages of nodes that are no validators, and the engine ignores those.
+        // The state machine returns an error for a message from a non-validator, which the real engine ignores too.
         let outputs = node
             .driver
             .as_mut()
@@ -265,6 +269,7 @@ impl World<'_> {
             );
             return self.checker.fail(Promise::SameState, found);
         }
+
         node.decided.push(decided);
         (node.driver, node.timers) = (None, Vec::new());
         node.log
@@ -279,6 +284,7 @@ impl World<'_> {
             let mut watch = |before: &_, entry: &_| checker.see(before, entry);
             self.members[member].replica.take(entry.clone(), &mut watch);
         }
+
         self.observe(member);
         self.trace.mark(value.height, member, now, Mark::Decision);
         if let Some(report) = self.cluster.rounds.get_mut(&(value.height, round)) {
@@ -291,6 +297,7 @@ impl World<'_> {
         self.plan_resend(member);
     }
 
+    /// Checks that honest nodes decide only valid values, and all the same one at each height.
     fn check_agreement(&mut self, member: usize, value: &Value) {
         if !self.honest_nodes.contains(member) {
             return;
@@ -299,6 +306,7 @@ impl World<'_> {
         self.checker.require(is_valid, Promise::SameState, || {
             format!("height {} decided an invalid value", value.height)
         });
+
         match self.cluster.chain.get(value.height as usize - 1) {
             None => self.cluster.chain.push((value.id, member)),
             Some((id, _)) if *id == value.id => {}

@@ -1,6 +1,6 @@
-//! Which honest nodes colluders show a second value to.
+//! Chooses the honest nodes to which colluding Byzantine nodes send a second value.
 //!
-//! A fork needs a quorum on both sides, so their best choice is the split whose lighter side is heaviest.
+//! A fork needs a quorum on both sides, so the best attack splits the honest weight as evenly as possible.
 
 use crate::network::MemberSet;
 

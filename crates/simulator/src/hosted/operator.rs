@@ -24,6 +24,7 @@ impl World<'_> {
         else {
             return Ok(());
         };
+
         self.hide_from(member);
         machines.join(member, self.host_of(member), false)?;
         let usage = if self.setup.has_peers() {
@@ -33,7 +34,7 @@ impl World<'_> {
         };
         machines.set_usage(member, usage);
         machines.try_start(member)?;
-        // This announces its address to those who have joined so far.
+        // This announces the machine's address to the members that have joined so far.
         machines
             .node(member)
             .inspect(|node| Replication::of(node).gossip(true));
@@ -52,7 +53,7 @@ impl World<'_> {
         }
     }
 
-    /// Stops and starts machines, and cuts links, as the outages say.
+    /// Stops and starts machines, and cuts links, to match the current outages.
     pub(crate) fn rewire(&mut self) {
         let Some(machines) = self.machines() else {
             return;
@@ -78,7 +79,8 @@ impl World<'_> {
         }
     }
 
-    /// A host that has just started waits for three seconds, and for up to a minute if a deadline has passed.
+    /// Schedules a sync on every machine now, and two later ones. A host that has just started waits for three seconds
+    /// before it writes, and for up to a minute if a deadline has passed.
     fn sync_everyone(&mut self) {
         self.notice();
         for member in self.everyone().iter() {
@@ -89,7 +91,7 @@ impl World<'_> {
         }
     }
 
-    /// Makes the backups and restores of the day that begins, and starts its failover.
+    /// Makes the backups and restores that are planned for the current day.
     pub(crate) fn begin_operations(&mut self) {
         let (Some(machines), setup) = (self.machines(), self.setup) else {
             return;
@@ -112,10 +114,11 @@ impl World<'_> {
         }
     }
 
-    /// A member joins once it is admitted, and stands for host if it is its turn.
+    /// Lets a member join once it is admitted, and stand for host if a failover to it is due or the host has halted.
     pub(super) fn operate(&mut self, member: usize) {
         // A newcomer that can't reach the host tries again later.
         let _ = self.join_if_admitted(member);
+
         let next = self.setup.failovers.get(self.hosted.failovers);
         let is_due = next.is_some_and(|next| {
             u64::from(next.day) <= self.day() && next.to == self.members[member].name
@@ -145,7 +148,7 @@ impl World<'_> {
             .fold(self.setup.outages_end(self.scenario), u64::max)
     }
 
-    /// Says why the host records nothing, if a restore has left it without entries that it signed.
+    /// Describes why the host has halted, if a restore has left it without entries that it had signed.
     pub(crate) fn halt(&self) -> Option<String> {
         let host = self.reference();
         let name = &self.members[host].name;
@@ -157,7 +160,7 @@ impl World<'_> {
         })
     }
 
-    /// Returns `None` unless the candidate is the host afterwards.
+    /// Runs an election. Returns `None` unless the candidate is the host afterwards.
     fn campaign(&mut self, candidate: usize) -> Option<()> {
         let (machines, state) = (self.machines()?, &self.members[candidate].replica.state);
         let voters = self
@@ -165,10 +168,11 @@ impl World<'_> {
             .reachable(candidate)
             .and(self.honest_members())
             .with(candidate);
-        // Members who sign stop following the old host, so nobody stands without a majority in sight.
+        // Members who sign stop following the old host, so a candidate stands only if it can reach a majority.
         if 2 * self.weight(state, voters) <= state.members.total_weight() {
             return None;
         }
+
         if machines.usage(candidate) != Usage::Announced {
             machines.set_usage(candidate, Usage::Announced);
             self.start(candidate);
@@ -179,6 +183,7 @@ impl World<'_> {
         machines
             .stand_with(candidate, self.journaled_key(candidate).ok()?)
             .ok()?;
+
         for voter in voters.without(candidate).iter() {
             if !node.is_host() {
                 let key = self.journaled_key(voter).ok()?;
@@ -210,7 +215,7 @@ impl World<'_> {
         };
         let advice = format!("{error} {}", error.hint().unwrap_or_default());
         let host = self.host_of(self.reference());
-        // If the command fails, the error stays, and so does the difference that the final check reports.
+        // If the command fails, the ledgers stay different, and the final check reports that.
         let _ = if member != host && advice.contains("althing join") {
             machines
                 .join(member, host, advice.contains("--discard-history"))

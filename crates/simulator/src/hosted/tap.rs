@@ -1,4 +1,4 @@
-//! What partitions and a dishonest first host do to the requests of real nodes.
+//! Intercepts the requests of real nodes, to simulate partitions and a dishonest first host.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -14,9 +14,10 @@ pub(crate) struct Tap {
     pub(super) sides: Mutex<Vec<MemberSet>>,
     /// Whether the first member attacks. Its server then answers no peers.
     pub(super) is_attacking: AtomicBool,
-    /// What it has accepted, and from whom. Adversaries borrow from the caller, so they can't be asked from here.
+    /// The commands that the dishonest host has accepted, with their senders. The world passes them to the adversaries
+    /// later, because those borrow from the caller and can't be stored here.
     pub(super) accepted: Mutex<Vec<(usize, Command)>>,
-    /// The older head that it signs for each member from whom it hides entries.
+    /// The older head that the dishonest host signs for each member from whom it hides entries.
     pub(super) hidden: Mutex<BTreeMap<usize, Checkpoint>>,
 }
 
@@ -65,7 +66,7 @@ impl Faults for Tap {
     }
 }
 
-/// The length of the whole batches in `lines` up to entry `last`, and their last entry.
+/// Returns the length in bytes of the complete batches in `lines` up to entry `last`, and their last entry's number.
 pub(super) fn whole_batches(lines: &[u8], last: u64) -> (usize, Option<u64>) {
     let (mut read, mut whole) = (0, (0, None));
     for raw in lines.split(|byte| *byte == b'\n') {

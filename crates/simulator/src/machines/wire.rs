@@ -1,4 +1,4 @@
-//! What stands in for HTTP: calls go straight to the other machine's [`Node`].
+//! The simulated transport: instead of using HTTP, calls go straight to the other machine's [`Node`].
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
@@ -33,7 +33,7 @@ pub trait Faults: Sized + Send + Sync + 'static {
     /// Returns whether the server exchanges stops and entries with its peers.
     fn relays(wire: &Wire<Self>) -> bool;
 
-    /// The lines that the server shows, of those that it has.
+    /// Returns the part of `lines` that the server shows to this client.
     fn shown_lines(_wire: &Wire<Self>, lines: Vec<u8>) -> Vec<u8> {
         lines
     }
@@ -41,7 +41,7 @@ pub trait Faults: Sized + Send + Sync + 'static {
     /// The checkpoint that the server shows in place of its latest.
     fn shown_checkpoint(wire: &Wire<Self>, checkpoint: Checkpoint) -> Checkpoint;
 
-    /// Makes an exchange with a peer, which `send` carries out.
+    /// Wraps an exchange with a peer. Calling `send` carries it out.
     fn exchange(
         &self,
         _request: &PeerRequest,
@@ -74,7 +74,7 @@ pub fn unreachable(problem: &str) -> HostError {
     }
 }
 
-/// Submits as the server does.
+/// Submits a command as the server does, and returns the numbers of the resulting entries.
 pub fn submit(node: &Node, command: &Command) -> Result<Vec<u64>, NodeError> {
     let entries = node.submit(std::slice::from_ref(command))?;
     Ok(entries.iter().map(|entry| entry.seq).collect())
@@ -101,6 +101,7 @@ impl<F: Faults> Wire<F> {
         if !F::delivers_reply(self) {
             return Err(unreachable("the reply was lost"));
         }
+
         reply.map_err(|error| {
             let is_refusal = match &error {
                 NodeError::Ledger(error) => matches!(**error, LedgerError::Refused(_)),

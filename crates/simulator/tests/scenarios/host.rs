@@ -49,6 +49,7 @@ fn a_stop_that_a_fork_defeats_violates_an_invariant() {
         votes = [{ day = 0, propose.authorize = 'm' }, { day = 3, propose.revoke = 'm' }]"
         .parse()
         .unwrap();
+
     let is_defeated = |seed: &u64| {
         let report = Simulation::default().run_file(&file, *seed).unwrap();
         let mut members = report.stops.iter().flat_map(|stop| &stop.members);
@@ -103,6 +104,7 @@ fn censoring_and_delaying_postpone_decisions() {
         statuses(&attacked("attack = 'censor', statements = 'approvals'")),
         [Rejected]
     );
+
     for (rule, days) in [
         ("attack = 'censor', statements = 'freezes'", 0),
         ("attack = 'censor', from_day = 5", 0),
@@ -135,10 +137,12 @@ fn reordering_records_the_newest_ballot_first() {
     let text = format!(
         "{GROUP}{GRANT}host = [{{ attack = 'reorder', statements = 'ballots', hours = 96 }}]"
     );
+
     let report = Simulation::default()
         .with_promise(&watch)
         .run_file(&format!("mode = 'rules'\n{text}").parse().unwrap(), 0)
         .unwrap();
+
     let times = times.lock().unwrap();
     assert!(
         times.len() == 5 && times.iter().rev().is_sorted(),
@@ -314,6 +318,7 @@ fn a_freeze_that_ended_while_a_member_was_away_never_reached_it() {
                 {{ day = 9, propose.revoke = 'm' }},
             ]"
         );
+
         let report = Simulation::default()
             .run_file(&text.parse().unwrap(), 0)
             .unwrap();
@@ -339,6 +344,7 @@ fn a_member_that_loses_a_pending_freeze_in_a_restore_is_not_counted_as_stopped()
             { members = ['clinic-1'], from_day = 2, until_day = 8, crash = true },
             { members = ['clinic-4'], from_day = 4, until_day = 8 },
         ]";
+
     let report = Simulation::default()
         .run_file(&text.parse().unwrap(), 0)
         .unwrap();
@@ -361,6 +367,7 @@ fn a_failover_after_a_missed_deadline_is_legal() {
             { members = ['clinic-1'], from_day = 3, until_day = 9, crash = true },
             { members = ['clinic-2'], from_day = 2, until_day = 5, crash = true },
         ]";
+
     let report = Simulation::default()
         .run_file(&text.parse().unwrap(), 0)
         .unwrap();

@@ -7,7 +7,7 @@ use althing_simulator::{Delivery, Mode, Outgoing, RoundVote};
 
 use super::*;
 
-/// The gallery's `cluster-*` and `host-*` scenarios, each of which a test here plays.
+/// The number of `cluster-*` and `host-*` example scenarios. A test in this file runs each of them.
 pub const SCENARIOS: usize = 12;
 
 const HOUR: u64 = 3_600;
@@ -89,6 +89,7 @@ fn a_silent_proposer_costs_one_round_of_nil_votes() {
         (next.height, next.round, next.decided),
         (failed.height, 1, true)
     );
+
     let waited = (next.started_at.as_micros() - failed.started_at.as_micros()) / 1_000;
     assert!((500..1_500).contains(&waited), "{waited} ms");
 }
@@ -142,6 +143,7 @@ fn a_custom_member_chooses_what_each_peer_sees() {
         (_, ConsensusStep::Precommit, _) => Delivery::Delay(500),
         _ => Delivery::Send,
     };
+
     let simulation = Simulation::default().with_round_adversary(&adversary);
     let report = simulation.run_file(&text.parse().unwrap(), 0).unwrap();
     let lies = report.rounds.iter().filter(|round| {
@@ -152,11 +154,13 @@ fn a_custom_member_chooses_what_each_peer_sees() {
     });
     assert_eq!(Vec::from_iter(lies.map(|round| round.height)), [2]);
     assert_eq!((report.accused.len(), &report.breach), (1, &None));
+
     assert!(
         String::from_utf8(export(&report))
             .unwrap()
             .contains("byzantine_detected")
     );
+
     let ignored = simulation.run(text.parse::<ScenarioFile>().unwrap().scenario(), 0);
     assert!(
         ignored
@@ -216,7 +220,7 @@ fn a_restored_host_gets_its_revocation_back() {
         allowed(&report).iter().all(|seconds| *seconds < 12 * HOUR),
         "{report}"
     );
-    // Its key's journal tells it that entries are missing, so it allows nothing until they are back.
+    // The host's signing journal shows that entries are missing, so it allows nothing until they are back.
     assert_eq!(report.stops[0].members[0].periods.len(), 1);
     assert!(report.page().contains("restored</text>"));
 }
@@ -293,6 +297,7 @@ fn colluders_find_a_fork_in_whatever_order_the_members_are_listed() {
         });
         assert!(has_forked, "{honest:?}");
     }
+
     let report = Simulation::default()
         .run_file(&colluding(&[10, 9]), 1)
         .unwrap();
@@ -307,6 +312,7 @@ fn the_text_report_says_why_each_statement_was_refused() {
     let report = althing_simulator::run(&text.parse().unwrap(), 0).unwrap();
     let (shown, planned) = (report.to_string(), report.votes[1].reason.as_str());
     assert!(!report.refusals.is_empty() && report.votes[1].status.is_none());
+
     for code in report.refusals.keys().copied().chain([planned]) {
         let line = shown
             .lines()
