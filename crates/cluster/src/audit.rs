@@ -45,9 +45,11 @@ pub fn audit(dir: &Path) -> Result<ClusterAudit, ClusterError> {
         .reader()
         .read_to_end(&mut recorded)
         .map_err(LedgerError::Io)?;
+
     let mut writer = LedgerWriter::open(genesis(dir)?, Arc::new(MlDsaVerifier))?;
     let ledger = writer.state().ledger;
     let decisions = DecisionStore::read(dir)?;
+
     let mut signatures = 0;
     let mut uses_role = first_height(dir)?.is_some();
     for decision in decisions.range(decisions.first()..=decisions.height()) {
@@ -62,6 +64,7 @@ pub fn audit(dir: &Path) -> Result<ClusterAudit, ClusterError> {
         carry_out(&mut writer, &decision)?;
         uses_role |= is_second(decision.value.get());
     }
+
     let decided = writer.store().bytes();
     if !decided.starts_with(&recorded) {
         let same = decided
@@ -72,6 +75,7 @@ pub fn audit(dir: &Path) -> Result<ClusterAudit, ClusterError> {
         let problem = format!("the ledger differs from what was decided, from byte {same} on");
         return Err(ClusterError::new("cluster.ledger-differs", problem));
     }
+
     Ok(ClusterAudit {
         ledger,
         heights: decisions.height() + 1 - decisions.first(),

@@ -16,7 +16,7 @@ use althing::values::digest::Digest;
 use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::Signature;
 
-/// The precommits for a value. Nothing of it is checked until [`verify`](Self::verify).
+/// The precommits for a value. They are untrusted until [`verify`](Self::verify) succeeds.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DecisionCertificate {
@@ -30,7 +30,7 @@ pub struct DecisionCertificate {
     pub value: Digest,
 }
 
-/// One node's signature under a decision.
+/// One node's signature on its precommit.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SignedPrecommit {
@@ -41,8 +41,8 @@ pub struct SignedPrecommit {
 }
 
 impl DecisionCertificate {
-    /// Checks every signature against the keys of those who decided that height, and that more than two thirds of their
-    /// weight signed.
+    /// Verifies every signature against the validators of that height, and that more than two thirds of their weight
+    /// signed.
     pub fn verify(&self, ledger: LedgerId, deciders: &ValidatorSet) -> Result<(), ClusterError> {
         let mut seen = BTreeSet::new();
         let mut signed: u64 = 0;
@@ -58,6 +58,7 @@ impl DecisionCertificate {
             }
             signed = signed.saturating_add(deciders.weight_of(&vote.voter));
         }
+
         let total = deciders.total();
         if u128::from(signed) * 3 <= u128::from(total) * 2 {
             let problem =
@@ -90,7 +91,7 @@ impl From<CommitCertificate<AlthingContext>> for DecisionCertificate {
         signatures.sort_by_key(|it| it.node);
         Self {
             height: certificate.height.0,
-            // A decision is always one of a round.
+            // A decision always has a round, so the fallback is never used.
             round: certificate.round.as_u32().unwrap_or(u32::MAX),
             signatures,
             value: certificate.value_id.0,
@@ -170,6 +171,7 @@ mod tests {
         let other = LedgerId::from_digest(Digest::of(b"other"));
         let error = good.verify(other, &deciders).unwrap_err();
         assert_eq!(error.code, "certificate.signature");
+
         type Change = fn(&mut DecisionCertificate);
         let changes: [(&str, Change); 5] = [
             ("certificate.signature", |it| it.height = 4),

@@ -12,7 +12,7 @@ use althing::values::id::NodeId;
 
 const CONFIG_FILE: &str = CLUSTER.name();
 
-/// The key that marks a cluster which began with the second protocol. Earlier releases refuse a file with it.
+/// The key that marks a cluster that began with the second protocol. Earlier releases refuse a file with it.
 const FIRST_HEIGHT: &str = "first_height";
 
 /// The highest first height. It leaves room below the limit on heights.
@@ -67,7 +67,7 @@ fn read_table(dir: &Path) -> Result<toml::Table, ClusterError> {
         .map_err(|error| ClusterError::malformed(&path, error))
 }
 
-/// The first height of a cluster that began with the second protocol. Any other begins with 1.
+/// The first height of a cluster that began with the second protocol. `None` for other clusters, which begin at 1.
 pub(crate) fn first_height(dir: &Path) -> Result<Option<u64>, ClusterError> {
     let table = CLUSTER.exists(dir).then(|| read_table(dir)).transpose()?;
     let Some(value) = table.and_then(|mut table| table.remove(FIRST_HEIGHT)) else {

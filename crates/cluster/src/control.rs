@@ -30,7 +30,7 @@ const NO_QUORUM: Duration = Duration::from_secs(3);
 /// How long a node that has just started may take to connect.
 const CONNECTING: Duration = Duration::from_secs(10);
 
-/// The longest line of a client's: more than any command whose entry fits into a line of the ledger.
+/// The maximum length of a request line. It fits any command whose entry fits into a ledger line.
 const MAX_LINE_BYTES: u64 = 1 << 20;
 
 /// A client's request, as a line.
@@ -117,7 +117,7 @@ pub struct ControlSocket {
 
 impl Drop for ControlSocket {
     fn drop(&mut self) {
-        // One that stays is replaced by the next start.
+        // If this fails, the next start replaces the socket.
         let _ = std::fs::remove_file(&self.path);
     }
 }
@@ -167,6 +167,7 @@ async fn serve_client(
         if line.last() != Some(&b'\n') {
             return Ok(());
         }
+
         let Some(answer) = answer(&line, &requests, health.as_ref()).await else {
             return Ok(());
         };
@@ -176,7 +177,7 @@ async fn serve_client(
     }
 }
 
-/// The answer to a line: a result, as JSON. None where the application is gone.
+/// Returns the JSON response to a request line, or `None` if the application has stopped.
 async fn answer(
     line: &[u8],
     requests: &mpsc::Sender<ApplicationRequest>,
@@ -186,6 +187,7 @@ async fn answer(
         true => Ok(ControlRequest::Submit(Box::new(Command::RecordState))),
         false => serde_json::from_slice(line),
     };
+
     match request {
         Err(problem) => {
             let error = ClusterError::new("cluster.request", problem);

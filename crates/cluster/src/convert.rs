@@ -39,12 +39,12 @@ pub struct SetupArgs {
     passphrase_file: Option<PathBuf>,
 }
 
-/// A directory that has become a node's.
+/// The report of a directory that has been converted to a cluster node.
 #[derive(Debug, Serialize)]
 pub struct ConvertedNode {
     directory: PathBuf,
     node: NodeId,
-    /// The members whose nodes decide.
+    /// The names of the validators.
     validators: Vec<String>,
     next: &'static str,
 }
@@ -55,6 +55,7 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
     args.peers
         .iter()
         .try_for_each(|peer| multiaddr(peer).map(drop))?;
+
     let store = KeyStore::new(keys);
     let node = Node::builder(dir).keys(store.clone()).open()?;
     let is_node = node.role() == Role::ClusterNode;
@@ -62,6 +63,7 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
         .then(|| ClusterRole::of(&node).cluster_start())
         .transpose()?;
     let view = node.ledger().view().map_err(NodeError::from)?;
+
     let (member, key) = own_key(&store, args.key.as_deref(), &view.state)?;
     let passphrase_file = match args.passphrase_file {
         Some(path) => Some(path.canonicalize().map_err(ClusterError::file(&path))?),
@@ -78,6 +80,7 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
     }
     store.load(&key.name, || Ok(passphrase.clone()))?;
     link_node_keys(dir, keys).map_err(ClusterError::file(keys))?;
+
     let config = ClusterConfig {
         node: member,
         peers: args
@@ -92,6 +95,7 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
         Some(start) => begin(dir, &config, start, node.is_host())?,
         None => config.write(dir)?,
     }
+
     ClusterRole::of(&node).forget_host()?;
     let validators = validators(&view.state).into_iter();
     Ok(ConvertedNode {
@@ -116,6 +120,7 @@ fn own_key(
     if keys.iter().any(|key| member(key).is_some()) {
         keys.retain(|key| member(key).is_some());
     }
+
     let count = keys.len();
     let key = keys.pop().filter(|_| count == 1).ok_or_else(|| {
         let dir = store.dir().display();
@@ -127,13 +132,14 @@ fn own_key(
     Ok((member(&key).unwrap_or(key.export.node), key))
 }
 
+/// Writes the genesis and the configuration that make `dir` a cluster node.
 fn begin(
     dir: &Path,
     config: &ClusterConfig,
     start: ClusterStart,
     is_host: bool,
 ) -> Result<(), ClusterError> {
-    // With the write lock, a running server appends nothing until it sees that this is a node.
+    // While this holds the write lock, a running server can't append. Afterwards it sees that the directory is a node.
     let store = FileStore::open(dir, LockTimeout::default())?;
     let here = store.head().seq;
     let entries = if is_host { here } else { start.entries };
@@ -142,6 +148,7 @@ fn begin(
             format!("the cluster began with {entries} entries, and this replica has {here}");
         return Err(ClusterError::new("cluster.out-of-step", problem));
     }
+
     let read = || -> io::Result<Vec<u8>> {
         let mut lines = Vec::new();
         for raw in LedgerFiles::of_dir(dir).range(1, entries)? {
@@ -150,7 +157,8 @@ fn begin(
         Ok(lines)
     };
     put(dir, GENESIS_FILE, &read().map_err(ClusterError::file(dir))?)?;
-    // What an earlier cluster of this ledger left. Its decisions are in the genesis now.
+
+    // Move aside the files of an earlier cluster of this ledger. Its decisions are in the genesis now.
     let earlier = dir.join(format!("cluster-before-entry-{entries}"));
     for name in ["decisions.jsonl", "undecided", "wal"] {
         let path = dir.join(name);
@@ -161,6 +169,7 @@ fn begin(
             .transpose()
             .map_err(ClusterError::file(&path))?;
     }
+
     config.write_with(dir, start.first_height)?;
     if here > entries {
         // The node fetches the later entries again, with their certificates. Until then the stored checkpoint shows

@@ -36,7 +36,7 @@ impl ClusterError {
         }
     }
 
-    /// An error of the library's, with everything that led to it.
+    /// Converts a library error, and appends the messages of its sources.
     fn of(code: &'static str, error: &dyn Error) -> Self {
         let mut message = error.to_string();
         let mut source = error.source();
@@ -50,13 +50,13 @@ impl ClusterError {
         Self::new(code, message)
     }
 
-    /// Says what a file of the node can't be used for.
+    /// Returns a function that converts an I/O error on `path`, for `map_err`.
     pub(super) fn file(path: &Path) -> impl FnOnce(io::Error) -> Self + use<> {
         let path = path.to_owned();
         move |error| Self::new("cluster.io", format!("{}: {error}", path.display()))
     }
 
-    /// Says what is wrong with the content of a file.
+    /// The error for a file with invalid content.
     pub(super) fn malformed(path: &Path, problem: impl Display) -> Self {
         Self::new(
             "cluster.file-malformed",
@@ -64,7 +64,7 @@ impl ClusterError {
         )
     }
 
-    /// Says what it is about.
+    /// Prefixes the message with its subject.
     pub(super) fn about(self, subject: impl Display) -> Self {
         Self {
             message: format!("{subject}: {}", self.message),

@@ -6,7 +6,7 @@ use althing::ledger::cluster::{self, Batch};
 use althing::ledger::{Decisions, LedgerWriter};
 use althing::storage::EntryStore;
 
-/// Decides what follows from a value at `height`.
+/// Validates a value at `height`, and returns the events that it leads to.
 pub fn judge<L: EntryStore>(
     writer: &LedgerWriter<L>,
     height: u64,
@@ -60,18 +60,21 @@ mod tests {
         let votes: Vec<Command> = (0..4)
             .map(|voter| Command::Vote(group.ballot(voter, proposal, Approve)))
             .collect();
+
         let good = batch(&group, &votes);
         let other = CommandBatch {
             ledger: LedgerId::from_digest(Digest::ZERO),
             ..good.clone()
         };
+
         let Command::Vote(ballot) = votes[0].clone() else {
             unreachable!();
         };
         let rejection = group.ballot(0, proposal, Reject);
         let forged = rejection.statement.clone().with_signature(ballot.signature);
-        // Somebody's later word, and then the earlier one.
+        // A member's later ballot, followed by its earlier one.
         let changed = [Command::Vote(rejection), votes[0].clone()];
+
         for (batch, expected) in [
             (good.clone(), "good"),
             (batch(&group, &[]), "good"),

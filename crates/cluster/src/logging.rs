@@ -1,4 +1,4 @@
-//! A node's log, which is that of its server: the same level and format, and never a reason to wait.
+//! A node's log. It has the same level and format as the server's, and writing to it never blocks the node.
 
 use clap::{Args, ValueEnum};
 use tracing_subscriber::EnvFilter;
@@ -45,7 +45,7 @@ impl LogArgs {
         let subscriber = tracing_subscriber::fmt()
             .with_env_filter(filter)
             .with_writer(move || writer.clone())
-            // It would say so on standard error, and panic where that can't be written either.
+            // The subscriber would report them on standard error, and panic if that can't be written either.
             .log_internal_errors(false)
             .with_ansi(false);
         match self.log_format {
@@ -55,7 +55,8 @@ impl LogArgs {
         drain
     }
 
-    /// The engine would report each dial to a peer that is down, and each turn in which this node does not propose.
+    /// Quiets the engine, which would log each dial to a peer that is down, and each round in which this node does not
+    /// propose.
     fn filter(&self) -> EnvFilter {
         let own = self.log;
         let engine = own.min(LevelFilter::WARN);

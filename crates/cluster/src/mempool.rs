@@ -16,35 +16,35 @@ use althing::Command;
 use althing::values::digest::Digest;
 use althing_hosting::internal::RECORD_STATE;
 
-/// The most commands of a node's own clients, and the most of others.
+/// The maximum number of commands from this node's clients and, separately, from other nodes.
 const MAX_COMMANDS: usize = 10_000;
 
-/// The most bytes of what other nodes pass on.
+/// The maximum total size of the commands from other nodes.
 const MAX_FOREIGN_BYTES: usize = 64 << 20;
 
-/// Time that a command of another node's waits for what it depends on.
+/// How long a refused command from another node is kept, in case a command that it depends on arrives.
 const FOREIGN_PATIENCE: Duration = Duration::from_secs(60);
 
-/// Time after which a command of one's own is passed on again.
+/// How often this node rebroadcasts its own pending commands.
 const AGAIN: Duration = Duration::from_secs(2);
 
-/// A command that waits.
+/// A command in the mempool.
 #[derive(Debug)]
 pub struct PendingCommand {
     /// The command.
     pub command: Command,
     /// Its JSON.
     pub line: String,
-    /// True if it can be decided as things stand.
+    /// True if the command is valid in the current state.
     pub is_ready: bool,
-    /// Everybody who waits for its outcome.
+    /// The clients that wait for the outcome.
     clients: Vec<oneshot::Sender<CommandOutcome>>,
     is_own: bool,
     since: Instant,
     sent: Instant,
 }
 
-/// All commands that wait, in the order in which they came.
+/// The pending commands, by their hash, in order of arrival.
 #[derive(Debug, Default)]
 pub struct Mempool(IndexMap<Digest, PendingCommand>);
 
@@ -54,14 +54,14 @@ pub fn line_of(command: &Command) -> String {
     serde_json::to_string(command).unwrap_or_else(|_| RECORD_STATE.to_owned())
 }
 
-/// The name of a command here: the hash of its JSON.
+/// A command's key in the mempool: the hash of its JSON.
 pub fn name_of(command: &Command) -> Digest {
     Digest::of(line_of(command).as_bytes())
 }
 
 impl Mempool {
-    /// Takes a command of a client, or of this node itself, that can be decided as things stand. Returns what to pass
-    /// on, where it is new.
+    /// Adds a valid command from a client or from this node itself. Returns the line to broadcast if the command is
+    /// new.
     pub fn add_own(
         &mut self,
         command: Command,
@@ -70,6 +70,7 @@ impl Mempool {
     ) -> Result<Option<String>, ClusterError> {
         let is_full = self.0.values().filter(|it| it.is_own).count() >= MAX_COMMANDS;
         let line = line_of(&command);
+
         match self.0.entry(Digest::of(line.as_bytes())) {
             Entry::Occupied(mut known) => {
                 let known = known.get_mut();
@@ -97,7 +98,7 @@ impl Mempool {
         }
     }
 
-    /// Takes a command of another node's, if it is one, is new, and there is room.
+    /// Adds a command from another node, unless it is malformed or known, or the mempool is full.
     pub fn add_foreign(
         &mut self,
         line: String,
@@ -112,11 +113,13 @@ impl Mempool {
         if self.0.contains_key(&name) || count >= MAX_COMMANDS || bytes > MAX_FOREIGN_BYTES {
             return;
         }
+
         let command = serde_json::from_str(&line).unwrap_or(Command::RecordState);
-        // One command, one name.
+        // Accept only canonical JSON, so that each command has one hash. This also drops lines that did not parse.
         if line_of(&command) != line {
             return;
         }
+
         let waiting = PendingCommand {
             is_ready: is_ready(&command),
             command,
@@ -129,27 +132,27 @@ impl Mempool {
         self.0.insert(name, waiting);
     }
 
-    /// The commands that can be decided as things stand.
+    /// The commands that are valid in the current state.
     pub fn ready(&self) -> impl Iterator<Item = &PendingCommand> {
         self.0.values().filter(|waiting| waiting.is_ready)
     }
 
-    /// The number of commands that wait.
+    /// The number of pending commands.
     pub fn count(&self) -> usize {
         self.0.len()
     }
 
-    /// Tells those who wait for a command what became of it, and forgets it.
+    /// Removes a command, and sends its outcome to the clients that wait for it.
     pub fn settle(&mut self, name: &Digest, outcome: &CommandOutcome) {
         let settled = self.0.shift_remove(name);
         for client in settled.into_iter().flat_map(|settled| settled.clients) {
-            // A client that is gone asks no more.
+            // Sending fails only if the client has disconnected.
             let _ = client.send(outcome.clone());
         }
     }
 
-    /// Looks at every command again after the state has changed. `judge` says what became of one: nothing yet, or the
-    /// outcome. Another node's that is refused is kept for a while: what it depends on may come yet.
+    /// Rechecks every command. `judge` returns `None` for a command that can be proposed, and otherwise its outcome. A
+    /// refused command from another node is kept for a while, because a command that it depends on may still arrive.
     pub fn review(&mut self, now: Instant, judge: impl Fn(&Command) -> Option<CommandOutcome>) {
         let mut settled = Vec::new();
         for (name, waiting) in &mut self.0 {
@@ -170,7 +173,7 @@ impl Mempool {
         }
     }
 
-    /// The commands of one's own that have not been passed on for a while.
+    /// Returns this node's own commands that are due for a rebroadcast, and restarts their timers.
     pub fn due_again(&mut self, now: Instant) -> Vec<String> {
         let is_due = |waiting: &&mut PendingCommand| {
             waiting.is_own && now.duration_since(waiting.sent) >= AGAIN

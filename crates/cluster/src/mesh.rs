@@ -15,18 +15,18 @@ use althing::{Digest, NodeId};
 use althing_hosting::Node;
 use althing_hosting::internal::{CheckpointKeeper, ClusterRole, FindVotingKey, Mesh};
 
-/// How often the directory is examined for what other processes have stored.
+/// How often to check the directory for changes by other processes.
 const POLL: Duration = Duration::from_millis(40);
 
 const RESEND: Duration = Duration::from_millis(500);
 
-/// How often the last change of members and its checkpoint are examined.
+/// How often to check whether the last change of members needs a checkpoint.
 const KEEP: Duration = Duration::from_millis(200);
 
-/// The pause after the state could not be recorded, or its checkpoint not be stored.
+/// How long to wait after a failure to record the state or to store its checkpoint.
 const KEEP_RETRY: Duration = Duration::from_secs(2);
 
-/// The most messages that wait in either direction. What is dropped is repeated.
+/// The capacity of the queue in each direction. Dropping a message is safe, because messages are repeated.
 const QUEUE: usize = 256;
 
 /// The application's end of the mesh.
@@ -48,6 +48,7 @@ impl MeshLink {
         let (incoming, received) = sync_channel(QUEUE);
         let (send, outgoing) = mpsc::channel(QUEUE);
         let (tell, heard) = watch::channel(BTreeMap::new());
+
         let sender = Arc::downgrade(&node);
         let resend = move || {
             while let Some(node) = sender.upgrade() {
@@ -57,15 +58,18 @@ impl MeshLink {
                 thread::sleep(RESEND);
             }
         };
+
         let keeper = CheckpointKeeper::for_cluster_node(&node);
         let kept_for = Arc::downgrade(&node);
         let keep = move || keep_checkpoints(keeper, &kept_for);
+
         let mesh = Mesh::new(node, member, find_key);
         let named = |name: &str| thread::Builder::new().name(name.into());
         (named("mesh").spawn(move || run(mesh, &received, &send, &tell)))
             .and_then(|_| named("resend").spawn(resend))
             .and_then(|_| named("checkpoints").spawn(keep))
             .map_err(|error| ClusterError::new("cluster.runtime", error))?;
+
         Ok(Self {
             incoming,
             outgoing,
@@ -73,7 +77,7 @@ impl MeshLink {
         })
     }
 
-    /// Passes a message on; with `None`, only says that the ledger has changed.
+    /// Passes a message to the mesh thread. `None` only wakes it, because the ledger has changed.
     pub fn deliver(&self, message: Option<String>) {
         let _ = self.incoming.try_send(message);
     }
@@ -86,7 +90,7 @@ impl MeshLink {
     }
 }
 
-/// In a thread of its own, because it waits for a decision, and that needs the heartbeats.
+/// Runs in its own thread, because it waits for a decision, which needs the mesh thread's heartbeats.
 fn keep_checkpoints(mut keeper: CheckpointKeeper, node: &Weak<Node>) {
     while let Some(stepped) = node.upgrade().map(|node| keeper.step(&node)) {
         match stepped {

@@ -107,13 +107,13 @@ enum ClusterCommand {
     },
 }
 
-/// Time that a node may take to say how it is. One that hangs must not hang those who look after it.
+/// How long to wait for a node's status, so that a node that hangs does not also hang its monitoring.
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// How long a node's last error may take to be written.
 const LAST_WORDS: Duration = Duration::from_secs(5);
 
-/// Exit codes, as those of `althing`.
+/// The same exit codes as `althing` uses.
 const FAILED: u8 = 1;
 const REFUSED: u8 = 3;
 
@@ -136,7 +136,7 @@ pub fn main() -> ExitCode {
     }
 }
 
-/// A report for people: a line for each member, an empty one between the elements of a list.
+/// Formats a report for people: one line per field, and a blank line between the elements of a list.
 fn plain(report: &Value) -> String {
     match report {
         Value::Object(members) => members
@@ -228,10 +228,11 @@ fn run_node(dir: &Path, is_attached: bool, log: &LogArgs) -> CommandResult {
     if is_attached {
         std::thread::spawn(|| {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
-            // Everything that counts is on disk.
+            // Exiting at once is safe, because all durable state is already on disk.
             std::process::exit(0)
         });
     }
+
     let drain = log.start();
     let error = match run(dir) {
         Ok(NodeExit::Asked) => return report(json!({})),
@@ -241,7 +242,8 @@ fn run_node(dir: &Path, is_attached: bool, log: &LogArgs) -> CommandResult {
         }
         Err(error) => error,
     };
-    // The error goes to standard error, which nobody may be reading. The server has to see the exit.
+
+    // Writing the error to standard error blocks if nobody reads it, but the server has to see the process exit.
     std::thread::spawn(|| {
         std::thread::sleep(LAST_WORDS);
         std::process::exit(FAILED.into())
@@ -249,7 +251,7 @@ fn run_node(dir: &Path, is_attached: bool, log: &LogArgs) -> CommandResult {
     Err(error)
 }
 
-/// Replaces this process by a new one of the same kind; it returns only where that fails.
+/// Replaces this process with a new one that has the same arguments. Returns only if that fails.
 fn run_again() -> ClusterError {
     let arguments = std::env::args_os().skip(1);
     let error = match std::env::current_exe() {
@@ -260,7 +262,7 @@ fn run_again() -> ClusterError {
     ClusterError::new("cluster.run-again", problem)
 }
 
-/// The most bytes of statements that are read at once.
+/// The maximum size of the statements that `submit` reads.
 const MAX_INPUT_BYTES: u64 = 64 << 20;
 
 fn read(path: &Path) -> Result<String, ClusterError> {
@@ -275,7 +277,7 @@ fn read(path: &Path) -> Result<String, ClusterError> {
     Ok(text)
 }
 
-/// Statements are ordered one after the other, up to the first that is refused.
+/// Submits statements one after the other, and stops at the first refusal.
 fn submit(client: &mut ClusterClient, text: &str) -> CommandResult {
     let mut outcomes = Vec::new();
     for command in serde_json::Deserializer::from_str(text).into_iter::<Command>() {

@@ -43,29 +43,31 @@ pub struct ClusterReplica {
     writer: LedgerWriter<FileStore>,
     /// The decisions of all heights.
     pub decisions: DecisionStore,
-    /// The values of the next height that are kept.
+    /// The candidate values of the next height.
     pub undecided: UndecidedValues,
-    /// The value that was judged last, and what follows from it.
+    /// A cache of the last valid value, and the events that it leads to.
     judged: Option<(ValueId, Decisions)>,
     /// The nodes that are heard from, and whether the cluster runs the second protocol.
     pub running: RunningNodes,
-    /// What the directory knows about itself.
+    /// The local facts of the directory, which are never replicated, such as whether it was restored.
     pub local: Installation,
     files: LedgerFiles,
 }
 
 impl ClusterReplica {
-    /// Opens a node's directory: begins its ledger where there is none, recovers it from a crash, and carries out what
-    /// was decided before the crash and is not in the ledger.
+    /// Opens a node's directory. It creates the ledger if there is none, and applies any decisions that were stored
+    /// before a crash but did not reach the ledger.
     pub fn open(dir: &Path) -> Result<Self, ClusterError> {
         begin_ledger(dir)?;
         let store = FileStore::open(dir, LockTimeout::default())?;
         let mut writer = LedgerWriter::open(store, Arc::new(MlDsaVerifier))?;
+
         let decisions = DecisionStore::open(dir)?;
         let done = last_done(dir, *writer.head(), &decisions)?;
         for decision in decisions.range(done + 1..=decisions.height()) {
             carry_out(&mut writer, &decision?)?;
         }
+
         let undecided = UndecidedValues::open(dir, decisions.height() + 1)?;
         let last = decisions.get(decisions.height())?;
         let running = RunningNodes {
@@ -89,7 +91,7 @@ impl ClusterReplica {
         Height(self.decisions.height() + 1)
     }
 
-    /// The nodes that decide it.
+    /// The validators of the next height.
     pub fn deciders(&self) -> ValidatorSet {
         ValidatorSet::under(self.state(), self.running.uses_role)
     }
@@ -104,7 +106,7 @@ impl ClusterReplica {
         *self.writer.head()
     }
 
-    /// Checks that a value may be decided next, as far as this node's clock and the nodes that it hears go, too.
+    /// Checks that a value may be decided next, including the checks against this node's clock and the running nodes.
     pub fn judge(
         &mut self,
         value: &ClusterValue,
@@ -145,12 +147,12 @@ impl ClusterReplica {
         Ok(self.check_running(value, decisions.state(), keys)?)
     }
 
-    /// Returns whether a command is of the few that depend on which nodes run.
+    /// Returns whether a command's validity depends on which nodes are running.
     fn needs_nodes(&self, command: &Command) -> bool {
         *command == Command::RecordState || concerns_members(command, self.state())
     }
 
-    /// Returns whether the group has named validators, and only the first protocol is in the way.
+    /// Returns whether the group has named validators, which needs the second protocol, and the nodes are ready for it.
     fn awaits_upgrade(&self) -> bool {
         let state = self.state();
         !self.running.uses_role
@@ -158,7 +160,7 @@ impl ClusterReplica {
             && self.running.check_upgrade(state).is_ok()
     }
 
-    /// Checks that a value that others have decided can be carried out next. They have seen its time.
+    /// Checks that a value that other nodes have decided can be applied next. They have already checked its timestamp.
     pub fn judge_decided(&mut self, value: &ClusterValue) -> Result<(), ClusterError> {
         let id = value.id();
         if self.judged.as_ref().is_none_or(|(judged, _)| *judged != id) {
@@ -172,7 +174,7 @@ impl ClusterReplica {
         Ok(())
     }
 
-    /// Returns whether a value that is proposed in a round is good, and something follows from it.
+    /// Returns whether a proposed value is valid, and adds entries or upgrades the protocol.
     pub fn is_worthwhile(&mut self, value: &ClusterValue, now: Timestamp, round: u32) -> bool {
         let is_good = self.judge(value, now, round).is_ok();
         let judged = self.judged.as_ref().filter(|_| is_good);
@@ -185,7 +187,7 @@ impl ClusterReplica {
         due(self.state(), now).is_some() || self.awaits_upgrade()
     }
 
-    /// The outcome of a command by itself now, where that is no new entry.
+    /// Predicts the outcome of a command: refused or unchanged, or `None` if it would add entries.
     pub fn foresee(&self, command: &Command, now: Timestamp) -> Option<CommandOutcome> {
         self.foresee_with(&self.running.keys, command, now)
     }
@@ -233,8 +235,8 @@ impl ClusterReplica {
         })
     }
 
-    /// A value of the next height, of what waits. It has no commands where only time calls for something, or nothing
-    /// does.
+    /// Builds a value for the next height from the pending commands. It may have no commands, for example if only a
+    /// deadline has passed.
     pub fn build(&self, waiting: &Mempool, now: Timestamp) -> Result<ClusterValue, ClusterError> {
         let mut room = MAX_VALUE_BYTES - HEADER_BYTES;
         let mut offered = Vec::new();
@@ -244,6 +246,7 @@ impl ClusterReplica {
                 offered.push(waiting.command.clone());
             }
         }
+
         // Changes that are harmless one by one may halt the cluster together.
         while offered.iter().any(|command| self.needs_nodes(command)) {
             let value = self.value_of(offered.clone(), now)?;
@@ -263,6 +266,7 @@ impl ClusterReplica {
         let (mut commands, time) = select(&self.writer, offered, now)?;
         let records_state = commands.contains(&Command::RecordState);
         commands.retain(|command| *command != Command::RecordState);
+
         let head = self.head();
         let batch = CommandBatch {
             commands,
@@ -272,15 +276,16 @@ impl ClusterReplica {
             seq: head.seq,
             time,
         };
-        // The first protocol stays until it is in the way, so that an upgrade can be undone.
+
+        // Keep the first protocol until the second is needed, so that an upgrade of the program can be undone.
         if self.running.uses_role || records_state || self.awaits_upgrade() {
             return ClusterValue::second(batch, records_state);
         }
         ClusterValue::new(batch)
     }
 
-    /// Carries out a decision: keeps it, records what follows, and says what became of each command, by its name. All
-    /// of it is on disk when this returns.
+    /// Stores a decision, appends its entries to the ledger, and returns each command's hash and outcome. Everything is
+    /// on disk when this returns.
     pub fn decide(
         &mut self,
         certificate: DecisionCertificate,
@@ -294,6 +299,7 @@ impl ClusterReplica {
             Some((_, decisions)) => decisions,
             None => judge(&self.writer, height, &value).map_err(illegal(height))?,
         };
+
         let last = decisions.head().copied().unwrap_or(self.head());
         self.decisions.append(&HeightDecision {
             certificate,
@@ -304,6 +310,7 @@ impl ClusterReplica {
         let recorded = self.writer.record(decisions)?;
         self.undecided.clear();
         self.running.uses_role |= value.is_second();
+
         let commands = value.commands();
         let outcomes = commands.iter().zip(recorded).map(|(command, entries)| {
             let entries = entries?.iter().map(RecordedEntry::from).collect();
@@ -314,7 +321,8 @@ impl ClusterReplica {
     }
 }
 
-/// More than a third of the weight lies then, or nodes run different rules.
+/// The error for a decided value that this node's rules refuse. Either more than a third of the weight is Byzantine, or
+/// the nodes run different rules.
 fn illegal(height: u64) -> impl FnOnce(ClusterError) -> ClusterError {
     move |error| {
         let problem =
@@ -323,7 +331,7 @@ fn illegal(height: u64) -> impl FnOnce(ClusterError) -> ClusterError {
     }
 }
 
-/// Carries out a decision once more, which must lead where it led.
+/// Re-executes a stored decision, and checks that it leads to the same head as before.
 pub(super) fn carry_out<L: EntryStore>(
     writer: &mut LedgerWriter<L>,
     decision: &HeightDecision,
@@ -343,13 +351,13 @@ pub(super) fn carry_out<L: EntryStore>(
     Ok(())
 }
 
-/// The last height that the ledger, which ends at `head`, has carried out; the one before the first if none.
+/// The last height whose entries are in the ledger that ends at `head`, or the height before the first if none are.
 fn last_done(dir: &Path, head: Head, decisions: &DecisionStore) -> Result<u64, ClusterError> {
     for height in (decisions.first()..=decisions.height()).rev() {
         match decisions.get(height)?.map(|decision| decision.last()) {
             Some(last) if last == head => return Ok(height),
             Some(last) if last.seq > head.seq => {}
-            // The ledger goes on behind this one, but no decision ends where it does.
+            // The ledger continues after this decision, but no decision ends at its head.
             _ => return Err(out_of_step(head)),
         }
     }
@@ -366,14 +374,14 @@ fn out_of_step(head: Head) -> ClusterError {
     ClusterError::new("cluster.out-of-step", problem)
 }
 
-/// The lines that a cluster begins with: the founding, or all that a group has decided before.
+/// The lines that a cluster begins with: the founding entry, or the group's whole ledger before the cluster.
 pub(super) fn genesis(dir: &Path) -> Result<MemoryStore, ClusterError> {
     let path = dir.join(GENESIS_FILE);
     let lines = fs::read(&path).map_err(ClusterError::file(&path))?;
     MemoryStore::from_bytes(lines).map_err(|damage| ClusterError::malformed(&path, damage))
 }
 
-/// Begins the ledger in a directory that has none.
+/// Creates the ledger from the genesis lines, unless the directory already has one.
 pub(super) fn begin_ledger(dir: &Path) -> Result<(), ClusterError> {
     let ledger = dir.join("ledger");
     if fs::metadata(ledger.join(FIRST_SEGMENT)).is_ok_and(|metadata| metadata.len() > 0) {

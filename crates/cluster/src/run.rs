@@ -1,4 +1,4 @@
-//! One node as a process.
+//! Runs a node as a process: opens its directory, and starts the engine, the application and the control socket.
 
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
@@ -27,7 +27,7 @@ use althing_hosting::{Node, known_checkpoint};
 /// The subdirectory with a node's keys.
 pub const KEY_DIR: &str = NODE_KEYS.name();
 
-/// The most requests of clients that wait for the application.
+/// The maximum number of client requests that can wait for the application.
 const REQUESTS: usize = 1000;
 
 /// Why a node exited.
@@ -47,7 +47,7 @@ pub fn run(dir: &Path) -> Result<NodeExit, ClusterError> {
         .build();
     let runtime = runtime.map_err(|error| ClusterError::new("cluster.runtime", error))?;
     let ended = runtime.block_on(run_node(dir));
-    // Everything that counts is on disk.
+    // There is no need to wait for tasks, because all durable state is already on disk.
     runtime.shutdown_background();
     ended
 }
@@ -56,9 +56,11 @@ async fn run_node(dir: &Path) -> Result<NodeExit, ClusterError> {
     let signals = |kind| signal(kind).map_err(|error| ClusterError::new("cluster.signals", error));
     let mut terminate = signals(SignalKind::terminate())?;
     let mut interrupt = signals(SignalKind::interrupt())?;
+
     let config = ClusterConfig::read(dir)?;
     let replica = ClusterReplica::open(dir)?;
     check_port(&config.listen)?;
+
     let (report, quorum) = watch::channel(Quorum::default());
     let health = Health {
         quorum,
@@ -70,6 +72,7 @@ async fn run_node(dir: &Path) -> Result<NodeExit, ClusterError> {
     };
     let control = ControlSocket::listen(dir).map_err(ClusterError::file(&dir.join(SOCKET)))?;
     let (send, requests) = mpsc::channel(REQUESTS);
+
     tokio::select! {
         ended = run_engine(dir, &config, replica, requests, report) => ended.map(|()| NodeExit::CaughtUp),
         () = control.serve_with(send, Some(health)) => Err(engine_stopped()),
@@ -79,7 +82,8 @@ async fn run_node(dir: &Path) -> Result<NodeExit, ClusterError> {
     }
 }
 
-/// The engine would only log that it can't listen, and it shares a port with another node that has it.
+/// Fails early if the port is taken. The engine would only log that it can't listen, or would share the port with
+/// another node.
 fn check_port(listen: &str) -> Result<(), ClusterError> {
     TcpListener::bind(listen_address(listen)?)
         .map(drop)
@@ -106,7 +110,7 @@ async fn has_left(dir: &Path) {
     warn!("this directory has left the cluster");
 }
 
-/// Runs the engine and its application. Ends well only where the node has caught up.
+/// Runs the engine and its application. Returns `Ok` only if the node was observing and has caught up.
 async fn run_engine(
     dir: &Path,
     config: &ClusterConfig,
@@ -118,6 +122,7 @@ async fn run_engine(
         .keys(KeyStore::new(dir.join(KEY_DIR)))
         .open()?;
     ClusterRole::of(&node).check_cluster_term()?;
+
     let signer = signer(dir, config, replica.state())?;
     let next = replica.next_height();
     let has_log = fs::metadata(dir.join(engine::WAL)).is_ok_and(|metadata| metadata.len() > 0);
@@ -129,10 +134,12 @@ async fn run_engine(
         );
     }
     let signer = watches_until.is_none().then_some(signer);
+
     let ledger = replica.state().ledger;
     let (channels, handle, peers) =
         engine::start_silently(dir, config, ledger, signer.clone()).await?;
     info!(node = %config.node, height = %next, "running");
+
     let me = ValidatorAddress(config.node);
     // A node that only observes helps no quorum, so it attests nothing.
     let find = signer
@@ -141,6 +148,7 @@ async fn run_engine(
         .transpose()?;
     let find = Box::new(move |key: &PublicKey| find.as_ref()?(key).ok());
     let mesh = MeshLink::start(node, config.node, find)?;
+
     let mut application =
         ClusterApplication::new(replica, me, signer, watches_until, peers, mesh, quorum);
     tokio::select! {
@@ -161,6 +169,7 @@ pub fn signer(
     let first = stored.iter().find(|key| key.export.node == config.node);
     let member = state.members.get(config.node);
     let key = member.and_then(Member::voting_key).map(&find);
+
     // A new node replays the cluster from its start, where the member may have had a key that is lost by now.
     let is_behind =
         known_checkpoint(dir).is_some_and(|known| known.head().tree.size > state.entries);
@@ -170,6 +179,7 @@ pub fn signer(
     };
     let key = key.or_else(|| Some(find(&first?.export.key)));
     let key = key.ok_or_else(|| missing_key(dir, config))??;
+
     Ok(SharedSigner::new(ConsensusSigner::new(
         state.ledger,
         key,

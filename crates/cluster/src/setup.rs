@@ -38,8 +38,8 @@ struct NewNode {
     address: String,
 }
 
-/// Sets a cluster up in `dir`: `dir/node1`, `dir/node2` and so on, each of weight 1 and with a port of its own from
-/// `port` on. After an error what was made so far stays.
+/// Creates a cluster in `dir/node1`, `dir/node2` and so on. Each node has weight 1 and its own port, counting from
+/// `port`. After an error, the directories that were already created remain.
 pub fn init(dir: &Path, nodes: u16, port: u16) -> Result<Vec<PreparedNode>, ClusterError> {
     let is_possible = (1..=Genesis::MAX_FOUNDERS).contains(&usize::from(nodes));
     if !is_possible || port == 0 || port.checked_add(nodes - 1).is_none() {
@@ -47,6 +47,7 @@ pub fn init(dir: &Path, nodes: u16, port: u16) -> Result<Vec<PreparedNode>, Clus
         let problem = format!("{expected}, found {nodes} from {port}");
         return Err(ClusterError::new("cluster.nodes", problem));
     }
+
     let members = (0..nodes).map(|index| {
         let dir = dir.join(format!("node{}", index + 1));
         Ok(NewNode {
@@ -56,9 +57,11 @@ pub fn init(dir: &Path, nodes: u16, port: u16) -> Result<Vec<PreparedNode>, Clus
         })
     });
     let members: Vec<NewNode> = members.collect::<Result<_, ClusterError>>()?;
+
     let now = system_time();
     let founding = found(&members, now)?;
     let writer = LedgerWriter::found(MemoryStore::new(), &founding, now, Arc::new(MlDsaVerifier))?;
+
     let prepared = members.iter().map(|NewNode { dir, key, address }| {
         let peers = members.iter().map(|member| &member.address);
         let config = ClusterConfig {
@@ -129,9 +132,10 @@ fn found(members: &[NewNode], now: Timestamp) -> Result<Genesis, ClusterError> {
         })
     });
     let founders: Vec<Founder> = founders.collect::<Result<_, ClusterError>>()?;
+
     let statement = Statement::new(Founding {
         created_at: now,
-        // Every founding names one. In a cluster nobody's machine writes for the others.
+        // A founding document must name a host, although a cluster has none.
         host: Host {
             node: founders[0].node(),
             url: None,
@@ -141,6 +145,7 @@ fn found(members: &[NewNode], now: Timestamp) -> Result<Genesis, ClusterError> {
         nonce: now.to_string().parse()?,
         policy: Policy::default(),
     })?;
+
     let message = statement.message();
     let signatures = members
         .iter()

@@ -33,7 +33,7 @@ use althing::values::digest::Digest;
 pub struct HeightDecision {
     /// The signatures for it.
     pub certificate: DecisionCertificate,
-    /// The hash of the last entry once it is carried out.
+    /// The hash of the last entry after the decision is applied.
     pub head: Digest,
     /// The number of that entry.
     pub seq: u64,
@@ -42,7 +42,7 @@ pub struct HeightDecision {
 }
 
 impl HeightDecision {
-    /// The last entry once it is carried out.
+    /// The ledger's head after the decision is applied.
     pub const fn last(&self) -> Head {
         Head {
             seq: self.seq,
@@ -58,12 +58,12 @@ pub struct DecisionStore {
     file: File,
     /// The height before the first.
     base: u64,
-    /// The end of each height's line. The lines themselves are read when they are asked for.
+    /// The offset at which each height's line ends. The lines themselves are read on demand.
     ends: Vec<u64>,
 }
 
 impl DecisionStore {
-    /// Opens the decisions of a node, and drops the line that it died over.
+    /// Opens a node's decisions, and truncates a last line that a crash left incomplete.
     pub fn open(dir: &Path) -> Result<Self, ClusterError> {
         let mut options = OpenOptions::new();
         let decisions = Self::open_with(dir, options.read(true).append(true).create(true))?;
@@ -75,7 +75,7 @@ impl DecisionStore {
         Ok(decisions)
     }
 
-    /// Opens the decisions of a node for reading. A line that is not complete is not looked at.
+    /// Opens a node's decisions read-only. An incomplete last line is ignored.
     pub fn read(dir: &Path) -> Result<Self, ClusterError> {
         Self::open_with(dir, OpenOptions::new().read(true))
     }
@@ -125,7 +125,7 @@ impl DecisionStore {
         decision.map(Some).map_err(malformed)
     }
 
-    /// The decisions of some heights, as far as there are any.
+    /// The stored decisions in a range of heights.
     pub fn range(
         &self,
         heights: RangeInclusive<u64>,
@@ -133,7 +133,7 @@ impl DecisionStore {
         heights.filter_map(|height| self.get(height).transpose())
     }
 
-    /// Keeps the decision of the next height. It is on disk when this returns.
+    /// Appends the decision of the next height. It is on disk when this returns.
     pub fn append(&mut self, decision: &HeightDecision) -> Result<(), ClusterError> {
         let end = self.end();
         let write = || {
@@ -146,7 +146,7 @@ impl DecisionStore {
         match write() {
             Ok(length) => self.ends.push(end + length),
             Err(error) => {
-                // Should this fail as well, the next opening drops the line, or keeps a decision that is one.
+                // If this fails too, the next start drops a torn line, or keeps a complete and valid decision.
                 let _ = self.file.set_len(end);
                 return Err(ClusterError::file(&self.path)(error));
             }
@@ -183,7 +183,7 @@ fn read_line(height: u64, line: &[u8]) -> Result<HeightDecision, String> {
     Ok(decision)
 }
 
-/// Puts a whole file into a directory. It is on disk when this returns; a crash leaves all of it or none.
+/// Writes a file atomically. It is on disk when this returns.
 pub(super) fn put(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), ClusterError> {
     let (path, temporary) = (dir.join(name), dir.join(format!("{name}.new")));
     let write = || {
@@ -204,7 +204,7 @@ pub struct UndecidedValues {
 }
 
 impl UndecidedValues {
-    /// Opens the undecided values of a node. What is not one any more is removed.
+    /// Loads a node's undecided values for `height`, and removes every other file in their directory.
     pub fn open(dir: &Path, height: u64) -> Result<Self, ClusterError> {
         let dir = dir.join("undecided");
         fs::create_dir_all(&dir).map_err(ClusterError::file(&dir))?;
@@ -222,7 +222,7 @@ impl UndecidedValues {
         Ok(Self { dir, values })
     }
 
-    /// A value by its name.
+    /// The value with this id.
     pub fn get(&self, id: &ValueId) -> Option<&ClusterValue> {
         self.values.get(id)
     }
@@ -237,10 +237,10 @@ impl UndecidedValues {
         Ok(())
     }
 
-    /// Forgets all values: their height is decided.
+    /// Removes all values, once their height is decided.
     pub fn clear(&mut self) {
         for id in std::mem::take(&mut self.values).into_keys() {
-            // What stays is removed at the next opening.
+            // If this fails, the next start removes the file.
             let _ = fs::remove_file(self.dir.join(id.to_string()));
         }
     }
@@ -261,7 +261,7 @@ mod tests {
             let found = decisions.get(height).map_err(|error| error.code);
             assert_eq!(found.is_err(), is_there, "{height}");
         }
-        // The last line is read in any case.
+        // Opening always parses the last line.
         let error = DecisionStore::open(dir.path()).unwrap_err();
         assert!(error.to_string().contains("line 3"), "{error}");
         assert_eq!(fs::read(&path).unwrap().len(), 9);

@@ -212,18 +212,22 @@ mod tests {
             };
             ClusterValue::new(batch).map_or_else(|error| error.code, |_| "good".into())
         };
+
         let many = vec![batch.commands[0].clone(); MAX_COMMANDS + 1];
         assert_eq!(made(many), "cluster.value-size");
+
         let mut group = TestGroup::of(&[1]);
         let mut draft = group.draft(0, actions::authorize("triage"));
         draft.description = "x".repeat(16_000).parse().unwrap();
         let long = Command::Propose(group.signers[0].sign(draft));
         let most = MAX_VALUE_BYTES / 16_000 + 1;
         assert_eq!(made(vec![long; most]), "cluster.value-size");
+
         let long = " ".repeat(MAX_VALUE_BYTES + 1);
         let error = ClusterValue::parse(&long).unwrap_err();
         assert_eq!(error.code, "cluster.value-size");
-        // It is no statement, so only a flag of the second protocol can ask for it.
+
+        // `RecordState` is not a statement, so only a flag of the second protocol can request it.
         assert_eq!(made(vec![Command::RecordState]), "cluster.value");
     }
 

@@ -12,7 +12,7 @@ use althing::rules::consensus::ConsensusEquivocation;
 use althing::rules::evidence::Evidence;
 
 impl ClusterApplication {
-    /// Compares a message with what is known of its node.
+    /// Compares a message with its signer's earlier ones, and queues any evidence of equivocation.
     pub(super) fn hear(&mut self, heard: &ConsensusMessage) {
         let (state, next) = (self.replica.state(), self.replica.next_height().0);
         let heard = message::signed_choice(state.ledger, heard);
@@ -20,7 +20,8 @@ impl ClusterApplication {
         self.to_accuse.extend(found);
     }
 
-    /// Compares a message that the engine has received. What comes late others may need as well.
+    /// Checks a message that the engine has received. A new one that conflicts with a decision is also queued for
+    /// relaying, because other nodes may need it to detect equivocation.
     pub(super) fn overhear(&mut self, heard: ConsensusMessage) {
         let choice = message::signed_choice(self.replica.state().ledger, &heard);
         let was_news = self.watch.is_news(&choice);
@@ -30,7 +31,7 @@ impl ClusterApplication {
         }
     }
 
-    /// Accuses whom it has to, and passes on what others may need for that.
+    /// Submits the queued evidence, and relays the queued messages.
     pub(super) async fn speak_up(&mut self, channels: &Channels<AlthingContext>) {
         for found in std::mem::take(&mut self.to_accuse) {
             self.accuse(found, channels).await;
@@ -40,11 +41,11 @@ impl ClusterApplication {
         }
     }
 
-    /// Orders evidence, as a client would. Others do the same: the first that is decided counts.
+    /// Submits evidence as a client would. Other nodes do the same, and the first submission to be decided counts.
     async fn accuse(&mut self, found: ConsensusEquivocation, channels: &Channels<AlthingContext>) {
         let (node, height, round, step) = (found.node, found.height, found.round, found.step);
         let accusation = Command::Accuse(Box::new(Evidence::Consensus(found)));
-        // Nobody need accuse itself, and one piece of evidence for a height is enough.
+        // A node does not accuse itself, and skips evidence that would add no entry, such as a duplicate.
         if node == self.me.0 || self.replica.foresee(&accusation, system_time()).is_some() {
             return;
         }

@@ -1,22 +1,23 @@
-//! When a node that has just started may propose and vote. It can't tell whether it was restored from a snapshot, so it
-//! waits at every start.
+//! Decides when a node that has just started may propose and vote. The node can't tell whether it was restored from a
+//! snapshot, so it waits at every start.
 
 use std::time::{Duration, Instant};
 
-/// How long a claim counts that no decision follows. Anyone who can reach the port can make one.
+/// How long to wait for a decision that a peer claims to have. Claims are unverified, and anyone who can reach the port
+/// can make one.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a node has heard since it started.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Heard {
-    /// The signed heartbeats, with its own, are those of a quorum.
+    /// The nodes that sent signed heartbeats, including this one, form a quorum.
     pub(super) has_quorum: bool,
     /// The number of other nodes that are running, and so should claim a height.
     pub(super) expected: usize,
     /// The number of peers that have claimed a height.
     pub(super) reporting: usize,
-    /// The number of other nodes that it takes to stand in for a quorum of heartbeats. Nodes of 0.1.0 send none, and a
-    /// node with a wrong clock refuses them.
+    /// The number of reporting peers that substitutes for a quorum of heartbeats. Nodes of 0.1.0 send no heartbeats,
+    /// and a node with a wrong clock refuses them.
     pub(super) enough_reporting: usize,
     /// A peer claims to have decided this node's next height.
     pub(super) is_behind: bool,
@@ -29,7 +30,7 @@ pub(super) struct CatchingUp {
 }
 
 impl CatchingUp {
-    /// Notes a decision that peers had made before.
+    /// Restarts the timeout, because the node has just fetched a decision from its peers.
     pub(super) const fn note_progress(&mut self) {
         self.quiet_since = None;
     }

@@ -15,10 +15,10 @@ use althing::ledger::clock::system_time;
 use althing::ledger::cluster::RunningNodes;
 use althing::{Command, Digest};
 
-/// Time that the network may take to say who is connected.
+/// How long to wait for the network's list of connected peers.
 const STATUS_PATIENCE: Duration = Duration::from_secs(2);
 
-/// Time that the other nodes have to show that they are running.
+/// How long a command that depends on which nodes are running waits for their heartbeats.
 const ROLL_CALL: Duration = Duration::from_secs(6);
 
 impl ClusterApplication {
@@ -28,7 +28,7 @@ impl ClusterApplication {
         request: ApplicationRequest,
         channels: &Channels<AlthingContext>,
     ) {
-        // A client that is gone asks no more.
+        // Sending a reply fails only if the client has disconnected.
         match request {
             ApplicationRequest::Submit(command, client) => {
                 self.admit(Instant::now(), *command, client, channels).await;
@@ -37,8 +37,8 @@ impl ClusterApplication {
         }
     }
 
-    /// Orders or answers a client's command. Only heartbeats that arrived after it count, so a node that has just died
-    /// doesn't.
+    /// Queues a client's command for ordering, or answers it at once. Only heartbeats that arrived after `since` count,
+    /// so a node that has just died is not counted as running.
     pub(super) async fn admit(
         &mut self,
         since: Instant,
@@ -60,7 +60,8 @@ impl ClusterApplication {
         }
     }
 
-    /// Only a member's own node knows whether it has a new key, so the node that is asked decides this alone.
+    /// Refuses a key rotation that would halt the cluster. Only a member's own node knows whether it has the new key,
+    /// so the node that receives the command checks this alone.
     fn refuse_rotation(&self, keys: BTreeSet<Digest>, command: &Command) -> Option<CommandOutcome> {
         let Command::RotateKey(rotation) = command else {
             return None;
@@ -70,6 +71,7 @@ impl ClusterApplication {
         if new.node == self.me.0 && self.signer.as_ref().is_some_and(has_key) {
             return None;
         }
+
         let running = RunningNodes {
             keys,
             ..self.replica.running
@@ -97,7 +99,7 @@ impl ClusterApplication {
         }
     }
 
-    /// Takes a command that can be decided as things stand, and passes it on.
+    /// Adds a valid command to the mempool, and broadcasts it.
     pub(super) async fn order(
         &mut self,
         command: Command,
@@ -107,7 +109,7 @@ impl ClusterApplication {
         match self.mempool.add_own(command, client, Instant::now()) {
             Ok(Some(line)) => self.publish(ValuePart::Command(line), channels).await,
             Ok(None) => {}
-            // Its client sees that the answer does not come.
+            // The client's channel is dropped, so it gets `cluster.no-outcome`.
             Err(full) => warn!("{full}"),
         }
     }
@@ -116,6 +118,7 @@ impl ClusterApplication {
         let dump = NetworkRequest::dump_state(&channels.net_requests);
         let peers = tokio::time::timeout(STATUS_PATIENCE, dump).await;
         let peers = peers.ok().and_then(Result::ok).flatten();
+
         let height = self.replica.next_height().0 - 1;
         let deciders = self.replica.deciders();
         let head = self.replica.head();

@@ -38,17 +38,17 @@ use althing::rules::consensus::ConsensusEquivocation;
 use althing::{Command, Member};
 use catching_up::{CatchingUp, Heard};
 
-/// Interval at which the application looks at what is due.
+/// How often the periodic work runs.
 const TICK: Duration = Duration::from_millis(250);
 
-/// Interval at which commands are looked at again that can't be decided yet, in ticks: they may depend on the time.
+/// How often, in ticks, to recheck commands that are not valid yet. They may become valid as time passes.
 const TICKS_PER_REVIEW: u64 = 8;
 
-/// Time that a node waits before it looks again, where peers claim to be ahead of it; doubled each time in vain.
+/// The backoff between attempts to sync while peers claim to be ahead. It doubles until the node has caught up.
 const FIRST_LOOK: Duration = Duration::from_secs(1);
 const LAST_LOOK: Duration = Duration::from_secs(600);
 
-/// A node counts as running for this long after a heartbeat: three are missed by then.
+/// A node counts as running for this long after a heartbeat. By then it has missed three.
 const RUNNING: Duration = Duration::from_secs(7);
 
 fn timeouts() -> LinearTimeouts {
@@ -61,7 +61,7 @@ fn timeouts() -> LinearTimeouts {
     }
 }
 
-/// The engine stopped by itself.
+/// The error for an engine that has stopped unexpectedly.
 pub(super) fn engine_stopped() -> ClusterError {
     let problem = "the consensus engine stopped; the log says why";
     ClusterError::new("cluster.engine-stopped", problem)
@@ -73,39 +73,41 @@ pub struct ClusterApplication {
     replica: ClusterReplica,
     me: ValidatorAddress,
     signer: Option<SharedSigner>,
-    /// A node that only watches does so until this height comes next.
+    /// A node that has lost its voting history only observes, until this is its next height.
     watches_until: Option<u64>,
     mempool: Mempool,
     mesh: MeshLink,
     /// Clients' commands that wait for heartbeats, and since when.
     held: Vec<(Instant, Command, oneshot::Sender<CommandOutcome>)>,
     quorum: watch::Sender<Quorum>,
+    /// Detects equivocation in consensus messages.
     watch: MessageWatch,
-    /// Findings that are not accused yet, and what others have not heard yet.
+    /// Evidence that has yet to be submitted, and messages that have yet to be relayed.
     to_accuse: Vec<ConsensusEquivocation>,
     to_pass_on: Vec<ConsensusMessage>,
-    /// Values that came before their height began.
+    /// Values that arrived before their height began.
     early: Vec<SignedValue>,
-    /// The values that were proposed at the next height, by whom, in which round.
+    /// The proposer, round and id of each value that was proposed at the next height.
     proposed: Vec<(ValidatorAddress, Round, ValueId)>,
     round: Round,
-    /// Somebody proposes a value at the next height that leads to something.
+    /// Whether a peer has proposed a useful value for the next height, so that this node should start it.
     is_called: bool,
-    /// The engine waits for the next height.
+    /// While the engine is idle, the reply that starts the next height.
     idle: Option<Reply<Next<AlthingContext>>>,
     peers: Peers,
     /// `None` once this node proposes and votes.
     catching_up: Option<CatchingUp>,
+    /// The earliest time for the next attempt to sync, and the current backoff.
     look_at: Instant,
     look_after: Duration,
-    /// The height that was decided last came from peers.
+    /// Whether the node is fetching decisions from its peers.
     is_syncing: bool,
     streams: u64,
     ticks: u64,
 }
 
 impl ClusterApplication {
-    /// The application of a node. Without a signer it only watches.
+    /// Creates the application of a node. Without a signer, the node only observes.
     pub(crate) fn new(
         replica: ClusterReplica,
         me: ValidatorAddress,
@@ -142,7 +144,7 @@ impl ClusterApplication {
         }
     }
 
-    /// Runs as long as the engine does. Ends well where the node only watched, and has caught up.
+    /// Runs until the engine stops, which is an error. Returns `Ok` if the node was only observing and has caught up.
     pub async fn run(
         &mut self,
         mut channels: Channels<AlthingContext>,
@@ -151,6 +153,7 @@ impl ClusterApplication {
         let mut ticks = tokio::time::interval(TICK);
         let mut events = channels.events.subscribe();
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+
         loop {
             tokio::select! {
                 message = channels.consensus.recv() => match message {
@@ -159,7 +162,7 @@ impl ClusterApplication {
                 },
                 event = events.recv() => match event {
                     Ok(Event::Received(said)) => self.overhear(said),
-                    // What was missed others have heard.
+                    // If this node misses a message, other nodes can still detect the equivocation.
                     Ok(_) | Err(RecvError::Lagged(_)) => {}
                     Err(RecvError::Closed) => return Err(engine_stopped()),
                 },
@@ -169,6 +172,7 @@ impl ClusterApplication {
                 }
                 _ = ticks.tick() => self.tick(&channels).await,
             }
+
             self.speak_up(&channels).await;
             let height = self.replica.next_height().0;
             if self.watches_until.is_some_and(|until| height >= until) {
@@ -178,14 +182,14 @@ impl ClusterApplication {
         }
     }
 
-    /// Answers one message of the engine's.
+    /// Handles one message from the engine.
     async fn handle(
         &mut self,
         message: AppMsg<AlthingContext>,
         channels: &Channels<AlthingContext>,
     ) -> Result<(), ClusterError> {
         self.replica.running.keys = self.mesh.heard_within(RUNNING);
-        // A reply fails only where the engine is about to end, which is noticed soon enough.
+        // A reply fails only if the engine is shutting down, which `run` detects.
         match message {
             AppMsg::ConsensusReady { reply } => {
                 let height = self.replica.next_height();
@@ -272,7 +276,7 @@ impl ClusterApplication {
         HeightParams::new(self.replica.deciders(), timeouts(), None)
     }
 
-    /// Lets the engine go on where there is something to decide, or to learn.
+    /// Starts the next height if the engine is idle, and there is something to decide or to fetch.
     fn start_next(&mut self) {
         if self.idle.is_none() {
             return;
@@ -280,10 +284,11 @@ impl ClusterApplication {
         let next = self.replica.next_height().0;
         let is_behind = *self.peers.highest.borrow() >= next && Instant::now() >= self.look_at;
         if is_behind {
-            // A peer that lies about how far it is must not keep everybody awake.
+            // Back off, so that a peer that lies about its height can't keep the cluster busy.
             self.look_after = (self.look_after * 2).min(LAST_LOOK);
             self.look_at = Instant::now() + self.look_after;
         }
+
         let has_work = self.mempool.ready().next().is_some() || self.replica.is_due(system_time());
         if is_behind || self.is_called || has_work {
             self.start_now();
@@ -298,7 +303,7 @@ impl ClusterApplication {
         }
     }
 
-    /// Carries out a decision.
+    /// Applies a decision, answers the clients that wait for it, and prepares for the next height.
     fn decide(
         &mut self,
         certificate: CommitCertificate<AlthingContext>,
@@ -306,6 +311,7 @@ impl ClusterApplication {
         if certificate.height < self.replica.next_height() {
             return Ok(());
         }
+
         let height = certificate.height;
         let round = certificate.round.as_u32().unwrap_or(0);
         let value = certificate.value_id.0;
@@ -315,21 +321,25 @@ impl ClusterApplication {
         for (name, outcome) in &outcomes {
             self.mempool.settle(name, outcome);
         }
+
         let against = self.watch.decide(height.0, round, value);
         let against = against.into_iter().filter_map(message::of_choice);
         self.to_pass_on.extend(against);
+
         self.proposed.clear();
         self.round = Round::ZERO;
         let mut early = std::mem::take(&mut self.early);
         early.retain(|value| value.proposal.height > height);
         self.is_called = early.iter().any(|value| self.is_called_by(value));
         self.early = early;
+
         if *self.peers.highest.borrow() <= height.0 {
             self.is_syncing = false;
             self.look_after = FIRST_LOOK;
         } else if let Some(wait) = &mut self.catching_up {
             wait.note_progress();
         }
+
         self.review();
         self.follow_key();
         Ok(())
@@ -340,6 +350,7 @@ impl ClusterApplication {
         let Some(wait) = &mut self.catching_up else {
             return;
         };
+
         let (running, state) = (&self.replica.running, self.replica.state());
         let height = self.replica.next_height();
         let heard = Heard {
@@ -356,6 +367,7 @@ impl ClusterApplication {
             },
             is_behind: *self.peers.highest.borrow() >= height.0,
         };
+
         if wait.is_over(heard, Instant::now()) {
             info!(%height, "caught up with the peers");
             self.catching_up = None;
@@ -372,14 +384,14 @@ impl ClusterApplication {
         }
     }
 
-    /// Looks at every command that waits again.
+    /// Rechecks every pending command against the current state.
     fn review(&mut self) {
         let (replica, now) = (&self.replica, system_time());
         let foresee = |command: &_| replica.foresee(command, now);
         self.mempool.review(Instant::now(), foresee);
     }
 
-    /// Signs with the key that this member votes with by now.
+    /// Switches the signer to the member's current voting key.
     fn follow_key(&self) {
         let member = self.replica.state().members.get(self.me.0);
         if let (Some(signer), Some(key)) = (&self.signer, member.and_then(Member::voting_key)) {
@@ -404,17 +416,19 @@ impl ClusterApplication {
         decided.collect()
     }
 
-    /// Does what is to be done from time to time.
+    /// The periodic work: rebroadcasts commands, retries held ones, and updates the quorum and the signing key.
     async fn tick(&mut self, channels: &Channels<AlthingContext>) {
         for line in self.mempool.due_again(Instant::now()) {
             self.publish(ValuePart::Command(line), channels).await;
         }
+
         self.replica.running.keys = self.mesh.heard_within(RUNNING);
         for (since, command, client) in std::mem::take(&mut self.held) {
             self.admit(since, command, client, channels).await;
         }
         self.report_quorum();
         self.join_if_caught_up();
+
         self.ticks += 1;
         let is_due = self.ticks.is_multiple_of(TICKS_PER_REVIEW);
         if is_due && self.mempool.ready().count() < self.mempool.count() {

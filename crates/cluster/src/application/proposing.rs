@@ -16,7 +16,7 @@ use althing::keys::JournalError;
 use althing::ledger::clock::system_time;
 
 impl ClusterApplication {
-    /// Proposes a value: the one that this node has proposed in this place, or a new one.
+    /// Proposes a value. If this node has already proposed one at this height and round, it repeats that value.
     pub(super) async fn propose(
         &mut self,
         height: Height,
@@ -27,25 +27,27 @@ impl ClusterApplication {
         let (Some(signer), true) = (self.proposer(), height == self.replica.next_height()) else {
             return Ok(());
         };
+
         let before = signer.with(|signer| signer.proposed(height.0, round));
         let value = match before.and_then(|id| self.replica.undecided.get(&id).cloned()) {
             Some(value) => value,
             None => self.replica.build(&self.mempool, system_time())?,
         };
         self.replica.undecided.keep(value.clone())?;
+
         match self.signed(&signer, (height, round), Round::Nil, &value) {
             Ok(part) => {
                 info!(%height, %round, commands = value.batch.commands.len(), "proposing a value");
                 let _ = reply.send(LocallyProposedValue::new(height, round, value.id()));
                 self.publish(part, channels).await;
             }
-            // Another value was proposed here and is lost: the next proposer goes on.
+            // The journal may hold another proposal for this round, whose value is lost. The next proposer takes over.
             Err(problem) => error!(%height, %round, "not proposing: {problem}"),
         }
         Ok(())
     }
 
-    /// Sends a value again on which others are locked.
+    /// Broadcasts a value from an earlier round again, because other nodes may be locked on it.
     pub(super) async fn restream(
         &mut self,
         place: (Height, Round),
@@ -63,7 +65,7 @@ impl ClusterApplication {
         }
     }
 
-    /// A value with this node's signature for it in one place.
+    /// Signs a proposal of a value at a height and round.
     fn signed(
         &self,
         signer: &SharedSigner,
@@ -92,7 +94,7 @@ impl ClusterApplication {
         ];
         let stream = StreamId::new(stream.concat().into());
         let message = StreamMessage::new(stream, 0, StreamContent::Data(part));
-        // The engine is about to end where nobody takes it.
+        // Sending fails only if the engine is shutting down.
         let _ = channels
             .network
             .send(NetworkMsg::PublishProposalPart(message))

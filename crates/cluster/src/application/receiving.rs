@@ -16,19 +16,19 @@ use crate::value::ClusterValue;
 use althing::ledger::clock::system_time;
 use althing_hosting::internal::Mesh;
 
-/// The number of coming heights of which values are kept until they can be judged, and how many of each proposer.
+/// For how many heights ahead values are buffered, and how many values of each proposer.
 const MAX_AHEAD: u64 = 8;
 const MAX_PER_PROPOSER: usize = 4;
 
-/// The number of values that one node may propose in one round before its others are not looked at: two are a
-/// contradiction, and the engine keeps no more.
+/// The maximum number of values to accept from one proposer in one round. Two prove equivocation, and the engine keeps
+/// no more.
 const MAX_PER_ROUND: usize = 2;
 
 impl ClusterApplication {
-    /// The values of a height that came before it began.
+    /// Validates and returns the values that arrived before their height began.
     ///
-    /// Only these: the engine remembers what it was given at this height, in its log, too, and takes no more than two
-    /// values a round. What was given to it once more in a later round would take the place of what is proposed there.
+    /// Each is returned only once. The engine remembers the values of a height, also in its log, and accepts at most
+    /// two per round, so a repeated value would displace the one that is proposed in a later round.
     pub(super) fn early_values(
         &mut self,
         height: Height,
@@ -45,7 +45,7 @@ impl ClusterApplication {
             .collect())
     }
 
-    /// Takes what another node sent. A value is given back once it is judged.
+    /// Handles gossip from another node. Returns a proposed value with its validity, if it can be validated now.
     pub(super) fn receive(
         &mut self,
         part: ValuePart,
@@ -75,7 +75,7 @@ impl ClusterApplication {
         value: SignedValue,
     ) -> Result<Option<ProposedValue<AlthingContext>>, ClusterError> {
         let (next, height) = (self.replica.next_height(), value.proposal.height);
-        // Who decides a later height is not known yet.
+        // The proposer can be checked only for the next height, because later validator sets are not known yet.
         if height < next || (height == next && !self.is_turn(&value)) {
             return Ok(None);
         }
@@ -86,7 +86,7 @@ impl ClusterApplication {
         self.judge(&value)
     }
 
-    /// Returns whether it is the proposer's turn, and its signature.
+    /// Returns whether a value is signed by the proposer of its height and round.
     fn is_turn(&self, value: &SignedValue) -> bool {
         let proposal = &value.proposal;
         let deciders = self.replica.deciders();
@@ -109,7 +109,7 @@ impl ClusterApplication {
         }
     }
 
-    /// Returns whether a value is reason enough to start the next height.
+    /// Returns whether a value is for the next height, is valid and has an effect, so that the height should start.
     pub(super) fn is_called_by(&mut self, signed: &SignedValue) -> bool {
         let (next, now) = (self.replica.next_height(), system_time());
         let round = signed.proposal.round.as_u32().unwrap_or(0);
@@ -118,7 +118,7 @@ impl ClusterApplication {
                 .is_ok_and(|value| self.replica.is_worthwhile(&value, now, round))
     }
 
-    /// Judges a value that the proposer has signed for.
+    /// Validates a value whose proposer's signature has been verified.
     fn judge(
         &mut self,
         signed: &SignedValue,
@@ -133,6 +133,7 @@ impl ClusterApplication {
                 return Ok(None);
             }
         };
+
         let place = (proposal.proposer, proposal.round, proposal.value);
         if !self.proposed.contains(&place) {
             let of_round = |it: &&(ValidatorAddress, Round, _)| (it.0, it.1) == (place.0, place.1);
@@ -141,6 +142,7 @@ impl ClusterApplication {
             }
             self.proposed.push(place);
         }
+
         let current = self.round.as_u32().unwrap_or(0);
         let validity = match self.replica.judge(&value, system_time(), current) {
             Ok(()) => {
@@ -153,6 +155,7 @@ impl ClusterApplication {
                 Validity::Invalid
             }
         };
+
         Ok(Some(ProposedValue {
             height: proposal.height,
             round: proposal.round,
@@ -163,7 +166,7 @@ impl ClusterApplication {
         }))
     }
 
-    /// Takes a value that peers have decided.
+    /// Validates a decided value that a peer has sent during sync.
     pub(super) fn take_decided(
         &mut self,
         height: Height,
@@ -181,6 +184,7 @@ impl ClusterApplication {
             warn!(%height, code = %objection.code, "a peer sent a bad decision: {objection}");
             return Ok(SyncedValueOutcome::PeerFault);
         }
+
         let judged = ProposedValue {
             height,
             round,

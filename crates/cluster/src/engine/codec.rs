@@ -29,10 +29,10 @@ use althing::values::digest::Digest;
 use althing::values::id::NodeId;
 use althing::values::key::Signature;
 
-/// No round of consensus comes near this: each takes seconds.
+/// The highest plausible round. Consensus never comes near it, because each round takes seconds.
 const MAX_ROUND: u32 = 1 << 30;
 
-/// More peers than a node connects to.
+/// The maximum number of reporting peers to remember, which is more than a node connects to.
 const MAX_REPORTING: usize = 512;
 
 /// The codec for all messages.
@@ -40,7 +40,7 @@ const MAX_REPORTING: usize = 512;
 pub struct WireCodec {
     /// The highest height that any peer claims to have decided.
     highest: watch::Sender<u64>,
-    /// The peers that have said how far they are.
+    /// The peers that have reported their height.
     reporting: watch::Sender<BTreeSet<PeerId>>,
 }
 
@@ -69,7 +69,7 @@ fn refused() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "not a cluster message")
 }
 
-/// A check of what the engine's own types let pass.
+/// A message type, with a plausibility check for values that the engine's own types accept.
 trait WireMessage: BorshSerialize + BorshDeserialize {
     fn is_possible(&self) -> bool {
         true
@@ -115,7 +115,7 @@ impl<T: WireMessage> Codec<T> for WireCodec {
     }
 }
 
-/// Says how one of our types is written, and what is read as one.
+/// Implements borsh for a type by converting it to and from a wire form. `$read` returns `None` for an invalid value.
 macro_rules! wire_form {
     ($type:ty as $form:ty, $write:expr, $read:expr) => {
         impl BorshSerialize for $type {
@@ -199,7 +199,7 @@ impl Codec<Status<AlthingContext>> for WireCodec {
     }
 }
 
-/// The form of an answer with decisions, whose certificates are without extensions.
+/// The wire form of a sync response. Its certificates have no vote extensions.
 type DecidedValues = (Height, Vec<(Vec<u8>, CommitCertificate<AlthingContext>)>);
 
 fn decided_values(response: &Response<AlthingContext>) -> DecidedValues {
@@ -248,7 +248,7 @@ pub fn without_extensions(
     ExtendedCommitCertificate::from_commit_certificate_and_extensions(certificate, none)
 }
 
-/// None is ever made: its frame on the wire is too small for an ML-DSA signature.
+/// Validator proofs are never sent, because their frame on the wire is too small for an ML-DSA signature.
 impl Codec<ValidatorProof<AlthingContext>> for WireCodec {
     type Error = io::Error;
 

@@ -24,23 +24,23 @@ use tracing::warn;
 
 use super::types::AlthingContext;
 
-/// Interval at which a node looks whether its peers hear it.
+/// How often to check the peers' subscriptions.
 const EVERY: Duration = Duration::from_secs(2);
 
-/// Time that a peer has for saying what it wants.
+/// How long a peer may take to send its subscriptions.
 const PATIENCE: Duration = Duration::from_secs(10);
 
-/// Time that the network may take to answer.
+/// How long to wait for the network actor's answer.
 const ANSWER: Duration = Duration::from_secs(5);
 
-/// Hangs up on peers that do not hear this node, as long as the engine runs.
+/// Periodically disconnects peers that don't receive this node's messages.
 pub(super) async fn keep_heard(network: NetworkRef<AlthingContext>) {
     let mut deaf = Deaf::default();
     let mut ticks = tokio::time::interval(EVERY);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        // Where the network has no time to answer it is asked again.
+        // If the network actor does not answer in time, try again at the next tick.
         let Ok(Some(found)) = tokio::time::timeout(ANSWER, deaf_peers(&network)).await else {
             continue;
         };
@@ -53,18 +53,18 @@ pub(super) async fn keep_heard(network: NetworkRef<AlthingContext>) {
 
 /// Closes all connections to a peer. Both sides open a new one within seconds.
 fn hang_up(network: &NetworkRef<AlthingContext>, peer: PeerId) {
-    // The engine has no message for just that. It hangs up on a peer whose proof of being a validator is
-    // bad, and does nothing else with that verdict; no node sends such proofs.
+    // The engine has no message that only disconnects a peer. It does disconnect a peer whose validator proof is
+    // invalid, and that verdict has no other effect. No node sends such proofs.
     let verdict = Msg::ValidatorProofVerified {
         peer_id: peer,
         result: ProofVerificationResult::Invalid,
         public_key: None,
     };
-    // It is about to end where it takes no messages.
+    // Sending fails only if the engine is shutting down.
     let _ = network.cast(verdict);
 }
 
-/// The connected peers that have not said that they want each of the [channels](Channel::consensus).
+/// The connected peers that have not subscribed to all consensus [channels](Channel::consensus).
 async fn deaf_peers(network: &NetworkRef<AlthingContext>) -> Option<BTreeSet<PeerId>> {
     let (done, told) = oneshot::channel();
     let told_so_far = ToldSoFar {
@@ -75,7 +75,8 @@ async fn deaf_peers(network: &NetworkRef<AlthingContext>) -> Option<BTreeSet<Pee
     Some(told.await.ok()?.deaf())
 }
 
-/// The network's first words to a subscriber of its events: all that holds at that time. Nothing else is asked for.
+/// Takes a snapshot of the peers and their subscriptions. The network actor first sends its current state to a new
+/// subscriber, as events. This subscriber collects those, and declines the later events.
 struct ToldSoFar {
     told: RefCell<Told>,
     done: RefCell<Option<oneshot::Sender<Told>>>,
@@ -95,7 +96,7 @@ impl OutputPortSubscriberTrait<NetworkEvent<AlthingContext>> for ToldSoFar {
     }
 }
 
-/// Connected peers, and the subjects that each wants.
+/// Connected peers, and the channels to which each has subscribed.
 #[derive(Debug, Default)]
 struct Told {
     peers: BTreeSet<PeerId>,
@@ -127,8 +128,8 @@ impl Told {
 struct Deaf(BTreeMap<PeerId, Instant>);
 
 impl Deaf {
-    /// Takes the peers that are deaf now, and returns those to hang up on. The next connection to each has as long
-    /// again.
+    /// Takes the peers that lack subscriptions now, and returns those that have lacked them for the whole timeout.
+    /// Their timers are reset, so that the next connection gets the full timeout too.
     fn look(&mut self, found: &BTreeSet<PeerId>, now: Instant) -> Vec<PeerId> {
         self.0.retain(|peer, _| found.contains(peer));
         for peer in found {
@@ -167,10 +168,10 @@ mod tests {
         for channel in Channel::all() {
             told.take(&NetworkEvent::PeerSubscribed(peer(1), *channel));
         }
-        // The engine tells on every connection that it wants this one.
+        // The engine repeats the sync subscription on every connection.
         told.take(&NetworkEvent::PeerSubscribed(peer(2), Channel::Sync));
         told.take(&NetworkEvent::PeerSubscribed(peer(3), Channel::Consensus));
-        // One that is gone.
+        // A peer that has disconnected.
         told.take(&NetworkEvent::PeerSubscribed(peer(4), Channel::Sync));
         assert_eq!(told.deaf(), found(&[2, 3]));
     }
@@ -179,7 +180,7 @@ mod tests {
     fn who_is_deaf_for_long_is_hung_up_on_and_has_as_long_again() {
         let start = Instant::now();
         let mut deaf = Deaf::default();
-        // Seconds, who is deaf, whom to hang up on.
+        // The time in seconds, the peers that lack subscriptions, and the peers to disconnect.
         let cases: [(u64, &[u8], &[u8]); 7] = [
             (0, &[1, 2], &[]),
             (8, &[1, 3], &[]),

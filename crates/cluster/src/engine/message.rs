@@ -25,7 +25,7 @@ pub const fn step_of(kind: VoteType) -> ConsensusStep {
     }
 }
 
-// Both always have a round. One without could not be told from the last.
+// Votes and proposals always have a round. A nil round would be indistinguishable from the highest one.
 fn number(round: Round) -> u32 {
     round.as_u32().unwrap_or(u32::MAX)
 }
@@ -95,11 +95,12 @@ pub fn signed_choice(
     (place, said)
 }
 
-/// The reverse of [`signed_choice`]. A proposal without a value is no message.
+/// The reverse of [`signed_choice`]. Returns `None` for a proposal without a value.
 pub(crate) fn of_choice((place, said): (ConsensusPlace, SignedChoice)) -> Option<ConsensusMessage> {
     let (height, round) = (Height(place.height), Round::new(place.round));
     let (node, value) = (ValidatorAddress(place.node), said.value.map(ValueId));
     let signature = EngineSignature(said.signature);
+
     let kind = match place.step {
         ConsensusStep::Prevote => VoteType::Prevote,
         ConsensusStep::Precommit => VoteType::Precommit,
@@ -114,6 +115,7 @@ pub(crate) fn of_choice((place, said): (ConsensusPlace, SignedChoice)) -> Option
             return Some(ConsensusMessage::Proposal(Signed::new(proposal, signature)));
         }
     };
+
     let vote = ConsensusVote {
         height,
         round,

@@ -1,4 +1,4 @@
-//! The engine's configuration, from ours.
+//! Derives the engine's configuration from `cluster.toml`.
 
 use std::time::Duration;
 
@@ -19,16 +19,16 @@ pub struct EngineConfig {
     value_sync: ValueSyncConfig,
 }
 
-/// Interval at which a node tells its peers how far it is.
+/// How often a node reports its height to its peers.
 const STATUS_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The most peers in either direction: all of a large cluster, and some that follow.
+/// The maximum number of inbound, and of outbound, peers. It fits a large cluster and some observers.
 const MAX_PEERS: usize = 200;
 
-/// The most decisions that are asked for at once. Their values must fit into one answer.
+/// The maximum number of decisions to request at once. Their values must fit into one response.
 const SYNC_BATCH: usize = 4;
 
-/// `host:port` as the engine writes it.
+/// Converts `host:port` to the engine's multiaddress.
 pub(crate) fn multiaddr(address: &str) -> Result<Multiaddr, ClusterError> {
     let error = || {
         let expected = "expected an address such as 10.0.0.1:26000 or node.example:26000";
@@ -55,10 +55,10 @@ impl EngineConfig {
         let p2p = P2pConfig {
             listen_addr: multiaddr(&config.listen)?,
             persistent_peers: peers?,
-            // Each node sends to every other, and nobody has to pass anything on.
+            // Each node sends directly to every other node, so no gossip is needed.
             protocol: PubSubProtocol::Broadcast,
             discovery: DiscoveryConfig {
-                // Nodes behind one address, all of them on loopback, are nodes still.
+                // Many nodes may share one IP address, as they do on loopback.
                 max_connections_per_ip: MAX_PEERS,
                 num_inbound_peers: MAX_PEERS,
                 num_outbound_peers: MAX_PEERS,
@@ -66,11 +66,12 @@ impl EngineConfig {
             },
             ..P2pConfig::default()
         };
+
         Ok(Self {
             moniker: config.node.short(),
             consensus: ConsensusConfig {
                 p2p,
-                // Values without parts would count as valid unseen.
+                // Without proposal parts, the engine would treat values as valid without asking the application.
                 value_payload: ValuePayload::ProposalAndParts,
                 ..ConsensusConfig::default()
             },

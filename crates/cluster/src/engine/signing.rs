@@ -90,7 +90,7 @@ impl std::fmt::Debug for ConsensusSigner {
     }
 }
 
-/// Votes are not extended, and validators send no proofs.
+/// The error for vote extensions and validator proofs, which this node never signs.
 fn not_signed() -> Error {
     Error::from_source(ClusterError::new(
         "cluster.signature",

@@ -30,10 +30,10 @@ use althing::values::id::LedgerId;
 /// The engine's write-ahead log in a node's directory.
 pub const WAL: &str = "wal/consensus.wal";
 
-/// The most requests of ours that wait for the engine.
+/// The maximum number of the application's requests that can wait for the engine.
 const REQUESTS: usize = 100;
 
-/// What the application knows of the peers, and what they hear of it.
+/// The heights that peers report, and the switch that lets this node's votes reach them.
 #[derive(Debug)]
 pub(crate) struct Peers {
     /// The highest height that any peer claims to have decided.
@@ -67,15 +67,17 @@ pub(crate) async fn start_silently(
         let problem = format!("the consensus engine failed to start: {error}");
         ClusterError::new("cluster.engine", problem)
     };
+
     let log = dir.join(WAL);
     let log_dir = log.parent().unwrap_or(dir);
     fs::create_dir_all(log_dir).map_err(ClusterError::file(log_dir))?;
     let mut seed = secret::existing_or_new(&dir.join(KEY_DIR), "transport.key")?.to_vec();
     let keypair = Keypair::ed25519_from_bytes(&mut seed).map_err(|it| error(&it))?;
+
     let verifier = Box::new(ConsensusVerifier(ledger));
     let address = ValidatorAddress(config.node);
-    // A proof that the node is a validator does not fit its frame on the wire, and peers would hang
-    // up on it. Without one they only do not know which of their peers are validators.
+    // A validator proof does not fit its frame on the wire, and peers would disconnect on receiving one. Without
+    // proofs, they merely don't know which of their peers are validators.
     let takes_part = signer.is_some();
     let name = takes_part.then(|| address.to_string());
     let mut config = EngineConfig::new(config)?;
@@ -84,6 +86,7 @@ pub(crate) async fn start_silently(
         Some(signer) => ConsensusContext::new_validator(address, verifier, Box::new(signer)),
         None => ConsensusContext::new_full_node(address, verifier),
     };
+
     let wire = WireCodec::default();
     let (network, to_network) = spawn_network_actor(
         identity,
@@ -100,7 +103,8 @@ pub(crate) async fn start_silently(
         voice: Voice::new(network.clone()),
     };
     let relay = peers.voice.relay().await.map_err(|it| error(&it))?;
-    // Who only watches hears everything all the same. The engine would ask a member to sign.
+
+    // An observer still receives everything with consensus disabled. Otherwise the engine would ask it to sign.
     config.consensus_mut().enabled = takes_part;
     let (channels, handle) = EngineBuilder::new(AlthingContext, config)
         .with_default_wal(WalContext::new(log, wire.clone()))
@@ -111,6 +115,7 @@ pub(crate) async fn start_silently(
         .build()
         .await
         .map_err(|it| error(&it))?;
+
     tokio::spawn(keep_heard(network));
     Ok((channels, handle, peers))
 }

@@ -1,4 +1,4 @@
-//! Wire forms, signatures and turns.
+//! Tests of the wire encoding, signatures and the choice of proposers.
 
 use std::path::Path;
 
@@ -57,7 +57,7 @@ fn proposal(pol_round: Round) -> ConsensusProposal {
     }
 }
 
-/// Writes, reads, and tries shorter, longer and slightly other texts.
+/// Checks that a message survives encoding, and that no truncated, extended or altered bytes decode to it.
 fn round_trip<T>(message: &T)
 where
     T: PartialEq + std::fmt::Debug,
@@ -72,7 +72,7 @@ where
         assert!(wire.decode(bytes.slice(..place)).is_err(), "{place}");
         let mut other = bytes.to_vec();
         other[place] ^= 0x81;
-        // Whatever it is, it is something else, and no panic.
+        // Altered bytes may decode, but never to the same message.
         if let Ok(read) = wire.decode(other.into()) {
             assert_ne!(&read, message, "byte {place}");
         }
@@ -97,6 +97,7 @@ fn every_message_has_one_form() {
         round_trip(&LivenessMsg::<Ctx>::Vote(vote));
     }
     round_trip(&LivenessMsg::<Ctx>::PolkaCertificate(polka(Round::ZERO)));
+
     let proposal = Signed::new(proposal(Round::new(1)), signature());
     let heard = ConsensusMessage::Proposal(proposal.clone());
     round_trip(&heard);
@@ -109,6 +110,7 @@ fn every_message_has_one_form() {
         let stream = StreamId::new(Bytes::from_static(b"stream"));
         round_trip(&StreamMessage::new(stream, 0, StreamContent::Data(part)));
     }
+
     let certificate = CommitCertificate {
         height: Height(3),
         round: Round::ZERO,
@@ -156,6 +158,7 @@ fn rounds_and_heights_beyond_all_are_refused() {
     });
     let polkas = [Round::Nil, Round::new(u32::MAX)];
     let polkas = polkas.map(|round| LivenessMsg::PolkaCertificate(polka(round)));
+
     let wire = WireCodec::default();
     for message in votes.iter().chain(&polkas) {
         let bytes = wire.encode(message).unwrap();
@@ -202,6 +205,7 @@ fn a_vote_is_good_as_it_was_signed_alone() {
     assert!(is_good(&cast, ledger(1), key(1)));
     assert!(!is_good(&cast, ledger(1), key(2)));
     assert!(!is_good(&cast, ledger(2), key(1)));
+
     let changes: [fn(&mut ConsensusVote); 6] = [
         |vote| vote.height = Height(6),
         |vote| vote.round = Round::new(3),
@@ -230,6 +234,7 @@ fn a_proposal_is_good_as_it_was_signed_alone() {
         )
     };
     assert!(is_good(&made));
+
     let changes: [fn(&mut ConsensusProposal); 6] = [
         |it| it.height = Height(6),
         |it| it.round = Round::new(3),
@@ -243,6 +248,7 @@ fn a_proposal_is_good_as_it_was_signed_alone() {
         change(&mut changed);
         assert!(!is_good(&changed), "{changed:?}");
     }
+
     assert_eq!(signer.proposed(5, Round::new(2)), Some(value(3)));
     assert_eq!(signer.proposed(5, Round::new(3)), None);
     let other = ConsensusProposal {
@@ -258,10 +264,10 @@ fn after_a_restart_the_vote_is_the_one_that_was_cast() {
     let first = vote(VoteType::Precommit, NilOrVal::Val(value(3)));
     let cast = signer(dir.path()).vote(first).unwrap();
     let mut signer = signer(dir.path());
-    // Having forgotten it, the node would now vote for nothing.
+    // Without its journal, the restarted node would now vote nil.
     let nothing = vote(VoteType::Precommit, NilOrVal::Nil);
     assert_eq!(signer.vote(nothing.clone()).unwrap(), cast);
-    // Of earlier heights it says nothing more.
+    // The signer refuses earlier heights.
     let late = ConsensusVote {
         height: Height(4),
         ..nothing
@@ -275,7 +281,8 @@ fn who_forgot_a_vote_only_watches() {
     let mut signer = signer(dir.path());
     assert_eq!(signer.watches_until(Height(1), false), None);
     let (for_value, nothing) = (NilOrVal::Val(value(3)), NilOrVal::Nil);
-    // The votes; then the next height, whether there is the engine's log, and until when to watch.
+
+    // The votes to sign, and then the cases: next height, whether the engine's log exists, and the expected result.
     for (votes, cases) in [
         (
             [

@@ -191,7 +191,7 @@ pub enum ValuePart {
     Heard(ConsensusMessage),
 }
 
-/// Each message holds all of what it carries.
+/// Values are not streamed in parts, so each message is both the first and the last.
 impl core::ProposalPart<AlthingContext> for ValuePart {
     fn is_first(&self) -> bool {
         true
@@ -214,7 +214,7 @@ impl core::SigningScheme for SignatureScheme {
     type DecodingError = ClusterError;
     type Signature = EngineSignature;
     type PublicKey = PublicKey;
-    // The engine never sees one: it asks the signer.
+    // The engine never sees a private key, because it asks the signer.
     type PrivateKey = ();
 
     fn decode_signature(bytes: &[u8]) -> Result<EngineSignature, ClusterError> {

@@ -8,7 +8,7 @@ use althing::authorization::quorum;
 use althing::ledger::cluster::proposer_index;
 use althing::values::key::PublicKey;
 
-/// A member that takes part, with its voting key and its weight.
+/// A validator's address, voting key and weight.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Validator {
     address: ValidatorAddress,
@@ -46,7 +46,7 @@ impl ValidatorSet {
         Self::under(state, false)
     }
 
-    /// The validators of the height after `state`. The second protocol `uses_role`.
+    /// The validators of the height after `state`. With `uses_role`, as in the second protocol, a role can name them.
     pub(crate) fn under(state: &State, uses_role: bool) -> Self {
         let members = match uses_role {
             true => quorum::validators(state),

@@ -30,17 +30,18 @@ struct VoiceState {
     held: Vec<(Height, Message)>,
 }
 
-/// The engine repeats its votes every few seconds, so no more are kept than a few rounds have.
+/// The maximum number of held messages. A few rounds' worth is enough, because the engine repeats its votes every few
+/// seconds.
 const MAX_HELD: usize = 16;
 
 impl Voice {
-    /// A voice that is silent for now.
+    /// Creates a voice that holds messages back until [`join_at`](Self::join_at) is called.
     pub(super) fn new(network: NetworkRef<AlthingContext>) -> Self {
         let state = Arc::default();
         Self { network, state }
     }
 
-    /// Starts the relay, which the engine takes for the network.
+    /// Starts the relay actor, which the engine uses in place of the network.
     pub(super) async fn relay(&self) -> Result<NetworkRef<AlthingContext>, SpawnErr> {
         let (relay, _) = Actor::spawn(None, self.clone(), ()).await?;
         // If the network fails, so do the relay and the engine.
@@ -48,12 +49,12 @@ impl Voice {
         Ok(relay)
     }
 
-    /// Takes part from this height on.
+    /// Sends messages from this height on, including those that were held back.
     pub(crate) fn join_at(&self, height: Height) {
         let mut state = self.state();
         state.from = Some(height);
         for (_, message) in state.held.drain(..).filter(|(at, _)| *at >= height) {
-            // The engine is about to end where the network takes no messages.
+            // Sending fails only if the engine is shutting down.
             let _ = self.network.cast(message);
         }
     }

@@ -1,4 +1,4 @@
-//! A node without the engine.
+//! Tests of a node's replica, without the engine.
 
 use std::time::Instant;
 
@@ -11,7 +11,7 @@ use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::values::key::KeyAlgorithm;
 use althing::values::time::Seconds;
 
-/// A group that has decided for itself, and the directory of a node that goes on from there.
+/// Creates the directory of a node whose genesis is the group's ledger so far.
 fn node(group: &TestGroup) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join(GENESIS_FILE), group.bytes()).unwrap();
@@ -23,7 +23,7 @@ fn group() -> TestGroup {
     TestGroup::signing(signatures, Policy::default(), &[1, 1, 1, 1])
 }
 
-/// Decides what waits, as the engine would.
+/// Proposes and decides one value with these commands, as the engine would.
 fn decide(
     replica: &mut ClusterReplica,
     commands: &[Command],
@@ -65,6 +65,7 @@ fn a_node_goes_on_from_a_history_and_rebuilds_its_ledger() {
     let ballots = [0, 1, 2].map(|it| Command::Vote(group.ballot(it, proposal, Approve)));
     let dir = node(&group);
     let mut replica = ClusterReplica::open(dir.path()).unwrap();
+
     assert_eq!(decide(&mut replica, &[], group.now), []);
     let outcomes = decide(&mut replica, &ballots, group.now);
     let last = ["vote_cast", "consensus_reached", "authorization_granted"];
@@ -80,7 +81,8 @@ fn a_node_goes_on_from_a_history_and_rebuilds_its_ledger() {
     let ledger = dir.path().join("ledger");
     fs::remove_dir_all(&ledger).unwrap();
     assert_eq!(ClusterReplica::open(dir.path()).unwrap().head(), head);
-    // A ledger that says more than was decided.
+
+    // A ledger with entries that no decision covers.
     let decisions = dir.path().join("decisions.jsonl");
     let text = fs::read_to_string(&decisions).unwrap();
     let first = text.find('\n').unwrap() + 1;
@@ -91,7 +93,8 @@ fn a_node_goes_on_from_a_history_and_rebuilds_its_ledger() {
             "cluster.out-of-step"
         );
     }
-    // A decision that leads elsewhere than it did.
+
+    // A decision whose stored head differs from the result of re-executing it.
     fs::remove_dir_all(&ledger).unwrap();
     let changed = text.replacen(&format!("\"seq\":{}", head.seq), "\"seq\":99", 1);
     fs::write(&decisions, changed).unwrap();
@@ -110,6 +113,7 @@ fn a_vote_ends_without_a_statement() {
     }
     let dir = node(&group);
     let mut replica = ClusterReplica::open(dir.path()).unwrap();
+
     let deadline = group.proposal(proposal).deadline;
     assert!(!replica.is_due(group.now));
     assert!(replica.is_due(deadline));
@@ -117,7 +121,7 @@ fn a_vote_ends_without_a_statement() {
     assert_eq!(decide(&mut replica, &[], deadline), []);
     assert_eq!(replica.head().seq, entries + 1);
     assert!(!replica.is_due(deadline));
-    // The same as time alone gives anywhere else.
+    // The state equals that of a group without a cluster after the same time.
     group.wait_days(7);
     assert_eq!(replica.state().hash(), group.state.hash());
 }
@@ -133,6 +137,7 @@ fn a_clock_a_little_ahead_keeps_no_statement_out() {
         let draft = group.draft(0, actions::authorize("triage"));
         Command::Propose(group.signers[0].sign(draft))
     };
+
     let (soon, later) = (proposed_after(29), proposed_after(31));
     assert_eq!(replica.foresee(&soon, now), None);
     let refused = replica.foresee(&later, now);
@@ -167,6 +172,7 @@ fn changes_that_halt_the_cluster_together_are_neither_proposed_nor_voted_for() {
     let dir = node(&group);
     let mut replica = ClusterReplica::open(dir.path()).unwrap();
     hear(&mut replica, &group, 4);
+
     let both = replica.value_of(deciding.to_vec(), group.now).unwrap();
     let objection = replica.judge(&both, group.now, 0).unwrap_err();
     assert_eq!(objection.code, "cluster.would-halt");
@@ -187,6 +193,7 @@ fn the_second_protocol_begins_once_every_validator_runs_it_and_then_stays() {
     assert!(
         matches!(refused, Some(CommandOutcome::Refused { code, .. }) if code == "cluster.not-upgraded")
     );
+
     hear(&mut replica, &group, 4);
     let recorded = decide(&mut replica, &[Command::RecordState], group.now);
     assert_eq!(operations(&recorded[0]), ["state_recorded"]);

@@ -1,4 +1,4 @@
-//! Four nodes decide.
+//! Decisions on a healthy cluster of four nodes, and their offline verification.
 
 use std::fs;
 
@@ -13,6 +13,7 @@ use super::harness::{TestCluster, ledger_bytes};
 fn four_nodes_have_one_ledger() {
     let mut cluster = TestCluster::running(4);
     cluster.grant("one", &[1, 2, 3]);
+
     // A repeated submission succeeds, and nothing more is recorded.
     let (command, proposal) = cluster.sign_proposal(2, actions::authorize("two"));
     let text = serde_json::to_string(&command).unwrap();
@@ -29,7 +30,8 @@ fn four_nodes_have_one_ledger() {
         matches!(again, CommandOutcome::Unchanged { .. }),
         "{again:?}"
     );
-    // What the rules refuse is refused at once, and says why.
+
+    // A command that the rules refuse is refused at once, with the reason.
     let Command::Propose(signed) = &command else {
         unreachable!();
     };
@@ -44,17 +46,18 @@ fn four_nodes_have_one_ledger() {
         (exit, &refused[0]["code"]),
         (3, &"statement.signature".into())
     );
+
     cluster.wait_until_equal(&[1, 2, 3, 4], 1);
     let (exit, status) = cluster.run(&["status", "node1"], "");
     assert_eq!((exit, &status["weight_of_all"]), (0, &4.into()), "{status}");
     cluster.stop_all();
     assert!(cluster.check(&[1, 2, 3, 4]).is_empty());
-    // Heights hold commands, but for some when the cluster starts.
+    // Every height has commands, except for a few when the cluster starts.
     let decisions = fs::read_to_string(cluster.node(1).join("decisions.jsonl")).unwrap();
     let empty = decisions.matches("\"commands\":[]").count();
     assert!(empty <= 4, "{decisions}");
 
-    // A restart needs nothing.
+    // The cluster continues after all nodes restart.
     cluster.start_all(4);
     cluster.approve(&[1, 3, 4], &proposal);
     cluster.wait_until_equal(&[1, 2, 3, 4], 1);
@@ -68,6 +71,7 @@ fn what_was_changed_afterwards_is_found_offline() {
     cluster.propose(1, actions::authorize("one"));
     cluster.wait_until_equal(&[1, 2, 3, 4], 1);
     cluster.stop_all();
+
     let dir = cluster.node(1);
     let path = dir.join("decisions.jsonl");
     let whole = fs::read_to_string(&path).unwrap();
@@ -77,6 +81,7 @@ fn what_was_changed_afterwards_is_found_offline() {
         .unwrap_or(("", whole.trim_end()));
     let last: Value = serde_json::from_str(last).unwrap();
     let signatures = last["certificate"]["signatures"].as_array().unwrap();
+
     for (pointer, changed, code) in [
         (
             "/certificate/signatures",
@@ -96,11 +101,13 @@ fn what_was_changed_afterwards_is_found_offline() {
             "{found}"
         );
     }
-    // A ledger that says more than was decided.
+
+    // A ledger with entries that no decision covers.
     fs::write(&path, format!("{before}\n").trim_start()).unwrap();
     let (_, found) = cluster.run(&["verify", "node1"], "");
     assert_eq!(found["error"]["code"], "cluster.ledger-differs", "{found}");
-    // One that says less is only behind.
+
+    // A shorter ledger is valid, because the node is only lagging.
     fs::write(&path, &whole).unwrap();
     let ledger = ledger_bytes(&dir);
     let founding = ledger

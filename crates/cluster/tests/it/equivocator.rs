@@ -1,5 +1,4 @@
-//! A node that says one thing to some and another to others: two processes with one key, each of which knows other
-//! nodes.
+//! A node that equivocates: two processes with one key, each connected to different peers.
 
 use std::path::Path;
 use std::thread;
@@ -22,6 +21,7 @@ fn start_split(cluster: &mut TestCluster) {
     set_peers(cluster, 3, &[1, 2, TWIN]);
     set_peers(cluster, 4, &[1, 2]);
     set_peers(cluster, TWIN, &[3]);
+
     // A node is silent until it has heard from a quorum, so node 2 first talks to the twin.
     set_peers(cluster, 2, &[1, 3, TWIN]);
     for node in [1, 2, 3, TWIN] {
@@ -30,6 +30,7 @@ fn start_split(cluster: &mut TestCluster) {
     wait_for("the twin to catch up", || {
         cluster.log(TWIN).contains("caught up").then_some(())
     });
+
     cluster.kill(2);
     set_peers(cluster, 2, &[1, 3, 4]);
     for node in [2, 4] {
@@ -67,7 +68,8 @@ fn whoever_says_one_thing_to_some_and_another_to_others_is_found_out_and_removed
     let mut cluster = TestCluster::of(4);
     start_split(&mut cluster);
     let is_found = |cluster: &TestCluster| !cluster.state(1).evidence.is_empty();
-    // Each half of the liar hears of the commands of its own acquaintances.
+
+    // The two processes receive different commands from their peers, so they sign conflicting messages.
     for round in 0..15 {
         if is_found(&cluster) {
             break;
@@ -80,7 +82,8 @@ fn whoever_says_one_thing_to_some_and_another_to_others_is_found_out_and_removed
         });
     }
     wait_for("the evidence", || is_found(&cluster).then_some(()));
-    // Its seat is the group's to decide about.
+
+    // Evidence alone removes no weight. That takes a vote.
     assert_eq!(cluster.status(1).weight_of_all, 4);
     let (node, _) = cluster.state(1).members.named("node4").unwrap();
     let proposal = cluster.propose(1, Action::RemoveNode { node });
@@ -91,11 +94,13 @@ fn whoever_says_one_thing_to_some_and_another_to_others_is_found_out_and_removed
         cluster.wait_until_equal(&[1, 2, 3], height).weight_of_all,
         3
     );
+
     for node in [4, TWIN] {
         cluster.kill(node);
     }
     cluster.grant("after", &[1, 2]);
     cluster.wait_until_equal(&[1, 2, 3], height + 1);
+
     cluster.stop_all();
     let accused = cluster.check(&[1, 2, 3]);
     assert!(

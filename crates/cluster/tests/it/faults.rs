@@ -1,4 +1,4 @@
-//! Nodes die, come late, come back.
+//! Nodes that crash, lose files and restart.
 
 use std::fs;
 
@@ -14,7 +14,8 @@ fn an_empty_directory_and_a_damaged_tail_are_made_good() {
     let mut cluster = TestCluster::running(4);
     cluster.grant("one", &[2, 3, 4]);
     cluster.wait_until_equal(&ALL, 1);
-    // One node loses the end of its ledger, one its ledger and its decisions.
+
+    // Node 3 loses the end of its ledger. Node 4 loses its ledger, its decisions and the engine's log.
     cluster.kill(3);
     cluster.kill(4);
     let segment = cluster.node(3).join("ledger/00000000000000000001.jsonl");
@@ -23,6 +24,7 @@ fn an_empty_directory_and_a_damaged_tail_are_made_good() {
     fs::remove_dir_all(cluster.node(4).join("ledger")).unwrap();
     fs::remove_file(cluster.node(4).join("decisions.jsonl")).unwrap();
     fs::remove_dir_all(cluster.node(4).join("wal")).unwrap();
+
     cluster.start(3);
     cluster.start(4);
     cluster.grant("two", &[2, 3, 4]);
@@ -44,6 +46,7 @@ fn answers_stay_fresh_on_an_idle_cluster_and_age_without_a_quorum() {
             (is_idle && authorizer.health().is_ready() == expected).then_some(())
         });
     };
+
     wait_until_ready_is(true);
     cluster.kill(3);
     cluster.kill(4);
@@ -57,6 +60,7 @@ fn without_two_thirds_nothing_is_decided_and_then_it_goes_on() {
     let mut cluster = TestCluster::running(4);
     cluster.grant("one", &[2, 3, 4]);
     let before = cluster.wait_until_equal(&ALL, 1);
+
     cluster.kill(3);
     cluster.kill(4);
     let (command, _) = cluster.sign_proposal(1, actions::authorize("two"));
@@ -67,6 +71,7 @@ fn without_two_thirds_nothing_is_decided_and_then_it_goes_on() {
     for node in [1, 2] {
         assert_eq!(cluster.status(node).head, before.head);
     }
+
     cluster.start(3);
     // The command was not forgotten, and is not recorded twice.
     cluster.submit(2, command).unwrap();

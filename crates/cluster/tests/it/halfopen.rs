@@ -1,8 +1,8 @@
 //! A connection that one side has lost and the other has not noticed.
 //!
-//! A node that loses its power and is back at once, or that a fault of the network cuts off for a few seconds,
-//! connects again while its peers still hold the old connection. They told it on that one what they want to
-//! hear, and do not tell it again: it would be mute from then on, connected to everybody.
+//! After a power loss or a short network fault, a node reconnects while its peers still hold the old connection. They
+//! sent their subscriptions on that connection and don't repeat them, so the node would be connected to every peer but
+//! never send them anything.
 
 use althing::testing::actions;
 
@@ -15,7 +15,8 @@ fn a_node_that_comes_back_unnoticed_is_heard() {
         Err(why) => return eprintln!("skipped: a half-open connection: {why}"),
     };
     cluster.grant("before", &[1, 2, 3]);
-    // Where the machine is slow, the others notice before the node is back, and this has shown nothing.
+
+    // On a slow machine, the peers may notice the lost connection before the node is back, so try several times.
     let was_there = (1..=5).any(|attempt| {
         cluster.network("ends lost");
         cluster.kill(4);
@@ -24,11 +25,12 @@ fn a_node_that_comes_back_unnoticed_is_heard() {
             (cluster.try_status(4)?.peers == 3).then_some(())
         });
         cluster.network("ends pass");
-        // Nobody else has anything to decide.
+        // Only node 4 has this command, so it is decided only if the peers receive that node's messages.
         cluster.propose(4, actions::authorize(&format!("after-{attempt}")));
         cluster.wait_until_equal(&[1, 2, 3, 4], 5);
         cluster.log(4).contains("is not receiving this node")
     });
+
     assert!(was_there);
     cluster.stop_all();
     assert!(cluster.check(&[1, 2, 3, 4]).is_empty());

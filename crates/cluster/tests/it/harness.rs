@@ -27,7 +27,7 @@ use tempfile::TempDir;
 
 use super::network::{TestNetwork, set_clock};
 
-/// Time that anything may take before a test gives up. It says nothing about how long it should.
+/// How long a test waits before it gives up. This is not an expected duration.
 const PATIENCE: Duration = Duration::from_secs(180);
 
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_althing-cluster");
@@ -62,7 +62,8 @@ impl TestCluster {
         cluster
     }
 
-    /// Founds a cluster whose nodes have a host and a clock each, and starts them; or says why this machine can't.
+    /// Founds and starts a cluster in which each node has its own network namespace and clock. Returns the reason if
+    /// this machine can't do that.
     pub fn networked(nodes: usize) -> Result<Self, String> {
         let network = TestNetwork::of(nodes)?;
         let mut cluster = Self::of(nodes);
@@ -118,7 +119,7 @@ impl TestCluster {
         fs::write(path, changed).unwrap();
     }
 
-    /// Runs the program in the cluster's directory; its exit code and what it printed.
+    /// Runs the program in the cluster's directory, and returns its exit code and JSON output.
     pub fn run(&self, line: &[&str], input: &str) -> (i32, Value) {
         fs::write(self.path("input"), input).unwrap();
         let output = Process::new(PROGRAM)
@@ -170,7 +171,7 @@ impl TestCluster {
         child.wait().unwrap();
     }
 
-    /// Asks all nodes to end, and they do.
+    /// Sends SIGTERM to every node, and checks that each exits cleanly.
     pub fn stop_all(&mut self) {
         for node in 1..=self.nodes.len() {
             if let Some(mut child) = self.nodes[node - 1].take() {
@@ -181,7 +182,7 @@ impl TestCluster {
         }
     }
 
-    /// Halts a node's process, or lets it go on.
+    /// Suspends or resumes a node's process.
     pub fn pause(&self, node: usize, is_paused: bool) {
         let child = self.nodes[node - 1].as_ref().unwrap();
         signal(child, if is_paused { "STOP" } else { "CONT" });
@@ -252,7 +253,7 @@ impl TestCluster {
         })
     }
 
-    /// As [`submit`](Self::submit); the operations that follow.
+    /// Submits a command that must be recorded, and returns the operations of its entries.
     pub fn order(&self, node: usize, command: Command) -> Vec<String> {
         match self.submit(node, command).unwrap() {
             CommandOutcome::Recorded { entries, .. } => {
@@ -268,7 +269,7 @@ impl TestCluster {
         hash
     }
 
-    /// Lets members approve a proposal, each at its own node; what the last ballot led to.
+    /// Lets members approve a proposal, each at its own node. Returns the operations that the last ballot led to.
     pub fn approve(&self, voters: &[usize], proposal: &Digest) -> Vec<String> {
         let mut last = Vec::new();
         for voter in voters {
@@ -282,7 +283,7 @@ impl TestCluster {
         last
     }
 
-    /// One whole decision: the first member proposes a grant, and all approve.
+    /// Passes a grant: the first voter proposes it, and all of `voters` approve.
     pub fn grant(&self, subject: &str, voters: &[usize]) {
         let proposal = self.propose(voters[0], actions::authorize(subject));
         let last = self.approve(voters, &proposal);
@@ -303,8 +304,8 @@ impl TestCluster {
         })
     }
 
-    /// Checks directories of stopped or idle nodes: the same bytes, legal, every decision certified. Returns the names
-    /// of those who contradicted themselves.
+    /// Checks that stopped or idle nodes have identical ledgers that pass the audit. Returns the names of the members
+    /// with evidence against them.
     pub fn check(&self, nodes: &[usize]) -> Vec<String> {
         let first = ledger_bytes(&self.node(nodes[0]));
         for node in nodes {
@@ -352,7 +353,7 @@ pub fn ledger_bytes(dir: &Path) -> Vec<u8> {
     fs::read(dir.join("ledger/00000000000000000001.jsonl")).unwrap()
 }
 
-/// Tries until something is there.
+/// Polls until `attempt` returns a value, and panics after the timeout.
 pub fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
     let start = Instant::now();
     loop {

@@ -1,5 +1,5 @@
-//! A proposer that lies: three nodes are the program, the fourth is this test, which has a node's key and engine and
-//! proposes what it should not.
+//! A Byzantine proposer. Three nodes run the program, and this test runs the fourth node's engine and proposes invalid
+//! values.
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
@@ -28,7 +28,7 @@ use tokio::sync::watch;
 
 use super::harness::{TestCluster, wait_for};
 
-/// The liar's values, and why honest nodes vote against each.
+/// The invalid values, each with the error code for which honest nodes vote against it.
 const LIES: [(&str, Lie); 4] = [
     ("cluster.place", Lie::StaleHead),
     ("statement.signature", Lie::Forged),
@@ -48,7 +48,7 @@ enum Lie {
 fn a_lying_proposer_is_voted_down_and_the_cluster_lives_on() {
     let mut cluster = TestCluster::of(4);
     cluster.start_all(3);
-    // Somebody else's statement, under the signature of another.
+    // A proposal with the signature of another proposal.
     let [honest, other] = ["honest", "forged"].map(|subject| {
         let (command, _) = cluster.sign_proposal(1, actions::authorize(subject));
         let Command::Propose(signed) = command else {
@@ -57,6 +57,7 @@ fn a_lying_proposer_is_voted_down_and_the_cluster_lives_on() {
         signed
     });
     let forged = Command::Propose(other.statement.with_signature(honest.signature));
+
     let (stop, stopped) = watch::channel(false);
     let (tell, told) = mpsc::channel();
     let (dir, honest) = (cluster.node(4), cluster.node(1));
@@ -65,7 +66,8 @@ fn a_lying_proposer_is_voted_down_and_the_cluster_lives_on() {
         runtime.block_on(lie(&dir, honest, &forged, &tell, stopped));
         runtime.shutdown_background();
     });
-    // A lie that comes late meets votes for nothing and is told again.
+
+    // A value that arrives late gets nil votes without being validated, so keep going until each has been refused.
     let unanswered = |cluster: &TestCluster| {
         let logs: String = (1..=3).map(|node| cluster.log(node)).collect();
         LIES.iter().find(|(code, _)| !logs.contains(code)).copied()
@@ -82,6 +84,7 @@ fn a_lying_proposer_is_voted_down_and_the_cluster_lives_on() {
         None,
         "no node said so; told: {told:?}"
     );
+
     stop.send_replace(true);
     liar.join().unwrap();
     cluster.grant("after", &[1, 2, 3]);
@@ -92,13 +95,14 @@ fn a_lying_proposer_is_voted_down_and_the_cluster_lives_on() {
     assert!(!String::from_utf8(ledger).unwrap().contains("forged"));
 }
 
-/// The text of a lie at a height, by somebody who sees what an honest node has recorded.
+/// Builds the text of an invalid value for a height, based on an honest node's ledger.
 fn text_of(lie: Lie, honest: &Path, height: Height, forged: &Command) -> String {
     wait_for("the height before", || {
         let status = ClusterClient::connect(honest, None).ok()?.status().ok()?;
         (status.height + 1 >= height.0).then_some(())
     });
     let view = LedgerView::open(honest, &MlDsaVerifier).unwrap();
+
     let (mut head, mut time, mut commands) = (view.head, system_time(), Vec::new());
     match lie {
         Lie::StaleHead => {
@@ -111,6 +115,7 @@ fn text_of(lie: Lie, honest: &Path, height: Height, forged: &Command) -> String 
         Lie::FarAhead => time = time.saturating_add(Seconds::FIVE_MINUTES),
         Lie::Oversized => return " ".repeat(MAX_VALUE_BYTES + 1),
     }
+
     let value = ClusterValue::new(CommandBatch {
         commands,
         head: head.hash,
@@ -122,7 +127,7 @@ fn text_of(lie: Lie, honest: &Path, height: Height, forged: &Command) -> String 
     value.unwrap().text.get().to_owned()
 }
 
-/// A value of which this node thinks well, whatever it is.
+/// Declares a proposed value valid without checking it.
 fn agreed(proposal: &ConsensusProposal) -> ProposedValue<AlthingContext> {
     ProposedValue {
         height: proposal.height,
@@ -134,7 +139,7 @@ fn agreed(proposal: &ConsensusProposal) -> ProposedValue<AlthingContext> {
     }
 }
 
-/// A node that agrees with everything, and lies whenever it is its turn.
+/// Runs a node that accepts every value, and proposes an invalid one whenever it is the proposer.
 async fn lie(
     dir: &Path,
     honest: PathBuf,
@@ -149,6 +154,7 @@ async fn lie(
     let (mut channels, _engine, _) = engine.await.unwrap();
     let params = || HeightParams::new(ValidatorSet::of(&state), LinearTimeouts::default(), None);
     let mut lies = LIES.iter().cycle();
+
     loop {
         let message = tokio::select! {
             _ = stopped.wait_for(|stopped| *stopped) => return,

@@ -1,4 +1,4 @@
-//! The members decide.
+//! Changes of the validator set: admitting and removing members.
 
 use althing::Action;
 use althing::ledger::signing::claim;
@@ -15,6 +15,7 @@ fn a_node_admitted_by_vote_decides_and_a_removed_one_does_not() {
     assert_eq!(cluster.run(&line, "").0, 0);
     cluster.start(5);
     assert!(!cluster.status(5).is_validator);
+
     let (key, ledger) = (cluster.key(5).key, cluster.status(5).ledger);
     let admit = |weight: u64| {
         Action::AddNode(Box::new(NewMember {
@@ -25,11 +26,12 @@ fn a_node_admitted_by_vote_decides_and_a_removed_one_does_not() {
             weight: althing::Weight::new(weight).unwrap(),
         }))
     };
-    // With a third of the weight it could halt all others.
+    // With a third of the weight, the newcomer could halt the cluster.
     let (heavy, _) = cluster.sign_proposal(1, admit(2));
     let refused = cluster.submit(1, heavy).unwrap();
     let code = "cluster.newcomer";
     assert!(matches!(&refused, CommandOutcome::Refused { code: found, .. } if found == code));
+
     let proposal = cluster.propose(1, admit(1));
     assert_eq!(
         cluster.approve(&[1, 2, 3], &proposal).last().unwrap(),
@@ -40,9 +42,11 @@ fn a_node_admitted_by_vote_decides_and_a_removed_one_does_not() {
         5
     );
     assert!(cluster.status(5).is_validator);
-    // Four of five are needed by now, and it is one of them.
+
+    // The quorum is now four of five, so with node 1 down the newcomer's votes are needed.
     cluster.kill(1);
     cluster.grant("one", &[5, 2, 3, 4]);
+
     let (node, _) = cluster.state(2).members.named("node1").unwrap();
     let proposal = cluster.propose(2, Action::RemoveNode { node });
     assert_eq!(
@@ -50,6 +54,7 @@ fn a_node_admitted_by_vote_decides_and_a_removed_one_does_not() {
         "node_removed"
     );
     assert_eq!(cluster.wait_until_equal(&[2, 3, 4, 5], 1).weight_of_all, 4);
+
     // Three of four are enough again.
     cluster.kill(2);
     cluster.grant("two", &[3, 4, 5]);

@@ -1,5 +1,5 @@
-//! Hosts of a cluster's own: network namespaces joined by `switch.py`, which delays, loses, doubles and
-//! cuts, and a clock for each.
+//! A test network: one namespace and one clock per node. `switch.py` joins the namespaces, and can delay, drop and
+//! duplicate packets, or partition the nodes.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Write as _};
@@ -21,7 +21,7 @@ pub struct TestNetwork {
 }
 
 impl TestNetwork {
-    /// Makes a host for each node; or says why this machine can't.
+    /// Creates a namespace for each node, or returns the reason why this machine can't.
     pub fn of(hosts: usize) -> Result<Self, String> {
         static NEXT: AtomicU16 = AtomicU16::new(0);
         let next = NEXT.fetch_add(1, Ordering::Relaxed);
@@ -34,6 +34,7 @@ impl TestNetwork {
             .stderr(Stdio::piped())
             .spawn()
             .map_err(|error| format!("python3: {error}"))?;
+
         let commands = switch.stdin.take().unwrap();
         let mut answers = BufReader::new(switch.stdout.take().unwrap());
         let mut ready = String::new();
@@ -44,6 +45,7 @@ impl TestNetwork {
             let last = why.lines().last().unwrap_or_default();
             return Err(format!("network namespaces can't be made here: {last}"));
         }
+
         Ok(Self {
             switch,
             commands,
@@ -66,7 +68,7 @@ impl TestNetwork {
         assert_eq!(answer.trim(), "ok", "{line}");
     }
 
-    /// The program on a node's host, by a clock that is what the file says.
+    /// The command that runs the program in a node's namespace, with the clock offset from the file `clock`.
     pub fn program(&self, node: usize, clock: &Path) -> Command {
         let mut command = Command::new("ip");
         let host = format!("{}{node}", self.prefix);
@@ -86,13 +88,13 @@ impl TestNetwork {
 
 impl Drop for TestNetwork {
     fn drop(&mut self) {
-        // It would take the hosts down at the end of its input, too, but nobody would wait for it.
+        // The switch also removes the namespaces at the end of its input, but then nothing would wait for it to finish.
         let _ = self.commands.write_all(b"end\n");
         let _ = self.switch.wait();
     }
 }
 
-/// Sets a host's clock: so many seconds ahead of this machine's, or behind.
+/// Sets a host's clock offset from this machine's clock, in seconds.
 pub fn set_clock(clock: &Path, seconds: i64) {
     fs::write(clock, format!("{seconds:+}\n")).unwrap();
 }

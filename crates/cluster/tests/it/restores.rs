@@ -40,6 +40,7 @@ fn restored_machines_catch_up_and_vote_without_accusing_their_members() {
     let mut cluster = TestCluster::running(4);
     cluster.grant("one", &[2, 3, 4]);
     cluster.wait_until_equal(&ALL, 1);
+
     for node in [3, 4] {
         cluster.kill(node);
         let mut copy = Command::new("cp");
@@ -48,6 +49,7 @@ fn restored_machines_catch_up_and_vote_without_accusing_their_members() {
         assert!(copy.status().unwrap().success());
         cluster.start(node);
     }
+
     cluster.grant("two", &[2, 3, 4]);
     let before = cluster.wait_until_equal(&ALL, 1);
     for node in [3, 4] {
@@ -58,6 +60,7 @@ fn restored_machines_catch_up_and_vote_without_accusing_their_members() {
     cluster.start(3);
     cluster.start(4);
     cluster.wait_until_equal(&ALL, before.height);
+
     // From here on, every decision needs both of them.
     cluster.kill(1);
     cluster.grant("three", &[2, 3, 4]);

@@ -1,10 +1,10 @@
-//! Random faults under load. What is checked at the end of each schedule holds for every schedule.
+//! Random schedules of faults under load. The same invariants are checked at the end of every schedule.
 //!
 //! The long run: `ALTHING_SCHEDULES=200 cargo test --manifest-path crates/cluster/Cargo.toml schedules::schedules --
-//! --ignored --nocapture`. `ALTHING_SEED` says which schedule is the first; a failure names its own.
+//! --ignored --nocapture`. `ALTHING_SEED` sets the first seed, and each schedule prints its own.
 //!
-//! Each node has a host and a clock of its own where network namespaces can be made. Where not, the test says so, and
-//! nodes are only killed and paused.
+//! If network namespaces are available, each node has its own, and its own clock. Otherwise the test says so, and only
+//! kills and pauses nodes.
 
 use std::collections::BTreeMap;
 use std::thread::JoinHandle;
@@ -22,14 +22,14 @@ const ALL: [usize; 4] = [1, 2, 3, 4];
 
 const STEPS: usize = 8;
 
-/// Time that a client waits for an answer, and how long it waits where there can't be one.
+/// How long a client waits for an answer: normally, and when the cluster has no quorum.
 const PATIENCE: Duration = Duration::from_secs(20);
 const IN_VAIN: Duration = Duration::from_secs(5);
 
-/// Time after which a node has seen its new clock for sure.
+/// How long a node may take to notice a change of its clock.
 const CLOCK_DELAY: Duration = Duration::from_secs(2);
 
-/// The states of the network.
+/// The network conditions, as commands for the switch.
 const WEATHER: [[&str; 3]; 5] = [
     ["delay 0 0", "loss 0", "twice 0"],
     ["delay 1 30", "loss 1", "twice 0"],
@@ -38,7 +38,7 @@ const WEATHER: [[&str; 3]; 5] = [
     ["delay 0 10", "loss 10", "twice 0"],
 ];
 
-/// Chance that is the same everywhere.
+/// Seeded randomness, the same on every machine.
 struct Chance(u64);
 
 impl Chance {
@@ -61,13 +61,13 @@ enum Being {
     Up,
     Killed,
     Paused,
-    /// It runs and reaches nobody.
+    /// The node runs, but reaches no peer.
     CutOff,
-    /// Its clock is so wrong that it finds every other's time wrong.
+    /// The node's clock is so far off that it refuses the other nodes' timestamps.
     OutOfTime,
 }
 
-/// All ways to be away.
+/// The ways in which a node can be unavailable.
 const WAYS: [Being; 4] = [
     Being::Killed,
     Being::Paused,
@@ -96,7 +96,7 @@ fn a_short_schedule() {
     schedule(7, &mut BTreeMap::new());
 }
 
-/// The number of times that something happened, over all schedules.
+/// How often each fault and outcome has occurred, over all schedules.
 type Met = BTreeMap<String, u64>;
 
 fn schedule(seed: u64, met: &mut Met) {
@@ -110,6 +110,7 @@ fn schedule(seed: u64, met: &mut Met) {
         }
         run.finish();
     }
+
     run.bring_all_back();
     run.cluster.grant("the-end", &[1, 2, 3]);
     run.cluster.wait_until_equal(&ALL, 1);
@@ -125,9 +126,9 @@ struct Run<'m> {
     cluster: TestCluster,
     has_network: bool,
     beings: [Being; 4],
-    /// Clients that wait for what becomes of a command.
+    /// The clients that are waiting for the outcome of a command.
     clients: Vec<(Command, JoinHandle<Answer>)>,
-    /// The commands that were handed over, and the entries of those that a client was told are recorded.
+    /// The submitted commands, each with the entries that were acknowledged to its client.
     handed_over: Vec<(Command, Vec<RecordedEntry>)>,
     met: &'m mut Met,
 }
@@ -170,7 +171,7 @@ impl<'m> Run<'m> {
         self.nodes_that_are(|being| being != Being::Up)
     }
 
-    /// One thing changes.
+    /// Injects or heals one random fault.
     fn disturb(&mut self) {
         let away = self.away();
         match self.chance.below(8) {
@@ -179,7 +180,8 @@ impl<'m> Run<'m> {
                 self.bring_back(node);
             }
             0..=3 if away.is_empty() => self.send_away(&WAYS),
-            // Whose clock is wrong may still agree with a value that was proposed long ago.
+            // A node with a wrong clock may still accept a value that was proposed long ago, so it may not halt the
+            // cluster.
             4 if away.len() == 1 && self.beings[away[0] - 1] != Being::OutOfTime => self.halt(),
             5 if self.has_network => {
                 let weather = self.chance.below(WEATHER.len());
@@ -187,7 +189,7 @@ impl<'m> Run<'m> {
                 self.meet(format!("weather {weather}"));
             }
             6 if self.has_network => {
-                // Wrong, but within what nodes allow each other.
+                // A skew within the tolerance of the other nodes.
                 let node = self.chance.of(&self.up());
                 let seconds = i64::try_from(self.chance.below(21)).unwrap() - 10;
                 self.cluster.set_clock(node, seconds);
@@ -262,7 +264,7 @@ impl<'m> Run<'m> {
         }
     }
 
-    /// More than a third is away: nothing is decided, and the cluster goes on when they return.
+    /// Takes a second node away, checks that nothing is decided, and brings both back.
     fn halt(&mut self) {
         self.send_away(&[Being::Killed, Being::Paused, Being::CutOff]);
         let node = self.chance.of(&self.up());
@@ -288,7 +290,7 @@ impl<'m> Run<'m> {
         self.clients.push((command, client));
     }
 
-    /// Hands a few statements over, each to a node that is up.
+    /// Submits one to three statements, each to a node that is up.
     fn begin(&mut self, step: usize) {
         for part in 0..=self.chance.below(3) {
             let node = self.chance.of(&self.up());
@@ -320,7 +322,7 @@ impl<'m> Run<'m> {
                     self.meet(code);
                     Vec::new()
                 }
-                // The node was killed, or nobody answered in time: what became of it is not known.
+                // The node was killed or the client timed out, so the outcome is unknown.
                 Err(error) => {
                     self.meet(error.code);
                     Vec::new()
@@ -330,7 +332,7 @@ impl<'m> Run<'m> {
         }
     }
 
-    /// Checks that what a client was told is recorded is there, and nothing is there twice.
+    /// Checks that every acknowledged command is in the ledger, and that no command is there twice.
     fn check_acknowledged(&self) {
         let ledger = Ledger::open(self.cluster.node(1)).unwrap();
         let entries = ledger.view().unwrap().head.seq;

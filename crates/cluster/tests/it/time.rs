@@ -1,4 +1,4 @@
-//! Time passes.
+//! Deadlines pass on a cluster without any statement.
 
 use althing::ProposalStatus;
 use althing::testing::actions;
@@ -18,7 +18,8 @@ fn a_vote_ends_when_its_time_is_over_though_nobody_says_anything() {
     let proposal = cluster.propose(1, actions::authorize("one"));
     cluster.approve(&[1, 2], &proposal);
     let height = cluster.wait_until_equal(&ALL, 1).height;
-    // All clocks go on by a week, one of them a little less.
+
+    // All clocks advance by a week, and one by 15 seconds less.
     for node in ALL {
         cluster.set_clock(node, if node == 4 { WEEK - 15 } else { WEEK });
     }
@@ -28,7 +29,8 @@ fn a_vote_ends_when_its_time_is_over_though_nobody_says_anything() {
     });
     let last = cluster.wait_until_equal(&ALL, height + 1);
     assert!(last.height <= height + 4, "{last:?}");
-    // A member whose clock is behind is heard, and the others don't wait for its clock.
+
+    // A member whose clock is slow can still propose, and the other nodes don't wait for its clock.
     cluster.propose(4, actions::authorize("two"));
     cluster.wait_until_equal(&ALL, last.height + 1);
     cluster.stop_all();
