@@ -25,7 +25,7 @@ use crate::network::MemberSet;
 use crate::promise::Promise;
 use crate::trace::{ArrowKind, RoundReport};
 use crate::world::World;
-use context::Context;
+use context::EngineContext;
 
 pub use byzantine::{Delivery, Outgoing, RoundAdversary};
 pub(crate) use byzantine::{RoundFault, RoundRule};
@@ -61,7 +61,7 @@ pub(crate) enum ClusterEvent {
     Command(Rc<Command>),
     /// A message that conflicts with a decision, relayed to detect equivocation.
     Relayed(Rc<ConsensusMessage>),
-    Polka(PolkaCertificate<Context>),
+    Polka(PolkaCertificate<EngineContext>),
     Decisions(Vec<Decided>),
     Timeout(u64, Timeout),
     Resend,
@@ -72,7 +72,7 @@ struct ClusterNode {
     decided: Vec<Decided>,
     /// `None` while there is nothing to decide. The driver survives a crash, because a real node restores it from the
     /// engine's write-ahead log.
-    driver: Option<Driver<Context>>,
+    driver: Option<Driver<EngineContext>>,
     /// The messages of undecided heights, each with the peers to which this node resends it.
     log: Vec<(Rc<Message>, MemberSet)>,
     timers: Vec<Timeout>,

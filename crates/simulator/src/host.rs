@@ -8,10 +8,10 @@ use althing::rules::evidence::SignedHead;
 use althing::{Command, Entry, Event};
 
 use crate::promise::{Checker, Promise, is_in_time};
-use crate::replica::{Replica, entry_behind};
+use crate::replica::{Replica, entry_after};
 use crate::scenario::Behaviour;
 use crate::setup::Mode;
-use crate::witness::{Heard, is_hosts, signed_head};
+use crate::witness::{Heard, is_signed_by_host, signed_head};
 use crate::world::World;
 
 /// New entries, and a head that the host has signed.
@@ -104,7 +104,7 @@ impl<'s> World<'s> {
                 shortfalls: Vec::new(),
                 total,
             });
-            let made_up = entry_behind(history.head(), DatedEvent { at, event });
+            let made_up = entry_after(history.head(), DatedEvent { at, event });
             entries.push(Arc::new(made_up));
         }
         (entries, head)
@@ -129,7 +129,7 @@ impl<'s> World<'s> {
 
         let tree = member.replica.tree(head.size);
         let is_own = tree.is_some_and(|tree| tree.root == head.root);
-        if is_own && is_hosts(&head, &member.replica.state) {
+        if is_own && is_signed_by_host(&head, &member.replica.state) {
             member.shown = Some(head);
         }
     }

@@ -29,7 +29,7 @@ use tap::{Tap, whole_batches};
 
 /// A summary of a machine's ledger and pending stops. Comparing two shows whether the machines need to sync.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Holdings {
+struct SyncState {
     term: u64,
     head: Head,
     stops: Option<String>,
@@ -39,7 +39,7 @@ struct Holdings {
 #[derive(Default)]
 pub(crate) struct Hosted {
     machines: Option<Rc<Machines<Tap>>>,
-    holdings: Vec<Option<Holdings>>,
+    sync_states: Vec<Option<SyncState>>,
     synced_at: Vec<Timestamp>,
     /// The machines that are about to sync.
     will_sync: MemberSet,
@@ -70,7 +70,7 @@ impl World<'_> {
         machines.try_start(0)?;
         self.hosted = Hosted {
             machines: Some(Rc::clone(&machines)),
-            holdings: vec![None; count],
+            sync_states: vec![None; count],
             synced_at: vec![START; count],
             ..Hosted::default()
         };
@@ -210,8 +210,8 @@ impl World<'_> {
         let is_stale = self.now.as_micros() - self.hosted.synced_at[member].as_micros() > 3 * DAY;
         let has_outbox =
             althing_hosting::sent(machines.dir(member)).is_ok_and(|sent| !sent.is_empty());
-        let (own, host) = (&self.hosted.holdings[member], self.host_of(member));
-        let may_gain = has_outbox || member == host || *own != self.hosted.holdings[host];
+        let (own, host) = (&self.hosted.sync_states[member], self.host_of(member));
+        let may_gain = has_outbox || member == host || *own != self.hosted.sync_states[host];
         if is_stale || (may_gain && self.links.reachable(member).contains(host)) {
             self.plan_sync(member);
         }
@@ -229,10 +229,10 @@ impl World<'_> {
 
         self.hosted.synced_at[member] = self.now;
         self.hide_from(member);
-        let before = self.holdings(member);
+        let before = self.sync_state(member);
         let outcome = node.step();
         machines.await_deadlines(member);
-        if self.holdings(member) != before {
+        if self.sync_state(member) != before {
             self.trace.arrow(
                 (0, ArrowKind::Entries),
                 (self.host_of(member), member),
@@ -251,9 +251,9 @@ impl World<'_> {
 
     /// Gossips only if a reachable peer's ledger or stops may be newer, because an exchange with every peer is slow.
     fn gossip_if_useful(&mut self, member: usize, node: &Node) {
-        let before = self.holdings(member);
+        let before = self.sync_state(member);
         let source = self.links.reachable(member).iter().find(|peer| {
-            let pair = before.as_ref().zip(self.hosted.holdings[*peer].as_ref());
+            let pair = before.as_ref().zip(self.hosted.sync_states[*peer].as_ref());
             *peer != member
                 && pair.is_some_and(|(ours, theirs)| {
                     theirs.term != ours.term
@@ -263,7 +263,7 @@ impl World<'_> {
         });
         if let Some(source) = source {
             Replication::of(node).gossip(true);
-            if self.holdings(member) != before {
+            if self.sync_state(member) != before {
                 self.trace
                     .arrow((0, ArrowKind::Entries), (source, member), self.now, Some(0));
                 self.plan_sync(member);
@@ -271,10 +271,10 @@ impl World<'_> {
         }
     }
 
-    fn holdings(&self, member: usize) -> Option<Holdings> {
+    fn sync_state(&self, member: usize) -> Option<SyncState> {
         let view = self.node(member)?.ledger().view().ok()?;
         let dir = self.hosted.machines.as_ref()?.dir(member);
-        Some(Holdings {
+        Some(SyncState {
             term: view.state.term,
             head: view.head,
             stops: PENDING_STOPS.read(dir).ok().flatten(),
@@ -292,19 +292,19 @@ impl World<'_> {
         }
 
         for member in self.everyone().iter() {
-            let holdings = self.holdings(member);
-            if holdings.is_none() || holdings == self.hosted.holdings[member] {
+            let sync_state = self.sync_state(member);
+            if sync_state.is_none() || sync_state == self.hosted.sync_states[member] {
                 continue;
             }
-            let head = holdings.as_ref().map(|holdings| holdings.head);
-            self.hosted.holdings[member] = holdings;
+            let head = sync_state.as_ref().map(|sync_state| sync_state.head);
+            self.hosted.sync_states[member] = sync_state;
             if let Some(head) = head.filter(|head| *head != self.members[member].replica.head()) {
                 self.mirror(member, head, &LedgerFiles::of_dir(machines.dir(member)));
             }
 
             self.observe_answers(member);
             for other in self.links.reachable(member).without(member).iter() {
-                if self.hosted.holdings[other] != self.hosted.holdings[member] {
+                if self.hosted.sync_states[other] != self.hosted.sync_states[member] {
                     self.plan_sync(other);
                 }
             }

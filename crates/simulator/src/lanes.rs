@@ -123,7 +123,7 @@ impl Scale {
     }
 
     /// Draws the lanes with the faults, messages and marks of a height, on top of a background.
-    fn draw(&self, report: &Report, height: u64, label: &str, behind: &Markup) -> Markup {
+    fn draw(&self, report: &Report, height: u64, label: &str, background: &Markup) -> Markup {
         let trace = &report.trace;
         html! {
             svg viewBox={ "0 0 " (WIDTH) " " (middle(trace.lanes.len())) } width="100%" role="img" aria-label=(label) fill="currentColor" font-size="13" {
@@ -133,7 +133,7 @@ impl Scale {
                     rect x=(LEFT) y=(middle(member)) width=(LENGTH) height="1" opacity="0.35" {}
                 }
                 (self.faults(report))
-                (behind)
+                (background)
                 @for arrow in trace.arrows.get(&height).into_iter().flatten() { (self.arrow(arrow)) }
                 @for (member, at, mark) in trace.marks.get(&height).into_iter().flatten() {
                     @let (x, y) = (self.x(at.as_micros()), middle(*member));
@@ -189,7 +189,7 @@ pub(crate) fn overview(report: &Report) -> Markup {
     let midnight = |day| START.as_micros() + day * DAY;
     let scale = Scale::through(&[midnight(0), midnight(days)].into(), u64::MAX);
 
-    let behind = html! {
+    let background = html! {
         @for day in (0..days).step_by(days.div_ceil(12) as usize) {
             (tick(report, scale.x(midnight(day)), 1, &format!("day {day}")))
         }
@@ -205,7 +205,7 @@ pub(crate) fn overview(report: &Report) -> Markup {
 
     html! {
         h2 { "The run" }
-        (scale.draw(report, 0, "The members over the days of the run", &behind))
+        (scale.draw(report, 0, "The members over the days of the run", &background))
         (legend(
             &[(RED, "still allows a model after its stop was proposed"), (colour(ArrowKind::Statement), "statement"), (colour(ArrowKind::Entries), "entries or pending stops")],
             "a dashed message was lost or held up",
@@ -277,7 +277,7 @@ fn height(report: &Report, rounds: &[RoundReport]) -> Markup {
         Scale::through(&times.collect(), SECOND / 25),
         &rounds[..rounds.len().min(6)],
     );
-    let behind = html! {
+    let background = html! {
         @for (row, round) in shown.iter().enumerate() {
             @let after = in_words((round.started_at.as_micros() - start) / SECOND);
             (tick(report, scale.x(round.started_at.as_micros()), row, &format!("round {}, +{after}: {}", round.round, round.proposer)))
@@ -286,7 +286,7 @@ fn height(report: &Report, rounds: &[RoundReport]) -> Markup {
 
     html! {
         h3 { "Height " (height) ", day " (day_of(rounds[0].started_at)) }
-        (scale.draw(report, height, &format!("The messages of height {height}"), &behind))
+        (scale.draw(report, height, &format!("The messages of height {height}"), &background))
         (table(shown))
     }
 }

@@ -18,7 +18,7 @@ use crate::random::Random;
 use crate::replica::Replica;
 use crate::scenario::{Behaviour, MemberPlan};
 use crate::setup::Setup;
-use crate::witness::{Finding, Heard, Witness, is_hosts, two_histories};
+use crate::witness::{Finding, Heard, Witness, fork_evidence, is_signed_by_host};
 
 /// A simulated member or outsider, with its keys and its replica of the ledger.
 pub(crate) struct Participant {
@@ -183,9 +183,9 @@ impl Participant {
     /// Handles gossip from another member: submits any evidence, and stores a new message to pass it on.
     pub(crate) fn listen(&mut self, heard: &Heard) {
         if let Heard::Head(head) = heard {
-            if self.proof.is_none() && is_hosts(head, &self.replica.state) {
+            if self.proof.is_none() && is_signed_by_host(head, &self.replica.state) {
                 let shown = self.shown.as_ref();
-                self.proof = shown.and_then(|shown| two_histories(&self.replica, shown, head));
+                self.proof = shown.and_then(|shown| fork_evidence(&self.replica, shown, head));
                 self.outbox.extend(self.proof.clone().map(Command::Accuse));
             }
             return;

@@ -155,7 +155,7 @@ impl Planned {
 }
 
 /// For how many days a proposer retries a proposal that its own replica refuses. The replica may be lagging.
-const PATIENCE: u64 = 3;
+const RETRY_DAYS: u64 = 3;
 
 impl World<'_> {
     /// Lets a member sign its planned proposals that are due, and propose a lapsed stop again.
@@ -224,7 +224,7 @@ impl World<'_> {
             }
             Err(refusal) => {
                 let planned = &mut self.planned[place];
-                if day > *planned.refused_on.get_or_insert(day) + PATIENCE {
+                if day > *planned.refused_on.get_or_insert(day) + RETRY_DAYS {
                     planned.refusal = Some((refusal.code(), refusal.to_string()));
                 }
             }

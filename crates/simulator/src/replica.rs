@@ -99,7 +99,7 @@ impl Replica {
             trees: Vec::new(),
         };
         let event = Event::LedgerCreated(Box::new(genesis.clone()));
-        replica.push(Arc::new(entry_behind(
+        replica.push(Arc::new(entry_after(
             Head::GENESIS,
             DatedEvent { at, event },
         )));
@@ -129,7 +129,7 @@ impl Replica {
         let mut recorded = Vec::new();
         let mut head = self.head();
         self.engine.settle(&mut self.state, until, |before, event| {
-            let entry = entry_behind(head, event.clone());
+            let entry = entry_after(head, event.clone());
             head = entry.head();
             watch(before, &entry);
             recorded.push(Arc::new(entry));
@@ -149,7 +149,7 @@ impl Replica {
         self.settle(at, watch);
         let decided = (self.engine.decide)(&self.state, command, at, &SimulatedVerifier)?;
         if let Some(event) = decided {
-            let entry = entry_behind(self.head(), DatedEvent { at, event });
+            let entry = entry_after(self.head(), DatedEvent { at, event });
             self.take(Arc::new(entry), watch);
             self.settle(at, watch);
         }
@@ -231,7 +231,7 @@ pub(crate) fn lines(entries: &[Arc<Entry>]) -> Vec<u8> {
 }
 
 /// Builds the entry after `head`. An event that can't be encoded gets a zero hash, so that replay rejects the ledger.
-pub(crate) fn entry_behind(head: Head, event: DatedEvent) -> Entry {
+pub(crate) fn entry_after(head: Head, event: DatedEvent) -> Entry {
     let line = event.to_entry().ok();
     let batch = line.and_then(|line| encode_batch(&head, &[line]).ok());
     Entry {

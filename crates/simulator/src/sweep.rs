@@ -50,7 +50,7 @@ pub struct SweepRow {
 }
 
 /// The maximum number of coalitions to try. Ten members that all differ form this many.
-const MOST_PARTS: usize = 1_024;
+const MAX_COALITIONS: usize = 1_024;
 
 /// The built-in groups, as scenario files.
 const TYPICAL: [&str; 4] = [
@@ -81,16 +81,16 @@ impl Sweep {
         let mut rows: Vec<SweepRow> = Vec::new();
         for group in groups {
             group.validate()?;
-            let parts = Parts::of(group)?;
+            let coalitions = Coalitions::of(group)?;
             let genesis = found(group, Mode::Rules)?;
             for rules in rules {
                 let state = State::founded(&genesis.statement, START, rules.constitution());
                 for action in actions(&group.policy) {
                     let matter = action.matter();
-                    let Some(trial) = Trial::open(&state, &parts.keys, action, START) else {
+                    let Some(trial) = Trial::open(&state, &coalitions.keys, action, START) else {
                         continue;
                     };
-                    let row = parts.row(&group.name, *rules, matter, &trial);
+                    let row = coalitions.row(&group.name, *rules, matter, &trial);
                     match rows.last_mut().filter(|last| last.is_like(&row)) {
                         Some(last) => last.matters.push(matter),
                         None => rows.push(row),
@@ -126,14 +126,14 @@ fn actions(policy: &Policy) -> Vec<Action> {
 
 /// The possible coalitions of a group. Members with the same weight and roles are interchangeable, so only one
 /// coalition is listed for each number of them.
-struct Parts {
+struct Coalitions {
     keys: Vec<SeededKey>,
     weights: Vec<u64>,
     /// For each coalition, whether each founder belongs to it.
-    parts: Vec<Vec<bool>>,
+    coalitions: Vec<Vec<bool>>,
 }
 
-impl Parts {
+impl Coalitions {
     fn of(group: &Scenario) -> Result<Self, ScenarioError> {
         let members = group.each_member().into_iter().enumerate();
         let members: Vec<_> = members.filter(|(_, member)| member.is_founder()).collect();
@@ -141,19 +141,23 @@ impl Parts {
             (one.weight, &one.roles) == (other.weight, &other.roles)
         };
 
-        let mut parts: Vec<Vec<bool>> = vec![Vec::new()];
+        let mut coalitions: Vec<Vec<bool>> = vec![Vec::new()];
         for (place, (_, member)) in members.iter().enumerate() {
             // A member joins only coalitions that contain the previous member of its kind, which avoids duplicates.
             let before = members[..place]
                 .iter()
                 .rposition(|(_, other)| alike(member, other));
-            let with = parts
+            let with = coalitions
                 .iter()
-                .filter(|part| before.is_none_or(|before| part[before]));
-            let with: Vec<_> = with.map(|part| [&part[..], &[true]].concat()).collect();
-            parts.iter_mut().for_each(|part| part.push(false));
-            parts.extend(with);
-            if parts.len() > MOST_PARTS {
+                .filter(|coalition| before.is_none_or(|before| coalition[before]));
+            let with: Vec<_> = with
+                .map(|coalition| [&coalition[..], &[true]].concat())
+                .collect();
+            coalitions
+                .iter_mut()
+                .for_each(|coalition| coalition.push(false));
+            coalitions.extend(with);
+            if coalitions.len() > MAX_COALITIONS {
                 return Err(ScenarioError::Value {
                     place: "members".to_owned(),
                     expected: "at most ten that differ in weight or roles".to_owned(),
@@ -168,13 +172,13 @@ impl Parts {
                 .iter()
                 .map(|(_, member)| member.weight.get())
                 .collect(),
-            parts,
+            coalitions,
         })
     }
 
     /// The weight of a coalition's members or, if `are_in` is false, of all other members.
-    fn weight(&self, part: &[bool], are_in: bool) -> u64 {
-        let members = part.iter().zip(&self.weights);
+    fn weight(&self, coalition: &[bool], are_in: bool) -> u64 {
+        let members = coalition.iter().zip(&self.weights);
         members
             .filter(|(is_in, _)| **is_in == are_in)
             .map(|(_, weight)| weight)
@@ -182,43 +186,53 @@ impl Parts {
     }
 
     fn row(&self, group: &str, rules: RuleSet, matter: Matter, trial: &Trial) -> SweepRow {
-        let passes = |part: &[bool], others: Stance| {
-            let stances = part
+        let passes = |coalition: &[bool], others: Stance| {
+            let stances = coalition
                 .iter()
                 .map(|is_in| if *is_in { Stance::Approve } else { others });
             trial.passes(stances)
         };
         // The smallest weight that blocks a proposal that all other members approve.
         let stops = |others| {
-            let failing = self.parts.iter().filter(|part| !passes(part, others));
-            failing.map(|part| self.weight(part, false)).min()
+            let failing = self
+                .coalitions
+                .iter()
+                .filter(|coalition| !passes(coalition, others));
+            failing.map(|coalition| self.weight(coalition, false)).min()
         };
 
-        let is_helped = |part: &&Vec<bool>| self.is_helped(part, trial);
+        let is_helped = |coalition: &&Vec<bool>| self.is_helped(coalition, trial);
         let (deciding, failing): (Vec<_>, Vec<_>) =
-            (self.parts.iter()).partition(|part| passes(part, Stance::Silent));
+            (self.coalitions.iter()).partition(|coalition| passes(coalition, Stance::Silent));
         let helped: Vec<_> = failing.iter().copied().filter(is_helped).collect();
         let decides = || deciding.iter().chain(&helped);
 
         let total = self.weights.iter().sum();
-        let is_alone = |part: &[bool]| part.len() > 1 && part.iter().filter(|it| **it).count() == 1;
-        let is_minority = |part: &[bool]| 2 * self.weight(part, true) <= total;
-        let is_takeover = |part: &&&Vec<bool>| match matter {
+        let is_alone = |coalition: &[bool]| {
+            coalition.len() > 1 && coalition.iter().filter(|it| **it).count() == 1
+        };
+        let is_minority = |coalition: &[bool]| 2 * self.weight(coalition, true) <= total;
+        let is_takeover = |coalition: &&&Vec<bool>| match matter {
             Matter::Brake => false,
-            Matter::Recall => is_minority(part),
-            Matter::Grant | Matter::Order => is_minority(part) || is_alone(part),
+            Matter::Recall => is_minority(coalition),
+            Matter::Grant | Matter::Order => is_minority(coalition) || is_alone(coalition),
         };
         let takeovers = decides().filter(is_takeover);
-        let lockups = (failing.iter()).filter(|part| !is_minority(part) && !is_alone(part));
+        let lockups =
+            (failing.iter()).filter(|coalition| !is_minority(coalition) && !is_alone(coalition));
 
         SweepRow {
             group: group.to_owned(),
             rules,
             matters: vec![matter],
             total,
-            decides: decides().map(|part| self.weight(part, true)).min(),
-            takeover: takeovers.map(|part| self.weight(part, true)).min(),
-            lockup: lockups.map(|part| self.weight(part, false)).min(),
+            decides: decides()
+                .map(|coalition| self.weight(coalition, true))
+                .min(),
+            takeover: takeovers
+                .map(|coalition| self.weight(coalition, true))
+                .min(),
+            lockup: lockups.map(|coalition| self.weight(coalition, false)).min(),
             silence: stops(Stance::Silent),
             rejection: stops(Stance::Reject),
             lies: stops(Stance::Lie),
@@ -227,11 +241,11 @@ impl Parts {
     }
 
     /// Returns whether a coalition that can't decide alone succeeds once the first few other members vote to reject.
-    fn is_helped(&self, part: &[bool], trial: &Trial) -> bool {
-        let others = part.iter().filter(|is_in| !**is_in).count();
+    fn is_helped(&self, coalition: &[bool], trial: &Trial) -> bool {
+        let others = coalition.iter().filter(|is_in| !**is_in).count();
         (1..=others).any(|objectors| {
             let mut objecting = 0;
-            trial.passes(part.iter().map(|is_in| {
+            trial.passes(coalition.iter().map(|is_in| {
                 objecting += usize::from(!is_in);
                 match is_in {
                     true => Stance::Approve,

@@ -147,7 +147,7 @@ pub(crate) fn signed_head(
 
 /// Builds evidence that the host, which signed `shown` for this history, showed another member a different one. If the
 /// other history is longer, the member who holds it finds the fork instead.
-pub(crate) fn two_histories(
+pub(crate) fn fork_evidence(
     own: &Replica,
     shown: &SignedHead,
     told: &SignedHead,
@@ -180,7 +180,7 @@ pub(crate) fn two_histories(
 }
 
 /// Returns whether a head is signed by the group's host.
-pub(crate) fn is_hosts(head: &SignedHead, state: &State) -> bool {
+pub(crate) fn is_signed_by_host(head: &SignedHead, state: &State) -> bool {
     let host = state.host.node;
     let cosignature = Cosignature {
         signer: host,

@@ -14,7 +14,7 @@ use althing_simulator::{Engine, Promise, Report, Scenario, Simulation};
 type Decided = Result<Option<Event>, Refusal>;
 
 /// Accepts a ballot without checking who signed it.
-fn believe_ballots(
+fn skip_ballot_signatures(
     state: &State,
     it: &Command,
     at: Timestamp,
@@ -98,7 +98,7 @@ fn forget_deadlines(state: &State, _: Timestamp) -> Option<DatedEvent> {
 }
 
 /// Ends a vote when a member changes its ballot.
-fn lose_patience(state: &mut State, at: Timestamp, event: &Event) {
+fn end_vote_on_changed_ballot(state: &mut State, at: Timestamp, event: &Event) {
     let voted = event.proposal().and_then(|vote| {
         let elector = state.proposals.get(vote)?.electorate.get(&event.actor()?)?;
         elector.vote.as_ref().map(|_| vote)
@@ -132,12 +132,12 @@ fn find(simulation: &Simulation<'_>, promise: Promise) -> (Scenario, Report) {
 
 /// An independent replay would detect any of these faults, so this test requires the specific invariant.
 #[test]
-fn each_planted_fault_breaks_the_promise_that_is_for_it() {
+fn each_planted_fault_violates_its_invariant() {
     let rules = Engine::default();
     let cases = [
         (
             Engine {
-                decide: believe_ballots,
+                decide: skip_ballot_signatures,
                 ..rules
             },
             Promise::Signatures,
@@ -186,7 +186,7 @@ fn each_planted_fault_breaks_the_promise_that_is_for_it() {
         ),
         (
             Engine {
-                apply: lose_patience,
+                apply: end_vote_on_changed_ballot,
                 ..rules
             },
             Promise::NothingElse,
@@ -206,7 +206,7 @@ fn each_planted_fault_breaks_the_promise_that_is_for_it() {
 }
 
 #[test]
-fn what_breaks_a_promise_shrinks_to_a_few_lines() {
+fn a_violating_scenario_shrinks_to_a_few_lines() {
     let engine = Engine {
         due: ask_for_no_majority,
         ..Engine::default()

@@ -29,7 +29,7 @@ fn gallery() -> PathBuf {
 }
 
 #[test]
-fn a_run_is_a_page_with_the_sentences_of_the_report() {
+fn the_html_page_contains_the_timeline_and_the_outcome() {
     let text = std::fs::read_to_string(gallery().join("one-liar.toml")).unwrap();
     let report = run(&text.parse().unwrap(), 0).unwrap();
     // The page links members' names, so compare its text without the tags.
@@ -111,7 +111,7 @@ fn the_scenario_of_the_guide_can_be_played() {
 }
 
 #[test]
-fn a_scenario_that_does_not_fit_together_is_refused_with_what_was_expected() {
+fn an_invalid_scenario_is_refused_with_what_was_expected() {
     let members = "members = [{ name = 'clinic', count = 3 }]";
     let cases = [
         ("name = 'x'", "scenario.syntax", "missing field `members`"),
@@ -178,7 +178,7 @@ fn a_scenario_that_does_not_fit_together_is_refused_with_what_was_expected() {
 
 /// Covers conflicting ballots and conflicting consensus messages. The example scenarios cover a host that forks.
 #[test]
-fn whatever_time_can_not_explain_is_recorded() {
+fn conflicting_ballots_and_consensus_messages_are_recorded_as_evidence() {
     let text = std::fs::read_to_string(gallery().join("one-liar.toml")).unwrap();
     let scenario: Scenario = text.parse().unwrap();
     for wanted in ["ballots", "consensus"] {
@@ -200,7 +200,7 @@ fn whatever_time_can_not_explain_is_recorded() {
 
 /// Runs as many random scenarios as `ALTHING_SIMULATIONS` says, 25 by default.
 #[test]
-fn random_groups_keep_every_promise() {
+fn random_groups_satisfy_every_invariant() {
     let runs = std::env::var("ALTHING_SIMULATIONS").map_or(25, |runs| runs.parse().unwrap());
     let (mut passed, mut met) = (0, BTreeSet::new());
     for seed in 0..runs {
@@ -333,7 +333,7 @@ fn a_stop_does_not_reach_a_newcomer_that_is_cut_off() {
 }
 
 #[test]
-fn a_stop_by_a_removed_member_is_not_owed() {
+fn an_unrecorded_stop_by_a_removed_member_violates_no_invariant() {
     let report = play(
         r#"
         name = "Removed while away"

@@ -10,7 +10,7 @@ use arc_malachitebft_core_types::{
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Context;
+pub(crate) struct EngineContext;
 
 /// Wraps a height, a value's id or a validator's address, so that the engine's traits can be implemented for it.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -56,7 +56,7 @@ pub(crate) struct Validator {
     weight: u64,
 }
 
-impl core::Validator<Context> for Validator {
+impl core::Validator<EngineContext> for Validator {
     fn address(&self) -> &Id<usize> {
         &self.member
     }
@@ -92,7 +92,7 @@ impl Validators {
     }
 }
 
-impl core::ValidatorSet<Context> for Validators {
+impl core::ValidatorSet<EngineContext> for Validators {
     fn count(&self) -> usize {
         self.0.len()
     }
@@ -119,7 +119,7 @@ pub(crate) struct Vote {
     pub(crate) voter: Id<usize>,
 }
 
-impl core::Vote<Context> for Vote {
+impl core::Vote<EngineContext> for Vote {
     fn height(&self) -> Id<u64> {
         self.height
     }
@@ -145,21 +145,21 @@ impl core::Vote<Context> for Vote {
     }
 
     // Votes are not extended.
-    fn extension(&self) -> Option<&SignedExtension<Context>> {
+    fn extension(&self) -> Option<&SignedExtension<EngineContext>> {
         None
     }
 
-    fn take_extension(&mut self) -> Option<SignedExtension<Context>> {
+    fn take_extension(&mut self) -> Option<SignedExtension<EngineContext>> {
         None
     }
 
-    fn extend(self, _: SignedExtension<Context>) -> Self {
+    fn extend(self, _: SignedExtension<EngineContext>) -> Self {
         self
     }
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Proposal {
+pub(crate) struct ValueProposal {
     pub(crate) height: Id<u64>,
     pub(crate) round: Round,
     pub(crate) value: Id<Digest>,
@@ -167,7 +167,7 @@ pub(crate) struct Proposal {
     pub(crate) proposer: Id<usize>,
 }
 
-impl core::Proposal<Context> for Proposal {
+impl core::Proposal<EngineContext> for ValueProposal {
     fn height(&self) -> Id<u64> {
         self.height
     }
@@ -194,7 +194,7 @@ impl core::Proposal<Context> for Proposal {
 }
 
 /// Values are not streamed in parts, so a proposal is its own only part.
-impl core::ProposalPart<Context> for Proposal {
+impl core::ProposalPart<EngineContext> for ValueProposal {
     fn is_first(&self) -> bool {
         true
     }
@@ -204,7 +204,7 @@ impl core::ProposalPart<Context> for Proposal {
     }
 }
 
-impl core::SigningScheme for Context {
+impl core::SigningScheme for EngineContext {
     type DecodingError = Infallible;
     type Signature = ();
     type PublicKey = ();
@@ -227,11 +227,11 @@ impl core::SigningScheme for Context {
     }
 }
 
-impl core::Context for Context {
+impl core::Context for EngineContext {
     type Address = Id<usize>;
     type Height = Id<u64>;
-    type ProposalPart = Proposal;
-    type Proposal = Proposal;
+    type ProposalPart = ValueProposal;
+    type Proposal = ValueProposal;
     type Validator = Validator;
     type ValidatorSet = Validators;
     type Timeouts = LinearTimeouts;
@@ -256,8 +256,8 @@ impl core::Context for Context {
         value: Id<Digest>,
         pol_round: Round,
         proposer: Id<usize>,
-    ) -> Proposal {
-        Proposal {
+    ) -> ValueProposal {
+        ValueProposal {
             height,
             round,
             value,

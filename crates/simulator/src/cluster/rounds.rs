@@ -11,7 +11,7 @@ use arc_malachitebft_core_types::{
     LinearTimeouts, NilOrVal, Round, SignedMessage, Timeout, Validity, VoteType,
 };
 
-use super::context::{Context, Id, Proposal, Validators, Vote};
+use super::context::{EngineContext, Id, Validators, ValueProposal, Vote};
 use super::{ClusterEvent, Decided, Message, Value};
 use crate::promise::Promise;
 use crate::replica::read_entries;
@@ -68,7 +68,13 @@ impl World<'_> {
         let validators = Validators::of(state, &self.cluster.ids);
         let early = Vec::from_iter(node.log.iter().map(|(message, _)| Rc::clone(message)));
         let thresholds = ThresholdParams::default();
-        let driver = Driver::new(Context, Id(height), validators, Id(member), thresholds);
+        let driver = Driver::new(
+            EngineContext,
+            Id(height),
+            validators,
+            Id(member),
+            thresholds,
+        );
         self.cluster.nodes[member].driver = Some(driver);
         self.start_round(member, Round::ZERO);
         for message in early {
@@ -138,7 +144,7 @@ impl World<'_> {
                 };
                 let is_valid = check_time(value.time, self.now, number(driver.round())).is_ok()
                     && node.judge(value).is_some();
-                let proposal = Proposal {
+                let proposal = ValueProposal {
                     height,
                     round,
                     value: Id(value.id),
@@ -154,7 +160,7 @@ impl World<'_> {
         self.drive(member, input);
     }
 
-    pub(super) fn drive(&mut self, member: usize, input: Input<Context>) {
+    pub(super) fn drive(&mut self, member: usize, input: Input<EngineContext>) {
         let node = &mut self.cluster.nodes[member];
         let height = node.height();
         // The state machine returns an error for a message from a non-validator, which the real engine ignores too.
@@ -169,7 +175,7 @@ impl World<'_> {
         }
     }
 
-    fn carry_out(&mut self, member: usize, output: Output<Context>) {
+    fn carry_out(&mut self, member: usize, output: Output<EngineContext>) {
         match output {
             Output::NewRound(_, round) => self.start_round(member, round),
             Output::ScheduleTimeout(timeout) => self.start_timer(member, timeout),
