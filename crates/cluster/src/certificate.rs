@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn every_part_of_a_certificate_counts() {
+    fn changing_any_field_invalidates_a_certificate() {
         let group = group(&[1, 1, 1, 1]);
         let deciders = ValidatorSet::of(&group.state);
         let good = certificate(&group, &[0, 1, 2]);

@@ -84,7 +84,7 @@ pub(crate) struct Quorum {
 
 /// What a node knows beyond its [`ReplicaStatus`].
 #[derive(Debug, Clone)]
-pub(crate) struct Health {
+pub(crate) struct NodeHealth {
     pub(crate) quorum: watch::Receiver<Quorum>,
     pub(crate) start: ClusterStart,
     pub(crate) started_at: Instant,
@@ -141,7 +141,7 @@ impl ControlSocket {
     pub(crate) async fn serve_with(
         &self,
         requests: mpsc::Sender<ApplicationRequest>,
-        health: Option<Health>,
+        health: Option<NodeHealth>,
     ) {
         while !requests.is_closed() {
             if let Ok((stream, _)) = self.listener.accept().await {
@@ -154,7 +154,7 @@ impl ControlSocket {
 async fn serve_client(
     stream: UnixStream,
     requests: mpsc::Sender<ApplicationRequest>,
-    health: Option<Health>,
+    health: Option<NodeHealth>,
 ) -> io::Result<()> {
     let (reader, mut writer) = stream.into_split();
     let mut reader = BufReader::new(reader);
@@ -181,7 +181,7 @@ async fn serve_client(
 async fn answer(
     line: &[u8],
     requests: &mpsc::Sender<ApplicationRequest>,
-    health: Option<&Health>,
+    health: Option<&NodeHealth>,
 ) -> Option<serde_json::Result<String>> {
     let request = match line.trim_ascii() == RECORD_STATE.as_bytes() {
         true => Ok(ControlRequest::Submit(Box::new(Command::RecordState))),
@@ -218,7 +218,7 @@ async fn answer(
 /// Waits for an outcome while there is a quorum. The command stays in the mempool either way.
 async fn wait(
     mut outcome: oneshot::Receiver<CommandOutcome>,
-    health: Option<&Health>,
+    health: Option<&NodeHealth>,
 ) -> Result<CommandOutcome, ClusterError> {
     loop {
         if let Ok(outcome) = tokio::time::timeout(NO_QUORUM, &mut outcome).await {

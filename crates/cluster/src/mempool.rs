@@ -23,10 +23,10 @@ const MAX_COMMANDS: usize = 10_000;
 const MAX_FOREIGN_BYTES: usize = 64 << 20;
 
 /// How long a refused command from another node is kept, in case a command that it depends on arrives.
-const FOREIGN_PATIENCE: Duration = Duration::from_secs(60);
+const FOREIGN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How often this node rebroadcasts its own pending commands.
-const AGAIN: Duration = Duration::from_secs(2);
+const REBROADCAST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A command in the mempool.
 #[derive(Debug)]
@@ -161,10 +161,10 @@ impl Mempool {
             let Some(outcome) = outcome else {
                 continue;
             };
-            let is_patient = !waiting.is_own
+            let is_kept = !waiting.is_own
                 && matches!(outcome, CommandOutcome::Refused { .. })
-                && now.duration_since(waiting.since) < FOREIGN_PATIENCE;
-            if !is_patient {
+                && now.duration_since(waiting.since) < FOREIGN_TIMEOUT;
+            if !is_kept {
                 settled.push((*name, outcome));
             }
         }
@@ -176,7 +176,7 @@ impl Mempool {
     /// Returns this node's own commands that are due for a rebroadcast, and restarts their timers.
     pub fn due_again(&mut self, now: Instant) -> Vec<String> {
         let is_due = |waiting: &&mut PendingCommand| {
-            waiting.is_own && now.duration_since(waiting.sent) >= AGAIN
+            waiting.is_own && now.duration_since(waiting.sent) >= REBROADCAST_INTERVAL
         };
         let due = self.0.values_mut().filter(is_due);
         due.map(|waiting| {
@@ -210,7 +210,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_waits_once_and_all_its_clients_hear_of_it() {
+    fn a_duplicate_command_is_stored_once_and_all_its_clients_get_the_outcome() {
         let mut mempool = Mempool::default();
         let [command, _] = commands();
         let now = Instant::now();
@@ -239,14 +239,14 @@ mod tests {
         mempool.add_foreign(line_of(&foreign), |_| true, now);
         assert!(mempool.due_again(now).is_empty());
         for times in 1..4 {
-            let later = now + AGAIN * times;
+            let later = now + REBROADCAST_INTERVAL * times;
             assert_eq!(mempool.due_again(later), std::slice::from_ref(&line));
             assert!(mempool.due_again(later).is_empty());
         }
     }
 
     #[test]
-    fn what_is_refused_is_told_and_what_may_come_yet_is_kept() {
+    fn a_refusal_is_reported_to_the_client_and_a_foreign_command_is_kept_until_its_timeout() {
         let mut mempool = Mempool::default();
         let [command, foreign] = commands();
         let now = Instant::now();
@@ -259,12 +259,12 @@ mod tests {
         assert_eq!((mempool.count(), mempool.ready().count()), (1, 0));
         mempool.review(now, |_| None);
         assert_eq!(mempool.ready().count(), 1);
-        mempool.review(now + FOREIGN_PATIENCE, |_| Some(refused()));
+        mempool.review(now + FOREIGN_TIMEOUT, |_| Some(refused()));
         assert_eq!(mempool.count(), 0);
     }
 
     #[test]
-    fn what_is_no_command_or_has_another_form_is_not_kept() {
+    fn malformed_and_non_canonical_commands_are_dropped() {
         let mut mempool = Mempool::default();
         let line = line_of(&commands()[0]);
         for (line, count) in [

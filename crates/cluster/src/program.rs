@@ -108,10 +108,10 @@ enum ClusterCommand {
 }
 
 /// How long to wait for a node's status, so that a node that hangs does not also hang its monitoring.
-const PATIENCE: Duration = Duration::from_secs(10);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long a node's last error may take to be written.
-const LAST_WORDS: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The same exit codes as `althing` uses.
 const FAILED: u8 = 1;
@@ -139,7 +139,7 @@ pub fn main() -> ExitCode {
 /// Formats a report for people: one line per field, and a blank line between the elements of a list.
 fn plain(report: &Value) -> String {
     match report {
-        Value::Object(members) => members
+        Value::Object(fields) => fields
             .iter()
             .map(|(name, value)| match value {
                 Value::Array(names) if names.iter().all(Value::is_string) => {
@@ -212,7 +212,7 @@ struct StatusReport {
 }
 
 fn status(dir: &Path) -> CommandResult {
-    let mut client = ClusterClient::connect(dir, Some(PATIENCE))?;
+    let mut client = ClusterClient::connect(dir, Some(STATUS_TIMEOUT))?;
     let found: StatusReport = client.ask(&ControlRequest::Status)?;
     let (exit, mut status) = report(&found)?;
     if let (Some(quorum), Some(nodes)) = (found.quorum, found.nodes) {
@@ -245,7 +245,7 @@ fn run_node(dir: &Path, is_attached: bool, log: &LogArgs) -> CommandResult {
 
     // Writing the error to standard error blocks if nobody reads it, but the server has to see the process exit.
     std::thread::spawn(|| {
-        std::thread::sleep(LAST_WORDS);
+        std::thread::sleep(EXIT_TIMEOUT);
         std::process::exit(FAILED.into())
     });
     Err(error)

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use super::application::{ClusterApplication, engine_stopped};
 use super::config::{ClusterConfig, first_height};
-use super::control::{ApplicationRequest, ControlSocket, Health, Quorum, SOCKET};
+use super::control::{ApplicationRequest, ControlSocket, NodeHealth, Quorum, SOCKET};
 use super::engine::{self, ConsensusSigner, FindKey, SharedSigner, ValidatorAddress};
 use super::error::ClusterError;
 use super::mesh::MeshLink;
@@ -62,7 +62,7 @@ async fn run_node(dir: &Path) -> Result<NodeExit, ClusterError> {
     check_port(&config.listen)?;
 
     let (report, quorum) = watch::channel(Quorum::default());
-    let health = Health {
+    let health = NodeHealth {
         quorum,
         start: ClusterStart {
             entries: genesis(dir)?.head().seq,

@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_has_its_limits() {
+    fn oversized_and_unserializable_values_are_refused() {
         let batch = value().batch;
         let made = |commands| {
             let batch = CommandBatch {
@@ -233,7 +233,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn another_byte_is_another_value_or_none(place in 0..10_000_usize, flip in 1..=127_u8) {
+        fn changing_a_byte_changes_the_id_or_fails_to_parse(place in 0..10_000_usize, flip in 1..=127_u8) {
             let value = value();
             let mut bytes = value.text.get().as_bytes().to_vec();
             let place = place % bytes.len();

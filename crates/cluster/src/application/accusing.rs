@@ -32,7 +32,7 @@ impl ClusterApplication {
     }
 
     /// Submits the queued evidence, and relays the queued messages.
-    pub(super) async fn speak_up(&mut self, channels: &Channels<AlthingContext>) {
+    pub(super) async fn report_equivocation(&mut self, channels: &Channels<AlthingContext>) {
         for found in std::mem::take(&mut self.to_accuse) {
             self.accuse(found, channels).await;
         }

@@ -9,7 +9,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What a node has heard since it started.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Heard {
+pub(super) struct PeerProgress {
     /// The nodes that sent signed heartbeats, including this one, form a quorum.
     pub(super) has_quorum: bool,
     /// The number of other nodes that are running, and so should claim a height.
@@ -35,7 +35,7 @@ impl CatchingUp {
         self.quiet_since = None;
     }
 
-    pub(super) fn is_over(&mut self, heard: Heard, now: Instant) -> bool {
+    pub(super) fn is_over(&mut self, heard: PeerProgress, now: Instant) -> bool {
         if heard.has_quorum && heard.reporting >= heard.expected && !heard.is_behind {
             return true;
         }
@@ -51,8 +51,8 @@ impl CatchingUp {
 mod tests {
     use super::*;
 
-    const fn heard(has_quorum: bool, reporting: usize, is_behind: bool) -> Heard {
-        Heard {
+    const fn heard(has_quorum: bool, reporting: usize, is_behind: bool) -> PeerProgress {
+        PeerProgress {
             has_quorum,
             expected: 2,
             reporting,
@@ -62,7 +62,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_waits_for_a_quorum_and_for_its_decisions_but_not_for_an_empty_claim() {
+    fn a_node_waits_for_a_quorum_and_an_unproven_height_times_out() {
         let start = Instant::now();
         // Whether the wait is over at once, and after the timeout.
         for (heard, expected) in [

@@ -16,7 +16,7 @@ use althing::ledger::cluster::RunningNodes;
 use althing::{Command, Digest};
 
 /// How long to wait for the network's list of connected peers.
-const STATUS_PATIENCE: Duration = Duration::from_secs(2);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How long a command that depends on which nodes are running waits for their heartbeats.
 const ROLL_CALL: Duration = Duration::from_secs(6);
@@ -116,7 +116,7 @@ impl ClusterApplication {
 
     async fn status(&self, channels: &Channels<AlthingContext>) -> ReplicaStatus {
         let dump = NetworkRequest::dump_state(&channels.net_requests);
-        let peers = tokio::time::timeout(STATUS_PATIENCE, dump).await;
+        let peers = tokio::time::timeout(STATUS_TIMEOUT, dump).await;
         let peers = peers.ok().and_then(Result::ok).flatten();
 
         let height = self.replica.next_height().0 - 1;

@@ -36,7 +36,7 @@ use althing::ledger::clock::system_time;
 use althing::ledger::cluster::MessageWatch;
 use althing::rules::consensus::ConsensusEquivocation;
 use althing::{Command, Member};
-use catching_up::{CatchingUp, Heard};
+use catching_up::{CatchingUp, PeerProgress};
 
 /// How often the periodic work runs.
 const TICK: Duration = Duration::from_millis(250);
@@ -45,8 +45,8 @@ const TICK: Duration = Duration::from_millis(250);
 const TICKS_PER_REVIEW: u64 = 8;
 
 /// The backoff between attempts to sync while peers claim to be ahead. It doubles until the node has caught up.
-const FIRST_LOOK: Duration = Duration::from_secs(1);
-const LAST_LOOK: Duration = Duration::from_secs(600);
+const MIN_SYNC_BACKOFF: Duration = Duration::from_secs(1);
+const MAX_SYNC_BACKOFF: Duration = Duration::from_secs(600);
 
 /// A node counts as running for this long after a heartbeat. By then it has missed three.
 const RUNNING: Duration = Duration::from_secs(7);
@@ -91,15 +91,15 @@ pub struct ClusterApplication {
     proposed: Vec<(ValidatorAddress, Round, ValueId)>,
     round: Round,
     /// Whether a peer has proposed a useful value for the next height, so that this node should start it.
-    is_called: bool,
+    has_useful_proposal: bool,
     /// While the engine is idle, the reply that starts the next height.
     idle: Option<Reply<Next<AlthingContext>>>,
     peers: Peers,
     /// `None` once this node proposes and votes.
     catching_up: Option<CatchingUp>,
     /// The earliest time for the next attempt to sync, and the current backoff.
-    look_at: Instant,
-    look_after: Duration,
+    next_sync_at: Instant,
+    sync_backoff: Duration,
     /// Whether the node is fetching decisions from its peers.
     is_syncing: bool,
     streams: u64,
@@ -132,12 +132,12 @@ impl ClusterApplication {
             early: Vec::new(),
             proposed: Vec::new(),
             round: Round::ZERO,
-            is_called: false,
+            has_useful_proposal: false,
             idle: None,
             peers,
             catching_up: Some(CatchingUp::default()),
-            look_at: Instant::now(),
-            look_after: FIRST_LOOK,
+            next_sync_at: Instant::now(),
+            sync_backoff: MIN_SYNC_BACKOFF,
             is_syncing: false,
             streams: 0,
             ticks: 0,
@@ -173,7 +173,7 @@ impl ClusterApplication {
                 _ = ticks.tick() => self.tick(&channels).await,
             }
 
-            self.speak_up(&channels).await;
+            self.report_equivocation(&channels).await;
             let height = self.replica.next_height().0;
             if self.watches_until.is_some_and(|until| height >= until) {
                 return Ok(());
@@ -282,15 +282,15 @@ impl ClusterApplication {
             return;
         }
         let next = self.replica.next_height().0;
-        let is_behind = *self.peers.highest.borrow() >= next && Instant::now() >= self.look_at;
+        let is_behind = *self.peers.highest.borrow() >= next && Instant::now() >= self.next_sync_at;
         if is_behind {
             // Back off, so that a peer that lies about its height can't keep the cluster busy.
-            self.look_after = (self.look_after * 2).min(LAST_LOOK);
-            self.look_at = Instant::now() + self.look_after;
+            self.sync_backoff = (self.sync_backoff * 2).min(MAX_SYNC_BACKOFF);
+            self.next_sync_at = Instant::now() + self.sync_backoff;
         }
 
         let has_work = self.mempool.ready().next().is_some() || self.replica.is_due(system_time());
-        if is_behind || self.is_called || has_work {
+        if is_behind || self.has_useful_proposal || has_work {
             self.start_now();
         }
     }
@@ -330,12 +330,12 @@ impl ClusterApplication {
         self.round = Round::ZERO;
         let mut early = std::mem::take(&mut self.early);
         early.retain(|value| value.proposal.height > height);
-        self.is_called = early.iter().any(|value| self.is_called_by(value));
+        self.has_useful_proposal = early.iter().any(|value| self.is_useful_proposal(value));
         self.early = early;
 
         if *self.peers.highest.borrow() <= height.0 {
             self.is_syncing = false;
-            self.look_after = FIRST_LOOK;
+            self.sync_backoff = MIN_SYNC_BACKOFF;
         } else if let Some(wait) = &mut self.catching_up {
             wait.note_progress();
         }
@@ -353,7 +353,7 @@ impl ClusterApplication {
 
         let (running, state) = (&self.replica.running, self.replica.state());
         let height = self.replica.next_height();
-        let heard = Heard {
+        let heard = PeerProgress {
             has_quorum: running.count(state).has_quorum(),
             // Peers claim no height before they have decided the first.
             expected: match height.0 {

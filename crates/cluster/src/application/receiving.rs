@@ -76,7 +76,7 @@ impl ClusterApplication {
     ) -> Result<Option<ProposedValue<AlthingContext>>, ClusterError> {
         let (next, height) = (self.replica.next_height(), value.proposal.height);
         // The proposer can be checked only for the next height, because later validator sets are not known yet.
-        if height < next || (height == next && !self.is_turn(&value)) {
+        if height < next || (height == next && !self.is_from_proposer(&value)) {
             return Ok(None);
         }
         if height > next || self.idle.is_some() {
@@ -87,7 +87,7 @@ impl ClusterApplication {
     }
 
     /// Returns whether a value is signed by the proposer of its height and round.
-    fn is_turn(&self, value: &SignedValue) -> bool {
+    fn is_from_proposer(&self, value: &SignedValue) -> bool {
         let proposal = &value.proposal;
         let deciders = self.replica.deciders();
         let turn = deciders.proposer(proposal.height, proposal.round);
@@ -104,13 +104,13 @@ impl ClusterApplication {
         let has_room = self.early.iter().filter(of_proposer).count() < MAX_PER_PROPOSER;
         let takes_part = self.replica.deciders().key_of(&proposer).is_some();
         if takes_part && is_near && has_room && !self.early.contains(&value) {
-            self.is_called |= self.is_called_by(&value);
+            self.has_useful_proposal |= self.is_useful_proposal(&value);
             self.early.push(value);
         }
     }
 
     /// Returns whether a value is for the next height, is valid and has an effect, so that the height should start.
-    pub(super) fn is_called_by(&mut self, signed: &SignedValue) -> bool {
+    pub(super) fn is_useful_proposal(&mut self, signed: &SignedValue) -> bool {
         let (next, now) = (self.replica.next_height(), system_time());
         let round = signed.proposal.round.as_u32().unwrap_or(0);
         signed.proposal.height == next

@@ -28,7 +28,7 @@ use super::types::AlthingContext;
 const EVERY: Duration = Duration::from_secs(2);
 
 /// How long a peer may take to send its subscriptions.
-const PATIENCE: Duration = Duration::from_secs(10);
+const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long to wait for the network actor's answer.
 const ANSWER: Duration = Duration::from_secs(5);
@@ -135,7 +135,7 @@ impl Deaf {
         for peer in found {
             self.0.entry(*peer).or_insert(now);
         }
-        let is_over = |since: &Instant| now.duration_since(*since) >= PATIENCE;
+        let is_over = |since: &Instant| now.duration_since(*since) >= SUBSCRIPTION_TIMEOUT;
         let over = self.0.iter().filter(|(_, since)| is_over(since));
         let over: Vec<PeerId> = over.map(|(peer, _)| *peer).collect();
         self.0.retain(|peer, _| !over.contains(peer));
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_is_deaf_until_it_wants_every_channel() {
+    fn a_peer_is_deaf_until_it_subscribes_to_every_channel() {
         let mut told = Told::default();
         told.take(&NetworkEvent::PeerConnected(peer(1)));
         told.take(&NetworkEvent::PeerConnected(peer(2)));
@@ -177,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_deaf_for_long_is_hung_up_on_and_has_as_long_again() {
+    fn a_deaf_peer_is_disconnected_after_the_timeout_and_its_timer_restarts() {
         let start = Instant::now();
         let mut deaf = Deaf::default();
         // The time in seconds, the peers that lack subscriptions, and the peers to disconnect.

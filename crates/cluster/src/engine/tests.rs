@@ -89,7 +89,7 @@ fn polka(round: Round) -> PolkaCertificate<Ctx> {
 }
 
 #[test]
-fn every_message_has_one_form() {
+fn every_message_has_one_encoding() {
     let votes = [NilOrVal::Nil, NilOrVal::Val(value(9))];
     let votes = votes.map(|value| Signed::new(vote(VoteType::Prevote, value), signature()));
     for vote in votes {
@@ -144,7 +144,7 @@ fn the_highest_claim_is_remembered() {
 }
 
 #[test]
-fn rounds_and_heights_beyond_all_are_refused() {
+fn implausible_rounds_and_heights_are_refused() {
     let good = vote(VoteType::Prevote, NilOrVal::Nil);
     let changes: [fn(&mut ConsensusVote); 3] = [
         |vote| vote.round = Round::Nil,
@@ -195,7 +195,7 @@ fn signer(dir: &Path) -> ConsensusSigner {
 }
 
 #[test]
-fn a_vote_is_good_as_it_was_signed_alone() {
+fn changing_any_field_invalidates_a_signed_vote() {
     let dir = tempfile::tempdir().unwrap();
     let cast = vote(VoteType::Prevote, NilOrVal::Val(value(3)));
     let cast = signer(dir.path()).vote(cast).unwrap();
@@ -222,7 +222,7 @@ fn a_vote_is_good_as_it_was_signed_alone() {
 }
 
 #[test]
-fn a_proposal_is_good_as_it_was_signed_alone() {
+fn changing_any_field_invalidates_a_signed_proposal() {
     let dir = tempfile::tempdir().unwrap();
     let mut signer = signer(dir.path());
     let made = signer.proposal(proposal(Round::new(1))).unwrap();
@@ -276,7 +276,7 @@ fn after_a_restart_the_vote_is_the_one_that_was_cast() {
 }
 
 #[test]
-fn who_forgot_a_vote_only_watches() {
+fn a_node_that_lost_its_voting_history_only_observes() {
     let dir = tempfile::tempdir().unwrap();
     let mut signer = signer(dir.path());
     assert_eq!(signer.watches_until(Height(1), false), None);

@@ -127,7 +127,7 @@ fn a_vote_ends_without_a_statement() {
 }
 
 #[test]
-fn a_clock_a_little_ahead_keeps_no_statement_out() {
+fn a_statement_dated_slightly_in_the_future_is_accepted() {
     let mut group = group();
     let dir = node(&group);
     let mut replica = ClusterReplica::open(dir.path()).unwrap();

@@ -66,7 +66,7 @@ fn four_nodes_have_one_ledger() {
 }
 
 #[test]
-fn what_was_changed_afterwards_is_found_offline() {
+fn the_offline_audit_detects_tampering() {
     let mut cluster = TestCluster::running(4);
     cluster.propose(1, actions::authorize("one"));
     cluster.wait_until_equal(&[1, 2, 3, 4], 1);

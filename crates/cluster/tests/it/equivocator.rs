@@ -64,7 +64,7 @@ fn copy(from: &Path, to: &Path) {
 }
 
 #[test]
-fn whoever_says_one_thing_to_some_and_another_to_others_is_found_out_and_removed() {
+fn an_equivocating_node_is_detected_and_removed_by_vote() {
     let mut cluster = TestCluster::of(4);
     start_split(&mut cluster);
     let is_found = |cluster: &TestCluster| !cluster.state(1).evidence.is_empty();

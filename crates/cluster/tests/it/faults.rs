@@ -10,7 +10,7 @@ use super::harness::{TestCluster, ledger_bytes, wait_for};
 const ALL: [usize; 4] = [1, 2, 3, 4];
 
 #[test]
-fn an_empty_directory_and_a_damaged_tail_are_made_good() {
+fn nodes_recover_from_a_deleted_ledger_and_a_truncated_tail() {
     let mut cluster = TestCluster::running(4);
     cluster.grant("one", &[2, 3, 4]);
     cluster.wait_until_equal(&ALL, 1);

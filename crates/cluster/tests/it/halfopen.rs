@@ -9,7 +9,7 @@ use althing::testing::actions;
 use super::harness::{TestCluster, wait_for};
 
 #[test]
-fn a_node_that_comes_back_unnoticed_is_heard() {
+fn peers_receive_a_nodes_messages_after_a_half_open_connection() {
     let mut cluster = match TestCluster::networked(4) {
         Ok(cluster) => cluster,
         Err(why) => return eprintln!("skipped: a half-open connection: {why}"),

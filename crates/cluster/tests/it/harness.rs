@@ -28,7 +28,7 @@ use tempfile::TempDir;
 use super::network::{TestNetwork, set_clock};
 
 /// How long a test waits before it gives up. This is not an expected duration.
-const PATIENCE: Duration = Duration::from_secs(180);
+const TIMEOUT: Duration = Duration::from_secs(180);
 
 pub const PROGRAM: &str = env!("CARGO_BIN_EXE_althing-cluster");
 
@@ -245,7 +245,7 @@ impl TestCluster {
     /// Orders a command through a node.
     pub fn submit(&self, node: usize, command: Command) -> Result<CommandOutcome, ClusterError> {
         self.status(node);
-        let mut client = ClusterClient::connect(&self.node(node), Some(PATIENCE))?;
+        let mut client = ClusterClient::connect(&self.node(node), Some(TIMEOUT))?;
         // Nodes that have just started may take a while to connect.
         wait_for("a quorum", || match client.submit(command.clone()) {
             Err(error) if error.code == "cluster.no-quorum" => None,
@@ -360,7 +360,7 @@ pub fn wait_for<T>(what: &str, mut attempt: impl FnMut() -> Option<T>) -> T {
         if let Some(found) = attempt() {
             return found;
         }
-        assert!(start.elapsed() < PATIENCE, "waited in vain for {what}");
+        assert!(start.elapsed() < TIMEOUT, "waited in vain for {what}");
         thread::sleep(Duration::from_millis(50));
     }
 }

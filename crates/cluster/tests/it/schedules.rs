@@ -23,8 +23,8 @@ const ALL: [usize; 4] = [1, 2, 3, 4];
 const STEPS: usize = 8;
 
 /// How long a client waits for an answer: normally, and when the cluster has no quorum.
-const PATIENCE: Duration = Duration::from_secs(20);
-const IN_VAIN: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(20);
+const HALTED_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// How long a node may take to notice a change of its clock.
 const CLOCK_DELAY: Duration = Duration::from_secs(2);
@@ -39,9 +39,9 @@ const WEATHER: [[&str; 3]; 5] = [
 ];
 
 /// Seeded randomness, the same on every machine.
-struct Chance(u64);
+struct Random(u64);
 
-impl Chance {
+impl Random {
     fn below(&mut self, bound: usize) -> usize {
         // SplitMix64.
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
@@ -57,22 +57,22 @@ impl Chance {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-enum Being {
+enum Condition {
     Up,
     Killed,
     Paused,
     /// The node runs, but reaches no peer.
     CutOff,
     /// The node's clock is so far off that it refuses the other nodes' timestamps.
-    OutOfTime,
+    WrongClock,
 }
 
 /// The ways in which a node can be unavailable.
-const WAYS: [Being; 4] = [
-    Being::Killed,
-    Being::Paused,
-    Being::CutOff,
-    Being::OutOfTime,
+const WAYS: [Condition; 4] = [
+    Condition::Killed,
+    Condition::Paused,
+    Condition::CutOff,
+    Condition::WrongClock,
 ];
 
 fn number(name: &str, default: u64) -> u64 {
@@ -105,7 +105,7 @@ fn schedule(seed: u64, met: &mut Met) {
     for step in 0..STEPS {
         run.disturb();
         run.begin(step);
-        if run.chance.below(2) == 0 {
+        if run.random.below(2) == 0 {
             run.disturb();
         }
         run.finish();
@@ -122,10 +122,10 @@ fn schedule(seed: u64, met: &mut Met) {
 type Answer = Result<CommandOutcome, ClusterError>;
 
 struct Run<'m> {
-    chance: Chance,
+    random: Random,
     cluster: TestCluster,
     has_network: bool,
-    beings: [Being; 4],
+    conditions: [Condition; 4],
     /// The clients that are waiting for the outcome of a command.
     clients: Vec<(Command, JoinHandle<Answer>)>,
     /// The submitted commands, each with the entries that were acknowledged to its client.
@@ -143,10 +143,10 @@ impl<'m> Run<'m> {
             }
         };
         Self {
-            chance: Chance(seed),
+            random: Random(seed),
             cluster,
             has_network,
-            beings: [Being::Up; 4],
+            conditions: [Condition::Up; 4],
             clients: Vec::new(),
             handed_over: Vec::new(),
             met,
@@ -157,41 +157,43 @@ impl<'m> Run<'m> {
         *self.met.entry(what.into()).or_default() += 1;
     }
 
-    fn nodes_that_are(&self, is: impl Fn(Being) -> bool) -> Vec<usize> {
+    fn nodes_that_are(&self, is: impl Fn(Condition) -> bool) -> Vec<usize> {
         ALL.into_iter()
-            .filter(|it| is(self.beings[it - 1]))
+            .filter(|it| is(self.conditions[it - 1]))
             .collect()
     }
 
     fn up(&self) -> Vec<usize> {
-        self.nodes_that_are(|being| being == Being::Up)
+        self.nodes_that_are(|condition| condition == Condition::Up)
     }
 
     fn away(&self) -> Vec<usize> {
-        self.nodes_that_are(|being| being != Being::Up)
+        self.nodes_that_are(|condition| condition != Condition::Up)
     }
 
     /// Injects or heals one random fault.
     fn disturb(&mut self) {
         let away = self.away();
-        match self.chance.below(8) {
+        match self.random.below(8) {
             0 | 1 if !away.is_empty() => {
-                let node = self.chance.of(&away);
+                let node = self.random.of(&away);
                 self.bring_back(node);
             }
             0..=3 if away.is_empty() => self.send_away(&WAYS),
             // A node with a wrong clock may still accept a value that was proposed long ago, so it may not halt the
             // cluster.
-            4 if away.len() == 1 && self.beings[away[0] - 1] != Being::OutOfTime => self.halt(),
+            4 if away.len() == 1 && self.conditions[away[0] - 1] != Condition::WrongClock => {
+                self.halt();
+            }
             5 if self.has_network => {
-                let weather = self.chance.below(WEATHER.len());
+                let weather = self.random.below(WEATHER.len());
                 self.weather(weather);
                 self.meet(format!("weather {weather}"));
             }
             6 if self.has_network => {
                 // A skew within the tolerance of the other nodes.
-                let node = self.chance.of(&self.up());
-                let seconds = i64::try_from(self.chance.below(21)).unwrap() - 10;
+                let node = self.random.of(&self.up());
+                let seconds = i64::try_from(self.random.below(21)).unwrap() - 10;
                 self.cluster.set_clock(node, seconds);
                 self.meet("clock off");
             }
@@ -205,37 +207,38 @@ impl<'m> Run<'m> {
         }
     }
 
-    fn send_away(&mut self, kinds: &[Being]) {
-        let needs_network = [Being::CutOff, Being::OutOfTime];
-        let can_be = |being: &&Being| self.has_network || !needs_network.contains(being);
-        let kinds: Vec<Being> = kinds.iter().filter(can_be).copied().collect();
-        let being = self.chance.of(&kinds);
-        let node = self.chance.of(&self.up());
-        match being {
-            Being::Up | Being::CutOff => {}
-            Being::Killed => self.cluster.kill(node),
-            Being::Paused => self.cluster.pause(node, true),
-            Being::OutOfTime => {
-                let seconds = self.chance.of(&[-3600, 3600]);
+    fn send_away(&mut self, kinds: &[Condition]) {
+        let needs_network = [Condition::CutOff, Condition::WrongClock];
+        let can_be =
+            |condition: &&Condition| self.has_network || !needs_network.contains(condition);
+        let kinds: Vec<Condition> = kinds.iter().filter(can_be).copied().collect();
+        let condition = self.random.of(&kinds);
+        let node = self.random.of(&self.up());
+        match condition {
+            Condition::Up | Condition::CutOff => {}
+            Condition::Killed => self.cluster.kill(node),
+            Condition::Paused => self.cluster.pause(node, true),
+            Condition::WrongClock => {
+                let seconds = self.random.of(&[-3600, 3600]);
                 self.cluster.set_clock(node, seconds);
             }
         }
-        self.beings[node - 1] = being;
+        self.conditions[node - 1] = condition;
         self.connect();
-        self.meet(format!("{being:?}"));
+        self.meet(format!("{condition:?}"));
     }
 
     fn bring_back(&mut self, node: usize) {
-        match self.beings[node - 1] {
-            Being::Up | Being::CutOff => {}
-            Being::Killed => self.cluster.start(node),
-            Being::Paused => self.cluster.pause(node, false),
-            Being::OutOfTime => {
+        match self.conditions[node - 1] {
+            Condition::Up | Condition::CutOff => {}
+            Condition::Killed => self.cluster.start(node),
+            Condition::Paused => self.cluster.pause(node, false),
+            Condition::WrongClock => {
                 self.cluster.set_clock(node, 0);
                 std::thread::sleep(CLOCK_DELAY);
             }
         }
-        self.beings[node - 1] = Being::Up;
+        self.conditions[node - 1] = Condition::Up;
         self.connect();
         self.cluster.status(node);
     }
@@ -243,8 +246,8 @@ impl<'m> Run<'m> {
     /// Tells the network who is cut off.
     fn connect(&mut self) {
         let list = |nodes: &[usize]| nodes.iter().map(usize::to_string).collect::<Vec<_>>();
-        let alone = list(&self.nodes_that_are(|being| being == Being::CutOff));
-        let others = list(&self.nodes_that_are(|being| being != Being::CutOff));
+        let alone = list(&self.nodes_that_are(|condition| condition == Condition::CutOff));
+        let others = list(&self.nodes_that_are(|condition| condition != Condition::CutOff));
         if self.has_network && alone.is_empty() {
             self.cluster.network("heal");
         } else if self.has_network {
@@ -266,12 +269,12 @@ impl<'m> Run<'m> {
 
     /// Takes a second node away, checks that nothing is decided, and brings both back.
     fn halt(&mut self) {
-        self.send_away(&[Being::Killed, Being::Paused, Being::CutOff]);
-        let node = self.chance.of(&self.up());
+        self.send_away(&[Condition::Killed, Condition::Paused, Condition::CutOff]);
+        let node = self.random.of(&self.up());
         let (command, _) = self
             .cluster
             .sign_proposal(node, actions::authorize("halted"));
-        self.hand_over(node, command, IN_VAIN);
+        self.hand_over(node, command, HALTED_TIMEOUT);
         let (command, client) = self.clients.pop().unwrap();
         let answer = client.join().unwrap();
         assert!(answer.is_err(), "decided without two thirds: {answer:?}");
@@ -282,30 +285,30 @@ impl<'m> Run<'m> {
         }
     }
 
-    fn hand_over(&mut self, node: usize, command: Command, patience: Duration) {
+    fn hand_over(&mut self, node: usize, command: Command, timeout: Duration) {
         let dir = self.cluster.node(node);
         let sent = command.clone();
         let client =
-            std::thread::spawn(move || ClusterClient::connect(&dir, Some(patience))?.submit(sent));
+            std::thread::spawn(move || ClusterClient::connect(&dir, Some(timeout))?.submit(sent));
         self.clients.push((command, client));
     }
 
     /// Submits one to three statements, each to a node that is up.
     fn begin(&mut self, step: usize) {
-        for part in 0..=self.chance.below(3) {
-            let node = self.chance.of(&self.up());
+        for part in 0..=self.random.below(3) {
+            let node = self.random.of(&self.up());
             let state = self.cluster.state(node);
             let proposals: Vec<_> = state.proposals.iter().collect();
-            let command = if proposals.is_empty() || self.chance.below(3) == 0 {
+            let command = if proposals.is_empty() || self.random.below(3) == 0 {
                 let subject = format!("m{step}-{part}");
                 self.cluster
                     .sign_proposal(node, actions::authorize(&subject))
                     .0
             } else {
-                let proposal = proposals[self.chance.below(proposals.len())];
+                let proposal = proposals[self.random.below(proposals.len())];
                 self.cluster.sign_approval(node, proposal, &state)
             };
-            self.hand_over(node, command, PATIENCE);
+            self.hand_over(node, command, TIMEOUT);
         }
     }
 

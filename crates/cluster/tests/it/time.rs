@@ -9,7 +9,7 @@ const ALL: [usize; 4] = [1, 2, 3, 4];
 const WEEK: i64 = 7 * 86_400;
 
 #[test]
-fn a_vote_ends_when_its_time_is_over_though_nobody_says_anything() {
+fn a_vote_ends_at_its_deadline_on_an_idle_cluster() {
     let mut cluster = match TestCluster::networked(4) {
         Ok(cluster) if cluster.has_clocks() => cluster,
         Ok(_) => return eprintln!("skipped: wrong clocks: faketime is not installed"),
