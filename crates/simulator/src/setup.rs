@@ -168,34 +168,35 @@ impl Setup {
         }
 
         let members = scenario.each_member();
-        let named = |name: &Slug| members.iter().find(|member| member.name == *name);
-        let founder = |name: &Slug, place: String| {
-            expect(
-                named(name).is_some_and(MemberPlan::is_founder),
-                &place,
-                "a founder",
-                name,
-            )
-        };
+        self.validate_rounds(&members)?;
+        self.validate_failovers(&members)?;
+        self.validate_restores(&members)
+    }
 
+    fn validate_rounds(&self, members: &[MemberPlan]) -> Checked {
         for (index, rule) in self.rounds.iter().enumerate() {
             let place = format!("rounds[{index}].members");
             expect(!rule.members.is_empty(), &place, "a member", "none")?;
             for name in &rule.members {
-                expect(named(name).is_some(), &place, "a member", name)?;
+                let is_member = members.iter().any(|member| member.name == *name);
+                expect(is_member, &place, "a member", name)?;
             }
         }
+        Ok(())
+    }
 
+    fn validate_failovers(&self, members: &[MemberPlan]) -> Checked {
         let mut last = (None, &members[0].name);
         for (index, Failover { day, to }) in self.failovers.iter().enumerate() {
             let place = |field| format!("failovers[{index}].{field}");
-            founder(to, place("to"))?;
+            expect_founder(members, to, &place("to"))?;
             expect(
                 to != last.1,
                 &place("to"),
                 "another member than the host",
                 to,
             )?;
+
             let is_in_order = last.0 < Some(*day) && *day <= Scenario::MAX_DAY;
             expect(
                 is_in_order,
@@ -205,7 +206,10 @@ impl Setup {
             )?;
             last = (Some(*day), to);
         }
+        Ok(())
+    }
 
+    fn validate_restores(&self, members: &[MemberPlan]) -> Checked {
         for (
             index,
             Restore {
@@ -216,7 +220,7 @@ impl Setup {
         ) in self.restores.iter().enumerate()
         {
             let place = |field| format!("restores[{index}].{field}");
-            founder(member, place("member"))?;
+            expect_founder(members, member, &place("member"))?;
             let is_in_order = backup_day < day && *day <= Scenario::MAX_DAY;
             expect(
                 is_in_order,
@@ -224,6 +228,7 @@ impl Setup {
                 "a day after the backup, by day 365",
                 day,
             )?;
+
             let mut earlier = self.restores[..index].iter();
             let overlaps = earlier.any(|other| other.member == *member && other.day >= *backup_day);
             expect(
@@ -270,6 +275,16 @@ impl Setup {
         }
         Ok(())
     }
+}
+
+fn expect_founder(members: &[MemberPlan], name: &Slug, place: &str) -> Checked {
+    let member = members.iter().find(|member| member.name == *name);
+    expect(
+        member.is_some_and(MemberPlan::is_founder),
+        place,
+        "a founder",
+        name,
+    )
 }
 
 /// Returns the scenario's field that real nodes can't simulate, if there is one.
