@@ -116,7 +116,7 @@ pub struct Network {
 pub struct VotePlan {
     /// The day on which it is proposed.
     pub day: u32,
-    /// The proposer; by default, the first honest founder.
+    /// The proposer; by default, the first honest member.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<Slug>,
     /// The opinion of honest members.
