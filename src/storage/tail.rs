@@ -111,7 +111,8 @@ impl Examination {
         }
     }
 
-    /// Fails if the piece contains the start of a line of another batch, intact or not, or of any line in its middle.
+    /// Fails if a line of another batch starts in the piece, even a damaged line. Also fails if any line starts after
+    /// the piece's first byte, because the line feed before it is then missing.
     fn only_this_batch(&self, piece: &RawLine<'_>) -> Result<(), LedgerDamage> {
         for at in memmem::find_iter(piece.bytes, LINE_START) {
             let rest = piece.bytes.get(at..).unwrap_or_default();

@@ -583,7 +583,7 @@ impl SubjectKeys {
         let given = given.keys().filter_map(|key| Some((key, given.get(key)?)));
         let (mut readable, mut hidden) = (Context::default(), Context::default());
         for (key, value) in logged.chain(given) {
-            // An artifact counts even where no grant names one.
+            // Keys that the verdict depends on stay unencrypted. So does the artifact, even if no grant names one.
             let counts = key.as_str() == "artifact"
                 || self.granted.keys().any(|granted| granted.covers(key));
 
