@@ -99,11 +99,8 @@ pub enum CliCommand {
     /// Print the digest of a model's files, for use in a grant.
     Artifact(artifact::ArtifactArgs),
     /// List the grants: what may run, where and until when.
-    #[command(visible_alias = "authorization", after_long_help = help!("  althing grants\n  althing grants list --at 2026-05-04"))]
-    Grants {
-        #[command(subcommand)]
-        command: Option<commands::authorization::AuthorizationCommand>,
-    },
+    #[command(visible_alias = "authorization", after_long_help = help!("  althing grants\n  althing grants triage\n  althing grants --at 2026-05-04"))]
+    Grants(commands::authorization::GrantsArgs),
     /// Show the requirements for grants, and what they mean for the group.
     #[command(subcommand, after_long_help = help!("  althing policy show\n  althing policy lint policy.json"))]
     Policy(commands::policy::PolicyCommand),

@@ -183,9 +183,7 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Override(args) => commands::operator::set_override(&args, session, output),
         CliCommand::Leases(args) => commands::leases::run(&args, session, output),
         CliCommand::Artifact(it) => artifact::run(&it, output),
-        CliCommand::Grants { command } => {
-            commands::authorization::run(command.as_ref(), session, output)
-        }
+        CliCommand::Grants(grants) => commands::authorization::run(&grants, session, output),
         CliCommand::Policy(it) => commands::policy::run(&it, session, output),
         CliCommand::Evidence(it) => commands::evidence::run(&it, session, output),
         CliCommand::Log(it) => commands::log::run(&it, session, output),

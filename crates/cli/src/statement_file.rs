@@ -28,7 +28,10 @@ pub fn write(path: &Path, command: &Command, output: &CliOutput) -> Result<(), C
     })?;
     write_text(path, &(line + "\n"), output)?;
     if path != Path::new("-") {
-        output.note("add it with `althing submit FILE` on a machine that has the ledger");
+        output.note(&format!(
+            "To add it, on a machine that has the ledger: althing submit {}",
+            althing_views::layout::shell_word(&path.to_string_lossy())
+        ));
     }
     Ok(())
 }
@@ -39,7 +42,7 @@ pub fn write_text(path: &Path, text: &str, output: &CliOutput) -> Result<(), Cli
         return output.text(text);
     }
     fs::write(path, text).map_err(|error| CliError::file(path, &error))?;
-    output.note(&format!("wrote {}", escaped(&path.to_string_lossy())));
+    output.note(&format!("Wrote {}.", escaped(&path.to_string_lossy())));
     Ok(())
 }
 

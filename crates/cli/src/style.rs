@@ -77,9 +77,3 @@ pub fn fields(pairs: &[(&str, String)]) -> String {
     }
     text
 }
-
-/// Numbers in a row: `4`, or `4, 5, 6`.
-pub fn numbers(numbers: &[u64]) -> String {
-    let texts: Vec<String> = numbers.iter().map(u64::to_string).collect();
-    texts.join(", ")
-}

@@ -30,6 +30,8 @@ pub mod search;
 pub mod status;
 pub mod stops;
 pub mod summary;
+#[doc(hidden)]
+pub mod terminal;
 pub mod text;
 pub mod timeline;
 pub mod uses;
@@ -47,7 +49,24 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 
 use althing::authorization::{Authorizer, Standings};
+use althing::plan::Plan;
 use althing::{State, Timestamp};
+
+/// Describes a plan to the member who is about to sign it, in the command line's words.
+///
+/// The text says what is signed, who asked for it, what changes and what the vote still needs, and ends with the
+/// warnings. It is wrapped at 100 columns, has no colours, and is escaped for a terminal. The wording may change.
+///
+/// `state` is the one that the plan was made from, such as `Node::signing_state(plan.at)` in `althing-hosting`.
+#[must_use]
+pub fn plan_text(plan: &Plan, state: &State) -> String {
+    // The terms are about today, however long ago the last entry was.
+    let mut state = state.clone();
+    state.now = state.now.max(plan.at);
+
+    let names = wording::names::Names::of(&state).for_terminal();
+    terminal::plan(plan, &state, &names, terminal::Needs::Shown).plain()
+}
 
 /// A view with a versioned JSON format.
 pub trait View: Serialize {

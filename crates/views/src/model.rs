@@ -12,7 +12,7 @@ pub mod notices;
 pub mod outcome;
 pub mod register;
 pub mod review;
-pub(crate) mod standing;
+pub mod standing;
 pub(crate) mod subjects;
 pub mod switch_off;
 pub mod system_uses;

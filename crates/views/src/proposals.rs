@@ -6,6 +6,7 @@ use serde_json::{Map, Value};
 use super::SettledState;
 use super::nodes::NodeName;
 use super::text::failure;
+use crate::wording::progress::rules_of;
 use althing::rules::event::Consensus;
 use althing::rules::policy::Rule;
 use althing::rules::preview::Preview;
@@ -199,13 +200,7 @@ impl ProposalView {
 
 /// The rules at the opening, and while it is open those of today, which must hold as well.
 fn needs(state: &SettledState<'_>, proposal: &ProposalState) -> Vec<String> {
-    let mut rules = proposal.rules.clone();
-    if proposal.ended.is_none() {
-        let action = &proposal.content.action;
-        let today = state.constitution.rules(&state.policy, action);
-        let added = today.into_iter().filter(|it| !proposal.rules.contains(it));
-        rules.extend(added);
-    }
+    let rules = rules_of(state, proposal);
     let said = |rule: &Rule| match &rule.requirement {
         Some(name) => format!("{rule}, for {name}"),
         None => rule.to_string(),

@@ -16,7 +16,7 @@ use super::uses::UnauthorizedUse;
 use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::timeline::Timeline;
-use crate::wording::names::{Names, spelled_out};
+use crate::wording::names::Names;
 use crate::wording::reasons;
 use crate::wording::words::{self, listed};
 use althing::authorization::VoteBrief;
@@ -148,6 +148,9 @@ impl StatusSection {
     #[doc(hidden)]
     pub const DECIDED: &'static str = "Recently decided";
 
+    #[doc(hidden)]
+    pub const OTHERS: &'static str = "Other open votes";
+
     const CONFLICTS: &'static str = "Conflicting signatures";
 
     /// The heading of votes that wait for the member itself.
@@ -252,7 +255,7 @@ impl StatusView {
         let others_title = if mine.is_empty() {
             "Open votes"
         } else {
-            "Other open votes"
+            StatusSection::OTHERS
         };
         let sections = [
             ("Frozen", true, items(&self.freezes)),
@@ -329,7 +332,7 @@ impl StatusView {
                 if is_mine(notice) {
                     title = StatusSection::YOURS;
                 } else if has_own_votes {
-                    title = "Other open votes";
+                    title = StatusSection::OTHERS;
                 }
             }
             match sections.last_mut() {
@@ -341,12 +344,7 @@ impl StatusView {
                 }),
             }
         }
-        for mut section in self.findings() {
-            for item in &mut section.items {
-                item.sentence = spelled_out(&item.sentence);
-            }
-            sections.push(section);
-        }
+        sections.extend(self.findings());
         sections.sort_by_key(|section| !section.is_urgent);
         if !self.ended.is_empty() {
             let decisions = self.ended.iter().rev().map(|vote| {

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::SettledState;
 use crate::authorizations::FreezeView;
+use crate::layout::log_time;
 use crate::model::standing::KINDS;
 use althing::authorization::{Authorizer, DenialCause, LocalDenial};
 use althing::records::{Enforcement, EventKind, UseCounts};
@@ -127,22 +128,11 @@ fn block(events: &Enforcement) -> Option<Cause> {
     (Some(blocked) > events.last(EventKind::Unblocked)).then_some((blocked, "blocked"))
 }
 
-fn date_and_time(at: Timestamp) -> (String, String) {
-    let text = at.to_string();
-    (
-        text.chars().take(10).collect(),
-        text.chars().skip(11).take(8).collect(),
-    )
-}
-
 impl fmt::Display for StopReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (date, time) = date_and_time(self.since);
-        write!(f, "{} {date} {time} UTC", self.cause)?;
-        match self.stopped_at.map(date_and_time) {
-            Some((same, time)) if same == date => write!(f, ", stopped here {time}")?,
-            Some((date, time)) => write!(f, ", stopped here {date} {time}")?,
-            None => {}
+        write!(f, "{} {}", self.cause, log_time(self.since))?;
+        if let Some(at) = self.stopped_at {
+            write!(f, ", stopped here {}", log_time(at))?;
         }
         if self.declared_at.is_some() {
             f.write_str(", an operator declared a silent process stopped")?;

@@ -6,6 +6,7 @@
 pub(crate) mod answers;
 mod changes;
 pub mod consequences;
+pub mod margin;
 pub mod members;
 pub mod model_files;
 pub mod names;
@@ -14,7 +15,7 @@ pub mod owners;
 pub mod plan;
 pub mod progress;
 pub mod reasons;
-mod shared_model;
+pub(crate) mod shared_model;
 pub mod standing;
 pub mod vocabulary;
 pub mod warnings;

@@ -7,8 +7,8 @@ use althing::records::RefusedBatches;
 use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
 use althing_hosting::{SentStatement, StopProgress, StopState};
+use althing_views::layout::time;
 use althing_views::model::switch_off::StoppedUse;
-use althing_views::text::time;
 use althing_views::wording::names::Names;
 use althing_views::wording::owners;
 use althing_views::wording::words;
@@ -112,7 +112,7 @@ impl Alert<'_> {
                     None => warning,
                 }
             }
-            Self::Blocked(block) => blocked(block),
+            Self::Blocked(block) => blocked(block, names),
             Self::LostLease => "a process has gone silent, and may still be running. \
                 `althing leases` names it."
                 .to_owned(),
@@ -123,7 +123,7 @@ impl Alert<'_> {
             Self::DroppedDecision(dropped) => format!(
                 "{} was {}, but a failover dropped that decision. It still applies here: have the group \
                  decide it again, or run `althing unblock --dropped {}`.",
-                dropped.target,
+                names.identifier(&dropped.target.to_string()),
                 dropped.reason,
                 dropped.proposal.short()
             ),
@@ -135,7 +135,8 @@ impl Alert<'_> {
                     ..
                 } = &stop.progress;
                 format!(
-                    "{kind} of {subject} ({}). {}",
+                    "{kind} of {} ({}). {}",
+                    names.identifier(subject),
                     proposal.short(),
                     stop.sentence(names)
                 )
@@ -155,7 +156,7 @@ impl Alert<'_> {
             Self::NotSwitchedOff(stop) => owners::unenforced(names, stop),
             Self::RefusedBatches(refused) => format!(
                 "the server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
-                 The last error was {}, on {} UTC.",
+                 The last error was {}, on {}.",
                 refused.count,
                 if refused.count == 1 {
                     "batch"
@@ -185,20 +186,20 @@ fn mail_not_sent(latest: &MailFailure, count: usize) -> String {
         _ => format!(" Mail is waiting for {count} addresses in all."),
     };
     format!(
-        "mail to {} has failed since {} UTC: {}.{in_all} The server keeps trying while it runs.",
+        "mail to {} has failed since {}: {}.{in_all} The server keeps trying while it runs.",
         latest.address,
         time(latest.since),
         latest.error.trim_end_matches('.')
     )
 }
 
-fn blocked(block: &Block) -> String {
+fn blocked(block: &Block, names: &Names<'_>) -> String {
     let mut text = match &block.subject {
-        Some(subject) => subject.to_string(),
+        Some(subject) => names.identifier(subject.as_str()),
         None => format!("the subject with the SHA-256 {}", block.digest),
     };
     if let Some(since) = block.since {
-        text += &format!(", by {} since {} UTC", block.by, time(since));
+        text += &format!(", by {} since {}", block.by, time(since));
     }
     if block.reason.is_empty() {
         return text + ".";
@@ -234,5 +235,5 @@ pub(super) fn statement(
         }
         _ => "a statement of yours".to_owned(),
     };
-    format!("{what} (signed on {} UTC)", time(sent.sent_at))
+    format!("{what} (signed on {})", time(sent.sent_at))
 }

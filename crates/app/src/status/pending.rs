@@ -13,7 +13,7 @@ pub struct PendingStop {
     #[serde(flatten)]
     pub progress: StopProgress,
     /// Who asked for it and why, unless its statements could not be stored here.
-    vote: Option<VoteBrief>,
+    pub vote: Option<VoteBrief>,
 }
 
 impl PendingStop {

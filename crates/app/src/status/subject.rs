@@ -105,7 +105,7 @@ impl<'a> SubjectStatus<'a> {
             not_switched_off,
             unfinished_stops,
             notices,
-            warnings: misfiled_grants(&state, subject),
+            warnings: misfiled_grants(&state, names, subject),
             standing,
         })
     }

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use althing::Timestamp;
 use althing::values::label::Label;
-use althing_views::text::time;
+use althing_views::layout::time;
 
 /// A token that is in use and expires soon.
 #[derive(Debug, Clone, Serialize)]
@@ -17,7 +17,7 @@ pub struct ExpiringToken {
 impl ExpiringToken {
     pub fn warning(&self) -> String {
         format!(
-            "The token of {} is in use, and is valid until {} UTC. After that, its replicas hear of no stop, and its \
+            "The token of {} is in use, and is valid until {}. After that, its replicas hear of no stop, and its \
              wrappers stop their models. Give them a new one from `althing token create`, and then run \
              `althing token revoke {}`.",
             self.name,

@@ -1,28 +1,31 @@
 //! `althing demo`: the whole story on a fresh ledger, told by the commands that everybody has.
 
 mod board;
+mod files;
 mod live;
 mod members;
 mod process;
 mod script;
 
-use std::cell::Cell;
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
 
+use anstream::adapter::strip_str;
 use clap::{Args, Parser as _};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::args::CliArgs;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use crate::session::{CliSession, PastArgs};
-use crate::style::{bold, dim};
+use crate::session::CliSession;
 use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
 use althing::values::time::Timestamp;
-use script::{DemoScene, STORY};
+use althing_views::layout::{Text, bold, dim, shell_word};
+use script::{DemoScene, STORY, TITLE};
 
 /// Arguments of `demo`.
 #[derive(Debug, Args)]
@@ -58,17 +61,21 @@ impl CommandReport for DemoReport {
     const SCHEMA: &'static str = "althing.demo/2";
 
     fn text(&self) -> String {
-        match &self.kept {
-            None => dim("\nThe ledger was temporary. To explore one: althing demo --keep ./demo\n"),
-            Some(kept) => {
-                let at = kept.display();
-                let options = format!("--ledger {at}/ledger --keys {at}/keys");
-                format!(
-                    "\n{}\n  althing {options} status\n  althing {options} log\n  althing {options} serve\n",
-                    bold("Explore it:")
-                )
+        let mut text = Text::new();
+        if let Some(kept) = &self.kept {
+            let place = |name| shell_word(&kept.join(name).to_string_lossy());
+            let options = format!("--ledger {} --keys {}", place("ledger"), place("keys"));
+            text.line("Explore it:");
+            for command in ["status", "log", "serve"] {
+                text.verbatim(format!("  althing {options} {command}"));
             }
+        } else {
+            text.line(
+                "The ledger was temporary. To keep one and explore it: althing demo --keep ./demo",
+            );
+            text.line("To vote in a browser: althing demo --serve");
         }
+        format!("\n{text}")
     }
 }
 
@@ -92,15 +99,17 @@ pub fn run(
     if demo.serve {
         return board::serve(dir, session, output);
     }
-    let stage = DemoStage {
+
+    fs::create_dir_all(dir).map_err(|error| CliError::file(dir, &error))?;
+    let mut stage = DemoStage {
         dir,
-        now: Cell::new(Some(session.now())),
-        has_own_clock: session.expect_own_clock().is_ok(),
-        process: Cell::default(),
-        host: Cell::default(),
+        now: session.expect_own_clock().is_err().then(|| session.now()),
+        process: None,
+        host: None,
+        replayed: Vec::new(),
         output,
     };
-    stage.say(&bold("Althing: four hospitals govern their AI models\n"))?;
+    stage.say(&Text::of(bold(TITLE)))?;
     for scene in STORY {
         stage.play(scene)?;
     }
@@ -110,22 +119,35 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-/// The place where the story happens, and its time.
+/// The place where the story happens. Each command is a process of its own, so that the demo can shorten its output.
 struct DemoStage<'a> {
     dir: &'a Path,
-    /// Fixed until the process starts, so that two ballots can have the same time.
-    now: Cell<Option<Timestamp>>,
-    has_own_clock: bool,
-    process: Cell<Option<std::process::Child>>,
-    host: Cell<Option<members::Host>>,
+    /// The time, while the clock is fixed.
+    now: Option<Timestamp>,
+    process: Option<process::Model>,
+    host: Option<members::Host>,
+    /// The state hash of each replay.
+    replayed: Vec<Digest>,
     output: &'a CliOutput,
 }
 
-/// Breaks a long command before an option, so that it fits in 100 columns.
-fn wrapped(command: &str) -> String {
-    match command.get(..88).and_then(|start| start.rfind(" --")) {
-        Some(at) => format!("{} \\\n   {}", &command[..at], &command[at..]),
-        None => command.to_owned(),
+/// What a command wrote.
+struct Printed {
+    stdout: String,
+    stderr: String,
+}
+
+impl Printed {
+    /// The first line of the result. An error or a note follows the plan on standard error.
+    fn result(&self) -> &str {
+        let is_result = |line: &&str| {
+            let plain = strip_str(line).to_string();
+            plain.starts_with("error") || plain.starts_with("Wrote")
+        };
+        let first = self.stdout.lines().next();
+        first
+            .or_else(|| self.stderr.lines().find(is_result))
+            .unwrap_or_default()
     }
 }
 
@@ -134,162 +156,186 @@ fn off_script(message: String) -> CliError {
     CliError::new(ExitReason::Failure, "demo.off-script", message)
 }
 
+/// The words of a command, as a shell would hand them over.
+fn words(command: &str) -> Vec<&str> {
+    let mut words = Vec::new();
+    for (index, part) in command.split('\'').enumerate() {
+        if index % 2 == 1 {
+            words.push(part);
+        } else {
+            words.extend(part.split_whitespace());
+        }
+    }
+    words
+}
+
 impl DemoStage<'_> {
-    fn say(&self, text: &str) -> Result<(), CliError> {
+    fn say(&self, text: &Text) -> Result<(), CliError> {
         if self.output.is_json() {
             return Ok(());
         }
-        self.output.text(&format!("{text}\n"))
+        self.output.text(&text.to_string())
     }
 
-    fn play(&self, scene: &DemoScene) -> Result<(), CliError> {
+    /// The narrator's remark on what has just happened.
+    fn remark(&self, remark: String) -> Result<(), CliError> {
+        self.say(Text::new().hanging("   ", Text::of(remark)))
+    }
+
+    fn prompt(&self, command: &str) -> Result<(), CliError> {
+        self.say(Text::new().verbatim(format!("{} {}", dim("$"), bold(command))))
+    }
+
+    fn play(&mut self, scene: &DemoScene) -> Result<(), CliError> {
+        let dir = self.dir;
+        let done = |result: io::Result<()>| result.map_err(|error| CliError::file(dir, &error));
         match scene {
-            DemoScene::Says(text) => self.say(&format!("\n{text}")),
-            DemoScene::MakesKey(name) => {
-                self.run(&format!("key new {name} --quiet"), ExitReason::Ok)
-            }
-            DemoScene::Runs(command, expected) => self.run(&self.show(command)?, *expected),
-            DemoScene::Starts(command) => self.start_process(&self.show(command)?),
+            DemoScene::Says(words) => self.say(Text::new().verbatim("").line(*words)),
+            DemoScene::MakeKeys(names) => names.iter().try_for_each(|name| {
+                self.run(&format!("key new {name}"), ExitReason::Ok)
+                    .map(drop)
+            }),
+            DemoScene::Runs(command, expected) => self.show(command, *expected),
+            DemoScene::Reviews(command) => self.review(command),
+            DemoScene::SignsAtOnce(commands) => self.sign_at_once(commands),
+            DemoScene::Starts(command) => self.start_process(command),
+            DemoScene::Join(names) => self.join(names),
             DemoScene::Stops => self.await_stop(),
-            DemoScene::Joins(names) => self.join(names),
-            DemoScene::Confirms(names) => self.confirm(names),
-            DemoScene::CopiesKeys => self.copy_keys(),
-            DemoScene::FlipsByte => self.flip_byte(),
+            DemoScene::Confirm(names) => self.confirm(names),
+            DemoScene::CopiesKey(name) => done(files::copy_key(
+                name,
+                &dir.join("keys"),
+                &dir.join("copied"),
+            )),
+            DemoScene::CopiesLedger => {
+                self.prompt("cp -r ledger copy")?;
+                done(files::copy_directory(
+                    &dir.join("ledger"),
+                    &dir.join("copy"),
+                ))
+            }
+            DemoScene::Replays(command) => self.replay(command),
+            DemoScene::FlipsByte => done(files::flip_byte(&dir.join("copy"))),
         }
     }
 
-    /// Prints and returns a command, with the last proposal in place of `LAST`.
-    fn show(&self, command: &str) -> Result<String, CliError> {
-        let command = if command.contains("LAST") {
-            command.replace("LAST", &self.last_proposal()?)
-        } else {
-            command.to_owned()
-        };
-        self.say(&format!(
-            "{} {}",
-            dim("$ althing"),
-            bold(&wrapped(&command))
-        ))?;
-        Ok(command)
+    /// Runs a command, and shows it with the first line of its result.
+    fn show(&self, command: &str, expected: ExitReason) -> Result<(), CliError> {
+        self.prompt(&format!("althing {command}"))?;
+        self.say(&Text::of(self.run(command, expected)?.result()))
     }
 
-    fn run(&self, command: &str, expected: ExitReason) -> Result<(), CliError> {
-        let parsed = CliArgs::try_parse_from(self.arguments(command));
-        let parsed = parsed.map_err(|error| off_script(format!("{command}: {error}")))?;
-        let output = if parsed.global.quiet {
-            CliOutput::new(&parsed.global)
-        } else {
-            CliOutput::default()
-        };
-        let exit = crate::run(parsed, &output).unwrap_or_else(|failure| output.failure(&failure));
-        if exit != expected {
-            let message =
-                format!("{command}: expected to end with {expected:?}, ended with {exit:?}");
-            return Err(off_script(message));
+    /// Runs a command, and shows all that it prints.
+    fn review(&self, command: &str) -> Result<(), CliError> {
+        self.prompt(&format!("althing {command}"))?;
+        let printed = self.run(command, ExitReason::Ok)?;
+        let mut text = Text::new();
+        for line in printed.stderr.lines().chain(printed.stdout.lines()) {
+            text.verbatim(line);
         }
+        self.say(&text)
+    }
+
+    fn sign_at_once(&mut self, commands: &[&str]) -> Result<(), CliError> {
+        let clock = self.now;
+        self.now = Some(self.session()?.now());
+        for command in commands {
+            self.show(command, ExitReason::Ok)?;
+        }
+        self.now = clock;
         Ok(())
     }
 
-    /// The arguments as a shell would hand them over, with the places that the story leaves out.
-    fn arguments(&self, command: &str) -> Vec<String> {
-        let place = |option: &str, name: &str| [option.to_owned(), self.path(name)];
-        let mut arguments = vec!["althing".to_owned(), "--no-input".to_owned()];
-        if self.output.is_json() {
-            arguments.push("--quiet".to_owned());
+    fn replay(&mut self, command: &str) -> Result<(), CliError> {
+        #[derive(Deserialize)]
+        struct Replayed {
+            state_hash: Digest,
         }
-        let quoted = command.split('\'').enumerate();
-        for (index, part) in quoted {
-            if index % 2 == 1 {
-                arguments.push(part.to_owned());
-            } else {
-                arguments.extend(
-                    part.split_whitespace()
-                        .map(|it| it.replace("DIR/", &self.path(""))),
-                );
-            }
-        }
-        let places = [
-            ("--ledger", "ledger"),
-            ("--keys", "keys"),
-            ("--state", "state"),
-        ];
-        for (option, name) in places {
-            if !arguments.iter().any(|it| it == option) {
-                arguments.splice(1..1, place(option, name));
-            }
-        }
-        if let Some(now) = self.now.get() {
-            arguments.insert(1, format!("--now={now}"));
-        }
-        arguments
+
+        self.show(command, ExitReason::Ok)?;
+        let json = self
+            .run(&format!("{command} --json"), ExitReason::Ok)?
+            .stdout;
+        let replayed: Replayed = serde_json::from_str(&json)
+            .map_err(|error| off_script(format!("{command}: {error}")))?;
+        self.replayed.push(replayed.state_hash);
+        Ok(())
     }
 
-    fn path(&self, name: &str) -> String {
-        self.dir.join(name).display().to_string()
+    fn run(&self, command: &str, expected: ExitReason) -> Result<Printed, CliError> {
+        let ended = self
+            .althing(command)
+            .and_then(|mut althing| althing.output());
+        let ended = ended.map_err(|error| off_script(format!("{command}: {error}")))?;
+        let printed = Printed {
+            stdout: String::from_utf8_lossy(&ended.stdout).into_owned(),
+            stderr: String::from_utf8_lossy(&ended.stderr).into_owned(),
+        };
+        if ended.status.code() != Some(expected.code().into()) {
+            let result = strip_str(printed.result());
+            return Err(off_script(format!(
+                "{command}: expected to end with {expected:?}, found {}: {result}",
+                ended.status
+            )));
+        }
+        Ok(printed)
     }
 
+    /// This program with a command's arguments, and the places that the story leaves out.
+    fn althing(&self, command: &str) -> io::Result<Command> {
+        let words = words(command);
+        let mut althing = Command::new(std::env::current_exe()?);
+        althing.current_dir(self.dir).stdin(Stdio::null());
+        // The user's own settings are for another ledger, and their paths would start from another directory.
+        for (name, _) in std::env::vars_os() {
+            if name.to_string_lossy().starts_with("ALTHING_") {
+                althing.env_remove(name);
+            }
+        }
+
+        // The demo's own output removes the colours where they are not wanted.
+        althing.args(["--no-input", "--color", "always"]);
+        for place in ["ledger", "keys", "state"] {
+            let option = format!("--{place}");
+            if !words.contains(&option.as_str()) {
+                althing.args([option.as_str(), place]);
+            }
+        }
+        althing.args(self.now.map(|now| format!("--now={now}")));
+        althing.args(words);
+        Ok(althing)
+    }
+
+    /// The host's ledger, for what the narrator knows of it.
     fn session(&self) -> Result<CliSession, CliError> {
-        let parsed = CliArgs::try_parse_from(self.arguments("status"));
-        let parsed = parsed.map_err(|error| off_script(error.to_string()))?;
-        CliSession::new(&parsed.global)
-    }
-
-    fn last_proposal(&self) -> Result<String, CliError> {
-        let state = self.session()?.state(PastArgs::default())?.state;
-        let last = state.proposals.iter().next_back();
-        let last = last.ok_or_else(|| off_script("nothing was proposed".to_owned()))?;
-        Ok(last.id.short())
-    }
-
-    /// Somebody has copied the keys, but not their journal.
-    fn copy_keys(&self) -> Result<(), CliError> {
-        let (from, to) = (self.dir.join("keys"), self.dir.join("copied"));
-        let copied = fs::create_dir(&to).and_then(|()| {
-            set_private(&to)?;
-            for name in ["coast.pem", "coast.pub.json"] {
-                fs::copy(from.join(name), to.join(name))?;
-            }
-            Ok(())
-        });
-        copied.map_err(|error| CliError::file(&to, &error))
-    }
-
-    /// Somebody changes one byte in a copy of the ledger.
-    fn flip_byte(&self) -> Result<(), CliError> {
-        let name = "ledger/00000000000000000001.jsonl";
-        let from = self.dir.join("ledger").join(name);
-        let to = self.dir.join("copy").join(name);
-        let copied = fs::read(&from).and_then(|mut bytes| {
-            let middle = bytes.len() / 2;
-            if let Some(byte) = bytes.get_mut(middle) {
-                *byte ^= 1;
-            }
-            fs::create_dir_all(to.parent().unwrap_or(self.dir))?;
-            fs::write(&to, bytes)
-        });
-        copied.map_err(|error| CliError::file(&to, &error))
+        let mut arguments = vec!["althing".to_owned(), "status".to_owned()];
+        for place in ["ledger", "keys", "state"] {
+            arguments.push(format!("--{place}={}", self.dir.join(place).display()));
+        }
+        arguments.extend(self.now.map(|now| format!("--now={now}")));
+        let parsed = CliArgs::try_parse_from(arguments);
+        CliSession::new(
+            &parsed
+                .map_err(|error| off_script(error.to_string()))?
+                .global,
+        )
     }
 
     fn end(&self) -> Result<DemoReport, CliError> {
-        let session = self.session()?;
-        let [first, second] = [session.view()?, session.view()?];
-        let (before, after) = (first.state.hash(), second.state.hash());
+        let state = self.session()?.view()?.state;
+        let states_equal = self.replayed.iter().all(|hash| *hash == state.hash());
+        if !states_equal {
+            return Err(off_script(
+                "the replays arrived at different states".to_owned(),
+            ));
+        }
         Ok(DemoReport {
-            ledger: first.state.ledger,
-            entries: first.state.entries,
-            state_hash: before,
-            states_equal: before == after,
-            commands: STORY
-                .iter()
-                .filter(|it| matches!(it, DemoScene::Runs(..) | DemoScene::Starts(_)))
-                .count(),
+            ledger: state.ledger,
+            entries: state.entries,
+            state_hash: state.hash(),
+            states_equal,
+            commands: STORY.iter().map(DemoScene::commands).sum(),
             kept: None,
         })
     }
-}
-
-#[cfg(unix)]
-fn set_private(dir: &Path) -> std::io::Result<()> {
-    use std::os::unix::fs::PermissionsExt as _;
-    fs::set_permissions(dir, fs::Permissions::from_mode(0o700))
 }

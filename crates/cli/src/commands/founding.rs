@@ -6,25 +6,24 @@ use std::path::{Path, PathBuf};
 use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 
-use super::policy;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file::{read_text, write_text};
-use crate::style::{TextGrid, bold, escaped, fields, plural};
 use althing::ledger::signing::JournaledKey;
 use althing::rules::policy::Policy;
-use althing::rules::preview::fingerprint;
+use althing::rules::preview::{fingerprint, percent};
 use althing::rules::statement::Statement;
 use althing::rules::statements::{Founder, Founding, Genesis};
 use althing::rules::{Constitution, State};
 use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::Signature;
+use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
 use althing_views::SettledState;
+use althing_views::layout::{Column, Table, Text, escaped, fields, plural, quoted};
 use althing_views::nodes::NodeList;
-use althing_views::text::time;
 
 /// Look at a founding, and sign it.
 #[derive(Debug, Subcommand)]
@@ -112,10 +111,15 @@ impl FoundingFile {
         let mut file = Self::read(path)?;
         crate::first_release::check_founding(file.statement.content(), session, output)?;
         let signer = session.signer(name)?;
-        session.confirm(&file.report().terms())?;
+        file.confirm(session)?;
         file.sign(name, &signer)?;
         file.write(path, output)?;
         Ok(file)
+    }
+
+    /// Shows everything that founders sign, and asks whether to sign it.
+    pub fn confirm(&self, session: &CliSession) -> Result<(), CliError> {
+        session.confirm(&format!("{}\n", self.report().terms("You found")))
     }
 
     /// Adds a founder's signature.
@@ -212,41 +216,58 @@ impl FoundingReport {
         Self { is_known, ..self }
     }
 
-    /// Everything that founders sign.
-    pub fn terms(&self) -> String {
-        let requirements = match self.requirements {
+    /// Everything that founders sign, in a sentence that begins with `opening`.
+    fn terms(&self, opening: &str) -> Text {
+        let rules = match self.requirements {
             0 => "only the built-in rules".to_owned(),
             count => plural(count, "further requirement"),
         };
-        let mut text = fields(&[
-            ("group", bold(&escaped(&self.name))),
-            ("ledger id", self.ledger.to_string()),
-            ("host", escaped(&self.host)),
-            ("created", time(self.created_at) + " UTC"),
-            ("policy", requirements),
-        ]);
-        text += &policy::describe(&self.policy);
-        text += &format!("\n{}\n{}", CommandReport::text(&self.members), self.keys());
-        for remark in &self.members.remarks {
-            text += &format!("\n! {}\n", escaped(remark));
+        let mut text = Text::of(format!(
+            "{opening} the group {}, with {rules}. {} is the host.",
+            quoted(&self.name),
+            escaped(&self.host)
+        ));
+        for requirement in &self.policy.requirements {
+            let terms = Text::of(escaped(&requirement.to_string()));
+            text.hanging(format!("  {} ", requirement.name), terms);
         }
-        text + "\n"
+
+        text.gap().table(self.founders());
+        text.gap()
+            .append(fields(&[("ledger id", self.ledger.to_string())]));
+        text.gap();
+        for remark in &self.members.remarks {
+            text.warning(escaped(remark));
+        }
+        text
     }
 
-    /// A member's id covers only its voting key, but its machine key cosigns in its name.
-    fn keys(&self) -> String {
-        let mut grid = TextGrid::new(&["name", "voting key", "machine key", "domain"]);
+    /// A member's id covers only its voting key, but its machine key cosigns in its name. So founders compare both.
+    fn founders(&self) -> Table {
+        let mut table = Table::new([
+            Column::fixed("member"),
+            Column::number("weight"),
+            Column::number("of all"),
+            Column::fixed("voting key"),
+            Column::fixed("machine key"),
+            Column::fixed("roles"),
+            Column::fixed("domain"),
+        ]);
+        let total = self.members.total_weight;
         for founder in &self.founders {
             let machine_key = founder.machine_key.as_ref().map(fingerprint);
             let domain = founder.domain.as_ref().map(ToString::to_string);
-            grid.row([
+            table.row([
                 founder.name.to_string(),
+                founder.weight.to_string(),
+                percent(founder.weight.get(), total),
                 fingerprint(&founder.voting_key),
-                machine_key.unwrap_or_else(|| "–".to_owned()),
-                domain.unwrap_or_else(|| "–".to_owned()),
+                machine_key.unwrap_or_else(|| "none".to_owned()),
+                Vec::from_iter(founder.roles.iter().map(Slug::as_str)).join(", "),
+                domain.unwrap_or_default(),
             ]);
         }
-        grid.text()
+        table
     }
 }
 
@@ -262,10 +283,10 @@ impl CommandReport for FoundingReport {
         let signed = match self.missing.as_slice() {
             // `init --from` would found it without the old ledger's predictions and tokens.
             [] if self.is_migration => {
-                "all founders have signed: the host puts this file back and repeats `althing migrate`".to_owned()
+                "All founders have signed. The host puts this file back and repeats `althing migrate`.".to_owned()
             }
             [] => {
-                "all founders have signed: `althing init --from FILE` founds the group".to_owned()
+                "All founders have signed. To found the group: althing init --from FILE".to_owned()
             }
             missing => format!(
                 "Still to sign: {}. Send them the file, and compare the ledger id over a separate channel. \
@@ -273,12 +294,11 @@ impl CommandReport for FoundingReport {
                 missing.join(", ")
             ),
         };
-        let terms = if self.is_known {
-            String::new()
-        } else {
-            self.terms()
-        };
-        format!("{terms}{signed}\n")
+        let mut text = Text::new();
+        if !self.is_known {
+            text = self.terms("This founds");
+        }
+        text.gap().line(signed).to_string()
     }
 }
 

@@ -16,7 +16,6 @@ use crate::exit::{ExitReason, help};
 use crate::first_release::founding_policy;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bold, escaped, fields, plural};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::{LedgerView, LedgerWriter};
 use althing::rules::policy::Policy;
@@ -27,6 +26,7 @@ use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::values::weight::Weight;
 use althing_hosting::internal::{EnforcementPoints, check_address};
+use althing_views::layout::{Text, escaped, plural, shell_word};
 use althing_views::wording::names::PersonName;
 
 /// Arguments of `init`.
@@ -93,26 +93,39 @@ pub(super) struct InitReport {
     directory: String,
     /// The address at which the others will find it.
     url: Option<String>,
+    /// True if this command has already shown the ledger id, with the terms.
+    #[serde(skip)]
+    has_shown_id: bool,
 }
 
 impl CommandReport for InitReport {
     const SCHEMA: &'static str = "althing.init/1";
 
     fn text(&self) -> String {
-        let name = bold(self.name.as_str());
         let members = plural(self.members, "member");
-        let text = fields(&[
-            ("founded", format!("{name} with {members}")),
-            ("ledger id", self.ledger.to_string()),
-            ("directory", escaped(&self.directory)),
-        ]);
-        let Some(url) = &self.url else {
-            return text;
-        };
-        let (url, ledger) = (escaped(url), self.ledger);
-        format!(
-            "{text}\nServe it at {url} with `althing serve`. The others run:\n  althing join {url} --group {ledger}\n"
-        )
+        let mut text = Text::of(format!("Founded {} with {members}.", self.name.as_str()));
+        text.line(format!(
+            "The ledger is in {}. Keep the ledger id: newcomers and auditors need it.",
+            escaped(&self.directory)
+        ));
+        if !self.has_shown_id {
+            text.verbatim(format!("ledger id  {}", self.ledger));
+        }
+
+        if let Some(url) = &self.url {
+            text.line(format!(
+                "Serve it at {} with `althing serve`. The others run:",
+                escaped(url)
+            ));
+            text.verbatim(format!(
+                "  althing join {} --group {}",
+                shell_word(url),
+                self.ledger
+            ));
+        } else {
+            text.line("Next: althing propose authorize-model NAME --title TEXT --approve");
+        }
+        text.to_string()
     }
 }
 
@@ -161,7 +174,7 @@ pub fn run(
     }
     let file = if init.from.is_empty() {
         let mut file = FoundingFile::unsigned(draw_up(init, session)?);
-        session.confirm(&file.report().terms())?;
+        file.confirm(session)?;
         sign_what_we_can(&mut file, session)?;
         file
     } else {
@@ -172,7 +185,9 @@ pub fn run(
         output.report(&file.report().after(session.has_shown()));
         return Ok(ExitReason::Ok);
     }
-    output.report(&found(&file.complete()?, init.forget, session)?);
+    let mut report = found(&file.complete()?, init.forget, session)?;
+    report.has_shown_id = init.from.is_empty();
+    output.report(&report);
     Ok(ExitReason::Ok)
 }
 
@@ -283,5 +298,6 @@ pub(super) fn found(
         total_weight: state.members.total_weight(),
         directory: session.ledger_name(),
         url: state.host.url.as_ref().map(ToString::to_string),
+        has_shown_id: false,
     })
 }

@@ -20,7 +20,6 @@ use althing_views::model::columns::{Field, Mapping, Register};
 use althing_views::model::facts::{FactChange, SystemFacts};
 use althing_views::model::import::{Change, ImportPlan, ImportTerms};
 use althing_views::uses::date;
-use althing_views::wording::names::spelled_out;
 use althing_views::wording::words::shortened;
 
 /// The rows that text output lists of each sort. JSON has all of them.
@@ -170,7 +169,7 @@ fn preview(plan: &ImportPlan, terms: &ImportTerms) -> String {
             [&facts.owner, &facts.purpose, &facts.risk].map(|fact| shortened(fact, 40));
         grid.row(
             [
-                &spelled_out(row.subject.as_str()),
+                &althing_views::layout::bare_name(&row.subject),
                 row.change.name(),
                 &owner,
                 &purpose,

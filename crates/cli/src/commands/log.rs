@@ -1,30 +1,33 @@
 //! `althing log`: read the history.
 
+mod row;
+
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
+use super::status::resolve_subject;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::{CliSession, each_line};
-use crate::style::{bold, dim, escaped};
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
 use althing::rules::event::OPERATIONS;
 use althing::rules::{Constitution, Event, State};
 use althing::values::time::Timestamp;
+use althing::{Subject, SubjectName};
 use althing_views::filter::EntryFilter;
-use althing_views::summary::EventSummary;
-use althing_views::text;
-use althing_views::wording::names::spelled_out;
+use althing_views::layout::Text;
+use row::{headings, row, what_happened};
 
 /// Arguments of `log`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing log
+  althing log triage
   althing log --reverse --limit 10
   althing log --operation vote_cast --actor clinic
   althing log --proposal 3f2a91c0 --json | jq .data
@@ -33,6 +36,8 @@ use althing_views::wording::names::spelled_out;
 With --json each line is the ledger's own line, byte for byte: its hash can be checked."
 ))]
 pub struct LogArgs {
+    /// Only entries about this model or agent.
+    name: Option<SubjectName>,
     /// Only this operation. Repeatable.
     #[arg(long, value_name = "OPERATION", value_parser = PossibleValuesParser::new(OPERATIONS))]
     operation: Vec<String>,
@@ -69,6 +74,10 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let mut history = LoggedHistory::new(log, output.is_json());
+    if let Some(name) = &log.name {
+        let (_, subject) = resolve_subject(name, &session.view()?.state)?;
+        history.subject = Some(subject);
+    }
     let mut entries = VecDeque::new();
     history.read(session, |text| {
         if log.reverse {
@@ -81,6 +90,8 @@ pub fn run(
     if entries.is_empty() {
         // A misspelt filter looks like an empty history.
         output.note("no entry matches");
+    } else if !output.is_json() {
+        output.text(&headings())?;
     }
     for text in &entries {
         output.text(text)?;
@@ -97,6 +108,7 @@ pub fn run(
 /// A history as it is read for the log.
 struct LoggedHistory {
     filter: EntryFilter,
+    subject: Option<Subject>,
     is_json: bool,
     /// The hashes of the entries that were read. After a failover, a number may stand for another entry.
     seen: Vec<althing::Digest>,
@@ -116,6 +128,7 @@ impl LoggedHistory {
         };
         Self {
             filter,
+            subject: None,
             is_json,
             seen: Vec::new(),
             state: None,
@@ -160,13 +173,21 @@ impl LoggedHistory {
     /// The entry in a line, where it is wanted. What a newer version wrote always is.
     fn describe(&mut self, line: &Line<'_>) -> Option<String> {
         let Ok(entry) = Entry::read(line) else {
-            return Some(row(line, "written by a newer version"));
+            return Some(row(line, Text::of("written by a newer version")));
         };
         let state = learn(&mut self.state, &entry)?;
-        let summary = || EventSummary::of(&entry.event, state).to_string();
-        let is_wanted = self.filter.wants(&entry, state);
-        is_wanted.then(|| row(line, &summary()))
+        let subject = self.subject.as_ref();
+        let is_wanted = self.filter.wants(&entry, state)
+            && subject.is_none_or(|subject| is_about(subject, &entry.event, state));
+        is_wanted.then(|| row(line, what_happened(&entry.event, state)))
     }
+}
+
+/// Whether an event belongs to a vote on this subject, or on freezing everything.
+fn is_about(subject: &Subject, event: &Event, state: &State) -> bool {
+    let vote = event.proposal().and_then(|id| state.proposals.get(id));
+    let about = vote.and_then(|vote| vote.content.action.subject());
+    about.is_some_and(|about| about == subject.as_str() || about == "*")
 }
 
 fn learn<'s>(state: &'s mut Option<State>, entry: &Entry) -> Option<&'s State> {
@@ -183,14 +204,4 @@ fn learn<'s>(state: &'s mut Option<State>, entry: &Entry) -> Option<&'s State> {
         (None, _) => {}
     }
     state.as_ref()
-}
-
-fn row(line: &Line<'_>, said: &str) -> String {
-    let time = dim(&text::time(line.timestamp));
-    let operation = bold(&format!("{:<21}", line.operation));
-    format!(
-        "{:>6}  {time}  {operation}  {}\n",
-        line.seq,
-        escaped(&spelled_out(said))
-    )
 }

@@ -26,6 +26,7 @@ pub mod leases;
 pub mod log;
 pub mod node;
 pub mod operator;
+pub mod outcome;
 pub mod planning;
 pub mod policy;
 pub mod preview;

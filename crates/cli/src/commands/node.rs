@@ -7,12 +7,12 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
-use crate::style::{TextGrid, bold, escaped, fields, plural};
 use althing::rules::Refusal;
 use althing::values::slug::Slug;
+use althing_views::View;
+use althing_views::layout::{self, Column, Table, bold, dim, escaped, fields, plural};
 use althing_views::moment::MomentViews as _;
 use althing_views::nodes::{NodeList, NodeView};
-use althing_views::{View, text};
 
 /// Look at the members.
 #[derive(Debug, Subcommand)]
@@ -38,19 +38,24 @@ impl CommandReport for NodeList {
     const SCHEMA: &'static str = <Self as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let mut grid = TextGrid::new(&["name", "weight", "of all", "roles", "id"]);
-        grid = grid.right(1).right(2);
+        let mut table = Table::new([
+            Column::fixed("member"),
+            Column::number("weight"),
+            Column::number("of all"),
+            Column::wrapped("roles"),
+            Column::fixed("id"),
+        ]);
         for node in &self.nodes {
-            grid.row([
+            table.row([
                 escaped(&node.node.name),
                 node.weight.to_string(),
                 node.share.clone(),
                 roles(node),
-                node.node.id.to_string(),
+                dim(&node.node.id.short()),
             ]);
         }
         let members = plural(self.nodes.len(), "member");
-        format!("{}{members}, weight {}\n", grid.text(), self.total_weight)
+        format!("{table}{members}, weight {}\n", self.total_weight)
     }
 }
 
@@ -72,10 +77,10 @@ impl CommandReport for NodeView {
             ),
             ("roles", roles(self)),
             ("voted on", self.participation.to_string()),
-            ("joined", text::time(self.joined_at) + " UTC"),
+            ("joined", layout::time(self.joined_at)),
         ];
         if let Some(left) = self.left_at {
-            lines.push(("left", text::time(left) + " UTC"));
+            lines.push(("left", layout::time(left)));
         }
         if let Some(key) = &self.voting_key {
             lines.push(("voting key", format!("SHA-256 {key}")));
@@ -86,7 +91,8 @@ impl CommandReport for NodeView {
         for found in &self.evidence {
             lines.push(("evidence", escaped(&found.sentence)));
         }
-        fields(&lines)
+        lines.retain(|(_, value)| !value.is_empty());
+        fields(&lines).to_string()
     }
 }
 

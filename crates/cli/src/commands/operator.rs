@@ -9,7 +9,6 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::authorization::{DroppedDecision, Installation};
 use althing::ledger::LedgerView;
 use althing::records::{EventKind, RecordEvent, RecordsError};
@@ -17,7 +16,7 @@ use althing::storage::check_exists;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, SubjectName, Timestamp};
 use althing_app::blocks::{BlockChange, BlockOrder};
-use althing_views::text;
+use althing_views::layout::{self, Text, escaped};
 
 /// Arguments of `block`.
 #[derive(Debug, Args)]
@@ -76,17 +75,44 @@ pub struct OverrideArgs {
     end: bool,
 }
 
-impl CommandReport for BlockChange {
-    const SCHEMA: &'static str = Self::SCHEMA;
+#[derive(Serialize)]
+struct BlockReport {
+    #[serde(flatten)]
+    change: BlockChange,
+    /// As the operator typed it, because a block needs no ledger to look it up in.
+    #[serde(skip)]
+    name: String,
+}
+
+impl BlockReport {
+    fn new(change: BlockChange, name: &SubjectName) -> Self {
+        let name = name.to_string();
+        Self { change, name }
+    }
+}
+
+impl CommandReport for BlockReport {
+    const SCHEMA: &'static str = BlockChange::SCHEMA;
 
     fn text(&self) -> String {
-        let state = match (self.blocked, self.changed) {
+        let state = match (self.change.blocked, self.change.changed) {
             (true, true) => "is now",
             (true, false) => "was already",
             (false, true) => "is no longer",
             (false, false) => "was not",
         };
-        format!("{} {state} blocked on this installation.\n", self.subject)
+        let mut text = Text::of(format!(
+            "{} {state} blocked on this installation.",
+            self.name
+        ));
+        if self.change.blocked {
+            let name = layout::shell_word(&self.name);
+            text.line(format!(
+                "To stop it for the whole group: althing stop {name} --reason TEXT"
+            ));
+            text.line(format!("To allow it here again: althing unblock {name}"));
+        }
+        text.to_string()
     }
 }
 
@@ -116,8 +142,8 @@ impl CommandReport for OverrideReport {
     fn text(&self) -> String {
         match self.until {
             Some(until) => format!(
-                "Existing grants stay usable on this installation until {} UTC.\n",
-                text::time(until)
+                "Existing grants stay usable on this installation until {}.\n",
+                layout::time(until)
             ),
             None => "No override is in force.\n".to_owned(),
         }
@@ -255,13 +281,14 @@ pub fn block(
             .all(|kind| state.grants.of(*kind, &subject).is_empty())
     {
         let near = althing::names::suggestion(&state, &subject)
-            .map(|near| format!("; did you mean {near}?"));
+            .map(|near| format!("; did you mean {}?", layout::name(&state, near)));
         session.warn(&format!(
-            "{subject} has never had a grant{}",
+            "{} has never had a grant{}",
+            args.subject,
             near.unwrap_or_default()
         ));
     }
-    output.report(&change);
+    output.report(&BlockReport::new(change, &args.subject));
     Ok(ExitReason::Ok)
 }
 
@@ -277,7 +304,10 @@ pub fn unblock(
     }
     if let Some(name) = &args.subject {
         let subject = operator.resolve(name)?;
-        output.report(&operator.set_block(&subject, false)?);
+        output.report(&BlockReport::new(
+            operator.set_block(&subject, false)?,
+            name,
+        ));
     }
     Ok(ExitReason::Ok)
 }

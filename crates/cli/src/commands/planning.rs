@@ -3,20 +3,20 @@
 use clap::Args;
 use serde::Serialize;
 
-use super::preview;
 use super::signing::{SigningArgs, StatementReport};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
-use crate::style::escaped;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan};
 use althing::{Command, State};
 use althing_app::invitations::Invitations;
 use althing_hosting::Committed;
 use althing_hosting::internal::Plans;
+use althing_views::layout::{Text, escaped};
+use althing_views::terminal::{self, Needs};
 use althing_views::wording::plan::WordedPlan;
 
 /// The options of a command that can show its plan without signing.
@@ -34,7 +34,7 @@ pub struct PlanArgs {
 struct ShownPlan {
     plan: WordedPlan,
     #[serde(skip)]
-    text: String,
+    text: Text,
 }
 
 impl CommandReport for ShownPlan {
@@ -46,15 +46,14 @@ impl CommandReport for ShownPlan {
 }
 
 impl ShownPlan {
-    /// Without `has_verdict`, the text leaves out what the command's result is about to say.
-    fn of(plan: &Plan, session: &CliSession, has_verdict: bool) -> Result<Self, CliError> {
+    fn of(plan: &Plan, session: &CliSession, needs: Needs) -> Result<Self, CliError> {
         let state = present_state(session)?;
         let invitations = Invitations::new(session.ledger_dir(), &state, plan.at);
         invitations.check_plan(plan)?;
-        let plan = WordedPlan::of(plan, &state, &invitations.names());
+        let names = invitations.names();
         Ok(Self {
-            text: preview::plan(&plan, &state, has_verdict),
-            plan,
+            plan: WordedPlan::of(plan, &state, &names),
+            text: terminal::plan(plan, &state, &names.for_terminal(), needs),
         })
     }
 }
@@ -105,7 +104,7 @@ pub fn dry_run(
     output.show(&ShownPlan::of(
         &node.prepare(member, intent)?,
         session,
-        true,
+        Needs::Shown,
     )?)?;
     Ok(ExitReason::Ok)
 }
@@ -120,7 +119,7 @@ pub fn agree(
     let asks = session.may_ask() && session.has_shown();
     loop {
         let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
-        let mut shown = ShownPlan::of(&plan, session, asks)?;
+        let mut shown = ShownPlan::of(&plan, session, Needs::LeftToResult)?;
         let signs_something = plan.all_steps().any(|step| step.draft.is_some());
         if !session.has_shown() || !signs_something {
             for warning in shown.plan.warnings.iter().chain(&shown.plan.hints) {
@@ -129,7 +128,8 @@ pub fn agree(
             return Ok(shown.plan);
         }
 
-        session.confirm(&shown.text)?;
+        let gap = if asks { "\n" } else { "" };
+        session.confirm(&format!("{}{gap}", shown.text))?;
         if !asks {
             return Ok(shown.plan);
         }

@@ -3,19 +3,20 @@
 use clap::Args;
 use serde::Serialize;
 
-use super::authorization;
+use super::authorization::{self, Times};
 use super::diff::states_table;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
-use crate::style::{bold, dim, escaped, fields};
+use crate::style::{bold, dim};
 use althing::analysis::counterfactual::{
     Counterfactual, CounterfactualError, OmittedCause, counterfactual,
 };
 use althing::keys::MlDsaVerifier;
 use althing_views::View;
+use althing_views::layout::{Text, escaped};
 use althing_views::moment::MomentViews as _;
 use althing_views::overview::StateView;
 
@@ -46,7 +47,11 @@ pub fn run(
         Some(what) => output.show(&without(what, session)?)?,
         None => {
             let found = session.state(command.past)?;
-            output.show(&StateView::of(&found.settled(), found.head.hash, true))?;
+            let state = found.settled();
+            output.show(&ReplayReport {
+                view: StateView::of(&state, found.head.hash, true),
+                grants: authorization::tables(&state, None, Times::Dated),
+            })?;
         }
     }
     Ok(ExitReason::Ok)
@@ -103,17 +108,25 @@ impl CommandReport for WithoutReport {
     }
 }
 
-impl CommandReport for StateView {
-    const SCHEMA: &'static str = <Self as View>::SCHEMA;
+#[derive(Serialize)]
+struct ReplayReport {
+    #[serde(flatten)]
+    view: StateView,
+    #[serde(skip)]
+    grants: Text,
+}
+
+impl CommandReport for ReplayReport {
+    const SCHEMA: &'static str = <StateView as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let mut text = fields(&[
-            ("group", bold(&escaped(&self.name))),
-            ("entries", self.entries.to_string()),
-            ("head", self.head.to_string()),
-            ("state hash", bold(&self.state_hash.to_string())),
-        ]);
-        text += &format!("\n{}\n", CommandReport::text(&self.members));
-        text + &authorization::table(&self.authorizations)
+        let hash = self.view.state_hash.to_string();
+        let (first, rest) = hash.split_at(8);
+        let entries = self.view.entries;
+        let members = CommandReport::text(&self.view.members);
+        format!(
+            "Replayed {entries} entries to state {first} {rest:.8}.\n\n{members}\n{}",
+            self.grants
+        )
     }
 }

@@ -2,17 +2,17 @@
 
 use clap::Args;
 
-use super::preview;
 use super::signing::{SigningArgs, sign};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::ledger::signing::claim;
 use althing::rules::Command;
 use althing::rules::action::Action;
 use althing_hosting::internal::EnforcementPoints;
+use althing_views::layout::escaped;
+use althing_views::terminal;
 
 /// Arguments of `rotate-key`.
 #[derive(Debug, Args)]
@@ -44,7 +44,7 @@ pub fn run(
         let change = Action::ReplaceKey {
             keys: Box::new(keys.clone()),
         };
-        let changes = preview::changes(&state.preview(&change).changes);
+        let changes = terminal::changes(&state.preview(&change).changes);
         let command = Command::RotateKey(Box::new(signer.rotate(keys, state, now)?));
         rotate.signing.judge(&command, state, now)?;
         if has_other_installations(session) {

@@ -11,7 +11,6 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
-use crate::style::{bold, dim, escaped, fields, numbers};
 use althing::chain::entry::Entry;
 use althing::guards::Hazard;
 use althing::keys::MlDsaVerifier;
@@ -24,6 +23,7 @@ use althing::values::time::Timestamp;
 use althing::{Decision, Digest};
 use althing_hosting::{AlsoSigned, Node};
 use althing_views::SettledState;
+use althing_views::layout::{Text, escaped, numbers};
 use althing_views::proposals::ProposalView;
 use althing_views::wording::names::Names;
 use althing_views::wording::plan::WordedPlan;
@@ -87,35 +87,19 @@ pub struct StatementReport {
     also_signed: Vec<AlsoSigned>,
     /// What the vote still needs, if it is open.
     next_step: Option<String>,
+    #[serde(skip)]
+    result: Text,
 }
 
 impl CommandReport for StatementReport {
     const SCHEMA: &'static str = "althing.statement/1";
 
     fn text(&self) -> String {
-        let mut lines = self
-            .proposal
-            .as_ref()
-            .map_or_else(Vec::new, super::proposal::brief);
-        if let Some(remark) = &self.remark {
-            lines.push(("your vote", bold(remark)));
+        let mut text = self.result.clone();
+        for extra in &self.also_signed {
+            text.line(escaped(&extra.to_string()));
         }
-        if !self.recorded {
-            lines.push(("added", dim("already; nothing changed")));
-        } else if self.proposal.is_none() {
-            lines.push(("added", format!("entry {}", numbers(&self.entries))));
-        }
-
-        let mut text = fields(&lines);
-        for sentence in self
-            .next_step
-            .iter()
-            .cloned()
-            .chain(self.also_signed.iter().map(ToString::to_string))
-        {
-            text += &format!("{}\n", escaped(&sentence));
-        }
-        text
+        text.to_string()
     }
 }
 
@@ -140,7 +124,32 @@ impl StatementReport {
         let proposal = hash.and_then(|hash| state.proposals.named(&hash));
         let next_step =
             proposal.and_then(|vote| progress::next_step(&state, &Names::of(&state), vote));
-        let proposal = proposal.map(|proposal| ProposalView::of(&state, proposal));
+        let view = proposal.map(|proposal| ProposalView::of(&state, proposal));
+        let remark = view.as_ref().and_then(|view| remark(command, view));
+
+        let mut result = Text::new();
+        if entries.is_empty() {
+            result.line("This was already in the ledger, so nothing changed.");
+        }
+        match (proposal.zip(view.as_ref()), command) {
+            (Some((vote, view)), _) => {
+                result.append(super::outcome::text(&state, vote, view, &entries));
+            }
+            _ if entries.is_empty() => {}
+            (None, Command::RotateKey(_)) => {
+                result.line(format!(
+                    "The key has changed, in entry {}.",
+                    numbers(&entries)
+                ));
+            }
+            (None, _) => {
+                result.line(format!("Added as entry {}.", numbers(&entries)));
+            }
+        }
+        if let (Command::Vote(_), Some(remark)) = (command, &remark) {
+            result.warning(format!("Your vote: {remark}."));
+        }
+
         let ballot = match command {
             Command::Vote(signed) => Some(signed),
             _ => None,
@@ -150,8 +159,9 @@ impl StatementReport {
             vote_id: ballot.map(|signed| Digest::of(signed.statement.as_str().as_bytes())),
             recorded: !recorded.is_empty(),
             entries,
-            remark: proposal.as_ref().and_then(|view| remark(command, view)),
-            proposal,
+            remark,
+            proposal: view,
+            result,
             plan: None,
             also_signed: Vec::new(),
             next_step,
@@ -188,11 +198,9 @@ fn remark(command: &Command, view: &ProposalView) -> Option<String> {
 
 fn contradiction(state: &State, voter: althing::values::id::NodeId, entries: Vec<u64>) -> CliError {
     let name = state.members.name_of(voter);
-    let message = format!(
-        "{name} signed another ballot with the same timestamp: both are in the ledger as evidence, and neither approves"
-    );
+    let message = format!("{name} signed two ballots with one timestamp; both are now evidence");
     CliError::new(ExitReason::Refused, "vote.contradiction", message)
-        .hint("vote again: a later ballot counts; `althing evidence list` shows the equivocation")
+        .hint("neither approves, so vote again; `althing evidence list` shows the equivocation")
         .detail("recorded", true)
         .detail("entries", entries)
 }

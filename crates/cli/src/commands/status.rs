@@ -1,6 +1,7 @@
 //! `althing status`: what waits for somebody, and what was decided since one looked.
 
 mod group;
+mod items;
 mod subject;
 
 use clap::Args;
@@ -10,7 +11,6 @@ use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::SubjectName;
 use althing::authorization::PinnedHead;
 use althing::ledger::Moment;
@@ -23,9 +23,13 @@ use althing_app::status::{Inquiry, Status};
 use althing_app::switch_off::Unenforced;
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, Plans, Replication};
 use althing_server::tokens::TokenFile;
+use althing_views::SettledState;
+use althing_views::layout::{self, escaped};
 use althing_views::moment::MomentViews as _;
+use althing_views::wording::names::Names;
 use althing_views::wording::vocabulary::Vocabulary;
 use group::{SeenHead, StatusReport};
+pub use subject::resolve as resolve_subject;
 
 /// Arguments of `status`.
 #[derive(Debug, Args)]
@@ -77,10 +81,14 @@ pub fn run(
     let uses = uses.update(session.ledger_dir(), found.at).map(|()| uses);
     let settled = found.settled();
     let trouble = session.trouble();
+    let names = names(&settled, session, output);
     let inquiry = Inquiry {
         state: &settled,
-        names: &Invitations::new(session.ledger_dir(), &settled, found.at).names(),
-        vocabulary: Vocabulary::Ledger,
+        names: &names,
+        vocabulary: match output.is_json() {
+            true => Vocabulary::Ledger,
+            false => Vocabulary::Board(&names),
+        },
         member,
         access: Access::Own,
         expiring_tokens: &TokenFile::of_ledger(session.ledger_dir()).expiring(session.now()),
@@ -107,21 +115,18 @@ pub fn run(
         inquiry,
         status: &status,
         unenforced,
+        has_looked: since.is_some(),
+        unsigned_stops: Vec::from_iter(
+            member
+                .into_iter()
+                .flat_map(|member| Plans::of(node).unsigned_stops(member)),
+        ),
         document: status.document(since, leases.unwrap_or_default()),
         seen: checkpoint.and_then(|signed| SeenHead::of(&found.state, signed)),
         trouble,
         cluster: cluster.unwrap_or_default(),
     })?;
 
-    for id in member
-        .into_iter()
-        .flat_map(|member| Plans::of(node).unsigned_stops(member))
-    {
-        let id = id.short();
-        output.note(&format!(
-            "{id} is identical to a stop that you approved: run `althing vote {id} approve`"
-        ));
-    }
     if !session.is_offline() {
         let state = &found.state;
         session.memory().note_look(&PinnedHead::new(
@@ -134,6 +139,16 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
+/// The names for sentences. Those in JSON are worded as the server's are.
+fn names<'a>(state: &'a SettledState<'a>, session: &CliSession, output: &CliOutput) -> Names<'a> {
+    let names = Invitations::new(session.ledger_dir(), state, state.at).names();
+    if output.is_json() {
+        names
+    } else {
+        names.for_terminal()
+    }
+}
+
 /// Blocks hold even while the ledger can't be read, so the operator has to see them.
 fn with_blocks(mut error: CliError, session: &CliSession) -> CliError {
     for block in althing::authorization::Installation::at(session.ledger_dir())
@@ -142,7 +157,7 @@ fn with_blocks(mut error: CliError, session: &CliSession) -> CliError {
     {
         let subject = block
             .subject
-            .map_or_else(|| block.digest.to_string(), |subject| subject.to_string());
+            .map_or_else(|| block.digest.to_string(), layout::bare_name);
         error.causes.push(format!("{subject} stays blocked here"));
     }
     error

@@ -8,17 +8,18 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bold, dim, escaped};
+use althing::authorization::{Permission, Standings};
 use althing::keys::StoredSecret;
 use althing::ledger::signing::JournaledKey;
 use althing::records::UseCounts;
 use althing::values::label::Prose;
-use althing::{Subject, SubjectName};
+use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_app::invitations::Invitations;
 use althing_app::switch_off::{Unenforced, keeps_inventory};
 use althing_hosting::internal::{Plans, SyncOptions};
 use althing_hosting::{StopOutcome, StopRequest};
 use althing_views::SettledState;
+use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::wording::owners;
 use althing_views::wording::plan::WordedPlan;
 
@@ -53,37 +54,91 @@ struct StopReport {
     #[serde(flatten)]
     outcome: StopOutcome,
     plan: WordedPlan,
+    #[serde(skip)]
+    text: Text,
 }
 
 impl CommandReport for StopReport {
     const SCHEMA: &'static str = "althing.stop/1";
 
     fn text(&self) -> String {
-        let outcome = &self.outcome;
-        let mut text = format!("{}\n", bold(&escaped(&outcome.to_string())));
-        if let Some(end) = outcome.frozen_until().map(althing_views::text::time) {
-            text += &if outcome.is_stopped() {
-                format!("It is frozen until {end} UTC; --revoke ends its grants.\n")
-            } else {
-                format!("Meanwhile an earlier freeze denies it here, until {end} UTC.\n")
-            };
-        }
-        for (proposal, kind) in outcome.votes() {
-            text += &dim(&format!(
-                "{} {kind} of {}",
-                proposal.short(),
-                outcome.subject()
-            ));
-            text.push('\n');
-        }
-        if !outcome.not_reached().is_empty() {
-            text += &format!(
-                "It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block`.\n",
-                escaped(&outcome.not_reached().join(", "))
-            );
-        }
-        text
+        self.text.to_string()
     }
+}
+
+/// Whether the subject is stopped, and what to do next.
+fn result(outcome: &StopOutcome, revokes: bool, state: Option<&State>) -> Text {
+    let subject = outcome.subject();
+    let (name, argument) = match state {
+        Some(state) => (
+            layout::name(state, subject),
+            layout::argument(state, subject),
+        ),
+        None => (
+            layout::bare_name(subject),
+            layout::shell_word(subject.as_str()),
+        ),
+    };
+    let revoke = format!("althing stop {argument} --revoke --reason TEXT");
+    let sentence = bold(&escaped(&outcome.to_string()));
+    let frozen_until = outcome.frozen_until().map(layout::time);
+
+    let mut text = Text::new();
+    if outcome.is_stopped() {
+        let ids = Vec::from_iter(outcome.votes().map(|(id, _)| format!(" ({})", id.short())));
+        text.line(match frozen_until {
+            Some(end) => format!("{sentence} {name} is frozen until {end}{}.", ids.concat()),
+            None if revokes => format!("{sentence} {name} is revoked."),
+            None => sentence,
+        });
+        if let (Some(state), Some(end)) = (state, outcome.frozen_until())
+            && is_allowed_at(state, subject, end)
+        {
+            text.line(format!(
+                "It may then run again. To end its grants: {revoke}"
+            ));
+        }
+        text.line("To see where it has stopped: althing status");
+    } else {
+        text.line(sentence);
+        if let Some(end) = frozen_until {
+            text.line(format!(
+                "Meanwhile an earlier freeze denies it here, until {end}."
+            ));
+        }
+        let votes = outcome
+            .votes()
+            .filter_map(|(id, _)| state?.proposals.get(id));
+        let open = votes.filter(|vote| vote.ended.is_none());
+        if let Some(deadline) = open.map(|vote| vote.deadline).min() {
+            let command = match revokes {
+                true => revoke,
+                false => format!("althing stop {argument} --reason TEXT"),
+            };
+            text.line(format!(
+                "They have until {} to run: {command}",
+                layout::time(deadline)
+            ));
+        }
+        text.line(format!(
+            "To stop it on this installation now: althing block {argument}"
+        ));
+    }
+
+    if !outcome.not_reached().is_empty() {
+        text.warning(format!(
+            "It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block`.",
+            escaped(&outcome.not_reached().join(", "))
+        ));
+    }
+    text
+}
+
+fn is_allowed_at(state: &State, subject: &Subject, at: Timestamp) -> bool {
+    let standings = Standings::of(state);
+    [GrantKind::Model, GrantKind::Agent]
+        .into_iter()
+        .any(|kind| standings.permission(kind, subject, at) == Permission::Allowed)
 }
 
 /// Runs `althing stop`.
@@ -120,7 +175,15 @@ pub fn run(
         }
         is_stopped = outcome.is_stopped();
         let subject = outcome.subject().clone();
-        output.report(&StopReport { outcome, plan });
+        // The stop has been sent, so a ledger that can't be read only makes the text shorter.
+        let node = session.unsynced_node().ok();
+        let state = node.and_then(|node| Plans::of(node).known_votes(session.now()).ok());
+        let text = result(&outcome, stop.revoke, state.as_ref());
+        output.report(&StopReport {
+            outcome,
+            plan,
+            text,
+        });
 
         // The stop has been sent, so nothing may fail it now. `althing status` reports a ledger that can't be read.
         for warning in unenforced_uses(&subject, session).unwrap_or_default() {
@@ -139,7 +202,9 @@ fn unenforced_uses(subject: &Subject, session: &CliSession) -> Result<Vec<String
         return Ok(Vec::new());
     }
 
-    let names = Invitations::new(session.ledger_dir(), &state, state.at).names();
+    let names = Invitations::new(session.ledger_dir(), &state, state.at)
+        .names()
+        .for_terminal();
     let mut records = UseCounts::default();
     let is_read = records.update(session.ledger_dir(), state.at).is_ok();
     let unenforced = Unenforced {

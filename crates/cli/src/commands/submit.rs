@@ -11,8 +11,8 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
-use crate::style::plural;
 use althing_app::invitations::Invitations;
+use althing_views::layout::plural;
 
 /// Arguments of `submit`.
 #[derive(Debug, Args)]

@@ -282,7 +282,7 @@ fn found(
     let awaited = founders.filter(|founder| missing.contains(&founder.name.to_string()));
     let names = args.key_names(awaited.map(|founder| &founder.voting_key), new)?;
     if !names.is_empty() {
-        new.confirm(&file.report().terms())?;
+        file.confirm(new)?;
     }
     for name in names {
         file.sign(&name, &new.signer(&name)?)?;

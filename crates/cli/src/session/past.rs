@@ -20,6 +20,13 @@ pub struct PastArgs {
     pub as_known_at: Option<u64>,
 }
 
+impl PastArgs {
+    /// Returns whether the question is about the past.
+    pub const fn is_given(self) -> bool {
+        self.at.is_some() || self.as_known_at.is_some()
+    }
+}
+
 impl From<NoSuchPoint> for CliError {
     fn from(error: NoSuchPoint) -> Self {
         Self::new(ExitReason::Refused, error.code(), error.to_string())

@@ -1,5 +1,6 @@
 //! The board's commands: inventory imports, reports and invitations.
 
+use crate::harness::Says as _;
 use althing::ledger::signing::claim;
 use althing::testing::TestGroup;
 use althing::values::id::LedgerId;
@@ -118,8 +119,7 @@ fn admitting_members_without_a_replica_warns_past_a_third_and_at_half() {
             ))
             .stderr;
         assert_eq!(
-            ["which is more than a third", "which is half or more"]
-                .map(|text| shown.contains(text)),
+            ["which is more than a third", "which is half or more"].map(|text| shown.says(text)),
             expected,
             "{shown}"
         );
@@ -138,7 +138,7 @@ fn a_voter_sees_the_display_name_that_is_signed() {
     drop(group.writer_in(&place.path("althing-ledger")));
     let id = group.state.proposals.iter().next_back().unwrap().id;
     let shown = place.ok(&format!("proposal show {id}")).stdout;
-    assert!(shown.contains("Shown as: Chen Wei"), "{shown}");
+    assert!(shown.contains("> Shown as: \"Chen Wei\""), "{shown}");
 }
 
 #[test]
@@ -387,7 +387,7 @@ fn a_replacement_does_not_silently_escape_the_revocation_of_its_grant() {
     let renewal = place.propose("renew scribe --duration 30d");
     for member in ["ada", "bea", "dan"] {
         let shown = place.ok(&format!("vote {renewal} approve --as {member}"));
-        assert!(member != "ada" || shown.stderr.contains("that vote stops nothing"));
+        assert!(member != "ada" || shown.stderr.says("that vote stops nothing"));
     }
     assert!(is_contested(&revocation));
 }
@@ -615,10 +615,10 @@ fn the_command_line_tells_what_stops_and_what_reject_does() {
         .stdout;
     for text in [shown, ballot] {
         assert!(
-            text.contains("stops at the deciding vote") && text.contains("Reject does not stop it"),
+            text.says("stops at the deciding vote") && text.says("Rejecting does not stop scribe"),
             "{text}"
         );
-        assert!(!text.contains("allows more"), "{text}");
+        assert!(!text.says("allows more"), "{text}");
     }
     place.wait_days(8);
     assert!(place.ok("proposal list").stdout.contains("lapsed"));
@@ -716,9 +716,9 @@ fn an_import_lists_one_product_for_several_departments() {
     place.wait_days(200);
     for command in ["status", "status Copilot"] {
         let text = place.ok(command).stdout;
-        assert_eq!(text.matches("NOT ENFORCED:").count(), 1, "{text}");
+        assert_eq!(text.times_said("NOT ENFORCED:"), 1, "{text}");
         assert!(
-            text.contains("Ask its owner, Finance, to switch it off"),
+            text.says("Ask its owner, Finance, to switch it off"),
             "{text}"
         );
     }
@@ -735,9 +735,12 @@ fn a_stop_that_nothing_enforces_names_the_owner_and_claims_nothing() {
 
     let stopped = place.ok("stop Scribe --reason Test --as dan");
     let warning = "Ask its owner, Ward, to switch it off.";
-    assert!(stopped.stderr.contains(warning), "{stopped:?}");
+    assert!(stopped.stderr.says(warning), "{stopped:?}");
 
     let status = place.ok("status").stdout;
-    assert!(status.contains(warning), "{status}");
-    assert!(!status.contains("nothing was running"), "{status}");
+    assert!(status.says(warning), "{status}");
+    assert!(
+        !status.to_lowercase().says("nothing was running"),
+        "{status}"
+    );
 }

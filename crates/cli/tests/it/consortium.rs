@@ -17,6 +17,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::harness::Says as _;
 use althing::testing::free_ports;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -632,7 +633,7 @@ fn hosts_that_lie(year: &Year) {
     assert!(
         status
             .stdout
-            .contains(&format!("MISSING: your vote on {}", &id[..8])),
+            .says(&format!("MISSING: your vote on {}", &id[..8])),
         "{status:#?}"
     );
     year.ok("delta", &format!("join {}", year.url("borealis")));

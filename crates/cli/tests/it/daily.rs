@@ -2,6 +2,7 @@
 
 use serde_json::json;
 
+use crate::harness::Says as _;
 use crate::harness::{Place, TRIAGE, ran};
 
 fn help(place: &Place, line: &str) -> String {
@@ -40,13 +41,16 @@ fn the_first_help_is_short_and_its_examples_do_the_whole_job() {
             place.ok("vote triage approve --as bea");
         }
     }
-    let grants = place.ok("grants").stdout;
-    let statuses = grants
-        .lines()
-        .skip(1)
-        .map(|row| row.split_whitespace().nth(1).unwrap());
-    assert_eq!(statuses.collect::<Vec<_>>(), ["replaced", "revoked"]);
-    assert_eq!(grants.matches("environment prod, for 90 days").count(), 2);
+    let grants = place.ok("grants triage").stdout;
+    let endings = ["replaced by", "revoked by"].map(|ending| grants.find(ending).unwrap());
+    assert!(endings.is_sorted(), "{grants}");
+    let listed = place.json("grants");
+    let listed = listed["authorizations"].as_array().unwrap();
+    assert_eq!(listed.len(), 2);
+    for grant in listed {
+        assert_eq!(grant["terms"]["scope"]["environment"], json!(["prod"]));
+        assert_eq!(grant["terms"]["duration_seconds"], 90 * 86_400);
+    }
 }
 
 #[test]
@@ -87,7 +91,10 @@ fn a_renewal_keeps_every_limit_and_never_revives_a_revoked_grant() {
         &place,
         &format!("renew triage --grant {other} --duration 20d"),
     );
-    assert!(shown.contains("environment test, for 20 days"), "{shown}");
+    assert!(
+        shown.says("environment=test, any files, for 20 days"),
+        "{shown}"
+    );
     place.pass("revoke-model triage");
     assert_eq!(refusal(""), "grant.unknown");
 }
@@ -104,13 +111,13 @@ fn a_renewal_lasts_as_long_as_the_old_grant_was_in_force() {
         ));
     }
     let shown = preview(&place, "renew triage --duration 20d");
-    assert!(shown.contains("end before it starts"), "{shown}");
+    assert!(shown.says("end before it starts"), "{shown}");
     place.pass("renew triage");
     place.wait_days(41);
     place.ok("check triage");
     for model in ["triage", "scribe"] {
         let shown = preview(&place, &format!("renew {model}"));
-        assert!(shown.contains("for 2 days"), "{shown}");
+        assert!(shown.says("for 2 days"), "{shown}");
     }
 }
 
@@ -127,16 +134,13 @@ fn voters_are_told_when_the_grant_that_a_vote_names_has_ended() {
     place.pass(&format!("revoke-model triage --grant {narrow}"));
     // Only cid has not approved the revocation.
     let shown = place.ok(&format!("vote {renewal} approve --as cid")).stderr;
-    assert!(
-        shown.contains("already been revoked or replaced"),
-        "{shown}"
-    );
+    assert!(shown.says("already been revoked or replaced"), "{shown}");
 
     let parent = place.pass("authorize-agent porter");
     let held = place.pass(&format!("delegation helper --parent {parent}"));
     place.pass("revoke-agent helper");
     let shown = preview(&place, &format!("delegation aide --parent {held}"));
-    assert!(shown.contains("so this allows nothing"), "{shown}");
+    assert!(shown.says("so this allows nothing"), "{shown}");
 }
 
 #[test]
@@ -148,7 +152,7 @@ fn revoking_a_name_without_a_grant_takes_a_vote_too() {
         ))
     };
     let first = stop("ada").exits(3);
-    assert!(first.stderr.contains("Check the spelling"), "{first:?}");
+    assert!(first.stderr.says("Check the spelling"), "{first:?}");
     stop("bea").exits(3);
     stop("cid").exits(0);
     stop("dan").exits(0);
@@ -167,7 +171,7 @@ fn a_delegation_is_renewed_after_its_parent() {
     let parent = place.pass("authorize-agent porter");
     place.pass(&format!("delegation helper --parent {parent}"));
     let shown = preview(&place, "renew porter --duration 20d");
-    assert!(shown.contains("renewed too: helper"), "{shown}");
+    assert!(shown.says("renewed too: helper"), "{shown}");
     place.pass("renew porter");
     place.run("check helper --kind delegation").exits(3);
     place.pass("renew helper");
@@ -195,7 +199,7 @@ fn a_preview_compares_a_grant_with_those_in_force() {
         let shown = preview(&place, &format!("authorize-model triage {terms}"));
         let found: Vec<_> = [stays, widens]
             .into_iter()
-            .filter(|text| shown.contains(text))
+            .filter(|text| shown.says(text))
             .collect();
         assert_eq!(found, Vec::from_iter(expected), "{shown}");
     }
@@ -228,7 +232,7 @@ fn founders_see_the_whole_policy_and_who_gets_a_veto() {
         "genesis sign f.json --as cid",
     ] {
         let shown = place.ok(line).stderr;
-        assert!(shown.contains(terms) && shown.contains(veto), "{shown}");
+        assert!(shown.says(terms) && shown.says(veto), "{shown}");
     }
     assert_eq!(place.json("founding show f.json")["policy"], policy);
 
@@ -266,8 +270,8 @@ fn approving_an_admission_that_others_have_overtaken_proposes_it_again_unless_so
     let repeated = place.ok(&format!("vote {e} approve --as b --json")).json();
     let again = repeated["remark"].as_str().unwrap();
     let again = again.strip_prefix("proposed again as ").unwrap();
-    assert!(approve(&e, "a").contains(&format!("It has been proposed again as {again}.")));
-    assert!(approve(&g, "b").contains(&format!("Once the admission {again} has ended")));
+    assert!(approve(&e, "a").says(&format!("It has been proposed again as {again}.")));
+    assert!(approve(&g, "b").says(&format!("Once the admission {again} has ended")));
     approve(again, "c");
     approve(again, "d");
     let members = place.ok("members").stdout;

@@ -14,6 +14,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
+use crate::harness::Says as _;
 use crate::harness::{Place, Ran, ran};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -162,7 +163,7 @@ fn every_kind_of_stop_ends_the_command_and_leaves_evidence() {
             (&json!(cause), &json!(1))
         );
         assert!(report["stopped_at"].as_str() >= report["since"].as_str());
-        assert!(group.run("status").stdout.contains("1 call denied since"));
+        assert!(group.run("status").stdout.says("1 call denied since"));
         assert_eq!(group.run("status --json").json()["unauthorized"], json!([]));
     }
 }
@@ -181,7 +182,7 @@ fn one_stop_does_not_hide_a_process_that_still_runs() {
     while !group
         .run("status")
         .stdout
-        .contains("no stop recorded for 1 process")
+        .says("no stop recorded for 1 process")
     {
         assert!(Instant::now() < deadline, "{}", group.stop_report());
     }

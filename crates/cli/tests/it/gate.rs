@@ -178,7 +178,7 @@ fn a_revocation_that_ends_the_only_vote_on_a_bare_name_reports_the_stop() {
         stop("ada").exits(3);
         let stopped = stop("dan").exits(0);
         assert!(stopped.stdout.contains("Stopped, and in the ledger."));
-        assert!(stopped.stdout.contains(&format!("urn:{kind}:draft")));
+        assert!(stopped.stderr.contains(&format!("the {kind} draft")));
         assert_ne!(place.status(&vote), "open");
     }
 }

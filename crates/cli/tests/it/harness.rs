@@ -162,6 +162,22 @@ impl Ran {
     }
 }
 
+/// Searches text for people, wherever its lines were wrapped.
+pub trait Says {
+    fn times_said(&self, phrase: &str) -> usize;
+
+    fn says(&self, phrase: &str) -> bool {
+        self.times_said(phrase) > 0
+    }
+}
+
+impl Says for str {
+    fn times_said(&self, phrase: &str) -> usize {
+        let unwrapped = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+        unwrapped(self).matches(&unwrapped(phrase)).count()
+    }
+}
+
 pub fn ran(line: &str, output: Output) -> Ran {
     let text = |bytes| String::from_utf8(bytes).unwrap();
     Ran {

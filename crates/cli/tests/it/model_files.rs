@@ -1,5 +1,6 @@
 //! The file list in a proposal: what voters see of it, and what a denial says with it.
 
+use crate::harness::Says as _;
 use althing::artifact::Artifact;
 use althing::ledger::clock::system_time;
 use althing::testing::{TestGroup, actions};
@@ -66,7 +67,7 @@ fn the_proposer_and_the_voters_see_the_files() {
     let shown = place.ok("proposal show triage");
     for ran in [proposing, voting, shown] {
         let text = ran.stdout + &ran.stderr;
-        assert!(text.contains("has 3 files:"), "{text}");
+        assert!(text.contains("has 3 files."), "{text}");
         assert!(text.contains("  onnx/model.onnx\n"), "{text}");
         assert!(
             !text.contains(BARE_DIGEST) && !text.contains(WRONG_LIST),
@@ -219,8 +220,8 @@ fn a_list_that_hides_a_file_is_not_shown_and_voters_are_warned() {
     let paths: [&str; 2] = [&format!("/proposals/{id}"), &format!("/v1/proposals/{id}")];
     let [ballot, json] = pages(&place, "member-1", paths);
     for text in terminal.iter().chain([&ballot]) {
-        assert_eq!(text.matches(WRONG_LIST).count(), 1, "{text}");
-        assert!(!text.contains("innocent.bin"), "{text}");
+        assert_eq!(text.times_said(WRONG_LIST), 1, "{text}");
+        assert!(!text.says("innocent.bin"), "{text}");
     }
 
     let json: Value = serde_json::from_str(&json).unwrap();
@@ -338,7 +339,7 @@ fn a_bare_digest_gets_a_warning_unless_it_is_known_to_be_right() {
         let shown = place.ok(&format!("proposal show {id}"));
         for text in [proposed.stderr, voting.stdout, shown.stdout] {
             assert_eq!(
-                text.matches(BARE_DIGEST).count(),
+                text.times_said(BARE_DIGEST),
                 usize::from(warns),
                 "{proposal}: {text}"
             );

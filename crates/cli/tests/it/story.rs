@@ -35,7 +35,7 @@ fn founded_on_two_machines() -> Place {
     place.run("init --from founding.json").exits(4);
     let signed = place.ok("founding sign founding.json --as cid --keys elsewhere");
     assert!(signed.stderr.contains("Clinics"), "{signed:#?}");
-    assert!(signed.stdout.contains("all founders have signed"));
+    assert!(signed.stdout.contains("All founders have signed"));
     let founded = place.json("init --from founding.json");
     assert_eq!(founded["ledger"], drawn_up["ledger"]);
     let listed = place.json("node list");
@@ -67,7 +67,7 @@ fn decides_about_a_model(place: &Place) {
     // A prefix is enough, and the last vote counts.
     let changed = place.ok(&format!("vote {} approve --as bea", &id[..8]));
     assert!(changed.stderr.contains(TRIAGE), "{changed:#?}");
-    assert!(changed.stdout.contains("passed"), "{changed:#?}");
+    assert!(changed.stdout.starts_with("Passed."), "{changed:#?}");
     assert_eq!(place.status(&id), "passed");
     let allowed = place.json(&check);
     assert_eq!(allowed["allowed"], true);
@@ -346,8 +346,10 @@ fn the_demo_ends_as_told() {
     let told = place.json("demo --keep story");
     assert_eq!(told["states_equal"], true);
     place.ok("verify --ledger story/ledger");
+    let replayed = place.json("replay --ledger story/ledger");
+    assert_eq!(replayed["state_hash"], told["state_hash"]);
     // One can go on with it at once.
-    let vote = "propose emergency-freeze * --title Stop --as birch --ledger story/ledger --keys story/keys";
+    let vote = "propose emergency-freeze * --title Stop --as university --ledger story/ledger --keys story/keys";
     place.ok(vote);
 }
 

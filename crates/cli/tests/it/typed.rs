@@ -1,6 +1,7 @@
 //! Input as people type it, copy it from the output, or get it from other tools.
 
 use crate::harness::Place;
+use crate::harness::Says as _;
 
 #[test]
 fn a_decision_is_read_in_any_case_and_as_yes_or_no() {
@@ -38,11 +39,9 @@ fn a_list_and_a_bare_end_date_are_explained_before_signing() {
     };
     let shown = propose("--scope environment=prod,test --expires 2021-03-31");
     assert!(
-        shown.contains(
-            "is one value. If you meant a list, write: environment=prod, environment=test"
-        )
+        shown.says("is one value. If you meant a list, write: environment=prod, environment=test")
     );
-    assert!(shown.contains("ends at the start of 2021-03-31 (UTC)"));
+    assert!(shown.says("ends at the start of 2021-03-31 (UTC)"));
     let shown =
         propose("--scope 'environment=prod, environment=test' --expires '2021-03-31 23:59'");
     assert!(

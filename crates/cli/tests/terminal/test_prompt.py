@@ -1,11 +1,14 @@
 """The question before signing, on a real terminal. ALTHING names the program."""
 
+import fcntl
 import json
 import os
 import pty
 import select
+import struct
 import subprocess
 import tempfile
+import termios
 import unittest
 
 ALTHING = os.path.abspath(os.environ["ALTHING"])
@@ -40,6 +43,17 @@ class Prompt(unittest.TestCase):
             self.assertTrue(select.select([self.keyboard], [], [], 60)[0], shown)
             shown += os.read(self.keyboard, 4096)
         return shown
+
+    def test_a_plan_fits_a_narrow_terminal(self) -> None:
+        reason = "Untested" + "-" * 90
+        self.althing(f"vote fraud reject --reason {reason} --as cid")
+        fcntl.ioctl(self.terminal, termios.TIOCSWINSZ, struct.pack("HHHH", 24, 50, 0, 0))
+        self.start_vote()
+        lines = self.read_until(b"Sign this?").decode().splitlines()
+
+        quoted = [line for line in lines if "--" in line]
+        self.assertGreater(len(quoted), 1, lines)
+        self.assertTrue(all(line.startswith("  > ") and len(line) <= 50 for line in quoted), lines)
 
     def test_input_from_before_the_question_does_not_answer_it(self):
         os.write(self.keyboard, b"y\n")

@@ -60,7 +60,7 @@ class Product(GroupTest):
         wait_for("the stop", lambda: c.run("status")["votes"][1:])
         self.assertEqual(c.run("stop triage --reason Test")["sentence"], "Stopped, and in the ledger.")
         self.assertEqual(model.wait(), DENIED)
-        wait_for("confirmations", lambda: "stopped at 4 of 4" in a.attempt("status").stdout)
+        wait_for("confirmations", lambda: "Stopped at 4 of 4" in a.attempt("status").stdout)
         for member in members:
             member.hears()
             self.assertEqual(member.run("status")["dropped_statements"], [])

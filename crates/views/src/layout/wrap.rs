@@ -5,6 +5,11 @@ use textwrap::{Options, WordSeparator, WordSplitter, WrapAlgorithm};
 
 use althing::Timestamp;
 
+/// The words that stay on the line of their number.
+const UNITS: [&str; 11] = [
+    "day", "days", "hour", "hours", "minute", "minutes", "second", "seconds", "s", "ms", "%",
+];
+
 fn wrapped(text: &str, options: Options<'_>) -> Vec<String> {
     let options = options
         .wrap_algorithm(WrapAlgorithm::FirstFit)
@@ -63,6 +68,14 @@ fn unbreakable_length(text: &str, follows_colon: bool) -> usize {
         && let Some(end) = command.find('`')
     {
         return text.len() - command.len() + end;
+    }
+
+    let mut words = text.split(' ');
+    if let (Some(number), Some(unit)) = (words.next(), words.next())
+        && number.parse::<f64>().is_ok()
+        && UNITS.contains(&unit.trim_end_matches(['.', ',']))
+    {
+        return number.len() + 1;
     }
 
     let time_lengths = ["2027-03-10 11:00 UTC", "2027-03-10 11:00:02 UTC"].map(str::len);

@@ -461,10 +461,10 @@ pub fn csv_by_use(state: &State, uses: &[System<'_>], tells_lapsed: bool) -> Str
     let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' ').chain(USE_COLUMNS));
     for row in uses {
         let each =
-            |cell: fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
+            |cell: &dyn Fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
         let terms = [
-            each(|grant| words::limits(&grant.terms.scope)),
-            each(|grant| grant.expires_at.map_or("never".to_owned(), date)),
+            each(&|grant| words::limits(&grant.terms.scope)),
+            each(&|grant| super::standing::end_of(state, grant).map_or("never".to_owned(), date)),
             Vec::from_iter(row.flags()).join(" | "),
             row.approved.conditions.clone(),
         ];

@@ -4,7 +4,8 @@ use super::inventory::Status;
 use crate::uses::DayStanding;
 use althing::authorization::{GrantStanding, LocalDenial, Permission, Standings};
 use althing::rules::grants::CheckReason;
-use althing::{GrantKind, Subject, Timestamp};
+use althing::rules::state::ProposalState;
+use althing::{Action, Grant, GrantId, GrantKind, State, Subject, Timestamp};
 
 /// The kinds that a subject can be asked about. Delegations count as an agent's grants.
 pub(crate) const KINDS: [GrantKind; 2] = [GrantKind::Model, GrantKind::Agent];
@@ -19,6 +20,35 @@ pub(crate) fn live_grants(
         .into_iter()
         .flat_map(|kind| standings.live_grants(kind, subject, at))
         .collect()
+}
+
+/// When a grant expires. A delegation does so with its parent at the latest.
+pub fn end_of(state: &State, grant: &Grant) -> Option<Timestamp> {
+    let parents = grant.parent.into_iter();
+    let parents = parents.flat_map(|parent| state.grants.lineage(parent));
+    parents.chain([grant]).filter_map(|it| it.expires_at).min()
+}
+
+/// A proposed delegation's parent and its expiry, if that comes before the end in the delegation's own terms.
+pub(crate) fn end_through_parent(
+    state: &State,
+    action: &Action,
+    vote: Option<&ProposalState>,
+) -> Option<(GrantId, Timestamp)> {
+    let Action::Delegation { parent, terms } = action else {
+        return None;
+    };
+    let parent_end = end_of(state, state.grants.get(*parent)?)?;
+
+    let decided_at = vote.and_then(|vote| vote.ended.as_ref());
+    let decided_at = decided_at.map_or(state.now, |end| end.at);
+    let by_duration = terms
+        .duration_seconds
+        .map(|it| decided_at.saturating_add(it));
+    let own_end = terms.expires_at.or(by_duration);
+    own_end
+        .is_none_or(|own_end| parent_end < own_end)
+        .then_some((*parent, parent_end))
 }
 
 impl From<&GrantStanding> for Status {

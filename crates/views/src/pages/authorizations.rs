@@ -33,7 +33,12 @@ fn status(grant: &GrantView, is_grant: impl Fn(&GrantId) -> bool) -> Markup {
 }
 
 fn list(grants: &[GrantView], links: LinkStyle) -> Markup {
-    let ids: BTreeSet<GrantId> = grants.iter().map(|grant| grant.id).collect();
+    let by_id = BTreeMap::from_iter(grants.iter().map(|grant| (grant.id, grant)));
+    // A delegation ends with its parent at the latest.
+    let end = |id: GrantId| {
+        let lineage = std::iter::successors(by_id.get(&id), |it| by_id.get(&it.parent?));
+        lineage.filter_map(|it| it.ended_at.or(it.expires_at)).min()
+    };
     html! {
         div.scroll tabindex="0" role="group" aria-label="List of grants" {
             table {
@@ -42,8 +47,8 @@ fn list(grants: &[GrantView], links: LinkStyle) -> Markup {
                     @for grant in grants {
                         tr {
                             th scope="row" { a href=(links.grant(grant.id)) { (grant.sentence) } }
-                            td { (status(grant, |id| ids.contains(id))) }
-                            td { @match grant.ended_at.or(grant.expires_at) { Some(at) => (parts::time(at)), None => "never" } }
+                            td { (status(grant, |id| by_id.contains_key(id))) }
+                            td { @match end(grant.id) { Some(at) => (parts::time(at)), None => "never" } }
                         }
                     }
                 }

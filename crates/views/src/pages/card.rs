@@ -148,7 +148,7 @@ impl Card {
             status: progress::freeze_status(state, proposal, state.at, names)
                 .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
                 .or_else(|| outgrown::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned()))
-                .or_else(|| progress::caveat(state, proposal)),
+                .or_else(|| progress::caveat(state, names, proposal)),
             reasons: all_reasons,
             now: state.at,
             link: LinkStyle::Paths.proposal(proposal.id),

@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use crate::model::facts::CONDITIONS;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System, short_name, system_kind};
+use crate::model::standing::end_of;
 use crate::model::subjects::subject_for;
 use crate::pages::parts::{badge, said};
 use crate::pages::{LinkStyle, links};
@@ -132,7 +133,7 @@ fn row(state: &State, names: &Names<'_>, system: &System<'_>, has_links: bool) -
                 @for grant in system.live(state).take(most) {
                     small {
                         " " (text(&words::limits(&grant.terms.scope)))
-                        @match grant.expires_at { Some(end) => { ", until " time { (date(end)) } }, None => ", no end date" }
+                        @match end_of(state, grant) { Some(end) => { ", until " time { (date(end)) } }, None => ", no end date" }
                     }
                 }
                 @if system.grants.len() > most { small { " and " (system.grants.len() - most) " more" } }

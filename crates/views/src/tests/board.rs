@@ -48,7 +48,13 @@ fn a_freeze_names_only_those_whose_approval_would_decide_it() {
     );
     approve(&mut group, &[1], freeze);
     assert_eq!(status(&group), None);
-    let rule = of_terms(&group.state, &actions::freeze("third", 1), group.now).concat();
+    let rule = of_terms(
+        &group.state,
+        &Names::of(&group.state),
+        &actions::freeze("third", 1),
+        group.now,
+    )
+    .concat();
     assert!(
         rule.contains("used by member-0 (until") && !rule.contains("member-2"),
         "{rule}"

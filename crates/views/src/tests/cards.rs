@@ -18,7 +18,7 @@ use crate::pages::agenda::Today;
 use crate::pages::card::Card;
 use crate::search::search;
 use crate::status::StatusView;
-use crate::wording::names::{Names, PersonName, spelled_out};
+use crate::wording::names::{Names, PersonName};
 use althing::guards::Hazard;
 use althing::plan::outgrown::can_be_proposed_again;
 
@@ -166,10 +166,6 @@ fn names_are_the_same_if_they_look_the_same() {
         let person: PersonName = one.parse().unwrap();
         assert_eq!(person.is_shown_as(other), expected, "{one}");
     }
-    assert_eq!(
-        spelled_out("urn:model:%e5%88%86, urn:model:a%20b and 100%e5%88%86"),
-        "urn:model:%e5%88%86 (分), urn:model:a%20b and 100%e5%88%86"
-    );
 }
 
 #[test]

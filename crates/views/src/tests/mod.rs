@@ -7,6 +7,7 @@ mod crossing;
 mod forms;
 mod headers;
 mod history;
+mod margins;
 mod pages;
 mod proposals;
 mod shapes;

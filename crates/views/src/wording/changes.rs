@@ -4,12 +4,14 @@ use serde_json::{Map, Value};
 
 use super::consequences::covers;
 use super::names::Names;
-use super::words::{self, listed, moment};
+use super::reasons::in_quotes;
+use super::words::{self, listed};
+use crate::layout::duration;
 use crate::model::inventory::short_name;
 use althing::authorization::{DenialCause, LocalDenial, Period};
 use althing::plan::{Consequences, GrantChange};
 use althing::rules::grants::CheckReason;
-use althing::rules::preview::duration;
+use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, State, Timestamp};
 
 fn allows(periods: &[Period], at: Timestamp) -> bool {
@@ -31,6 +33,9 @@ fn takes_over(new: &GrantChange, old: &GrantChange, at: Timestamp) -> bool {
 }
 
 fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
+    if names.is_for_terminal() {
+        return names.terminal_grant(&change.terms);
+    }
     let subject = &change.terms.subject;
     let own = change
         .grant
@@ -61,6 +66,7 @@ pub(super) fn summary(
     decides_now: bool,
 ) -> String {
     let decided_at = found.decided_at;
+    let noun = names.grant_noun();
     let when = if decides_now {
         "now"
     } else {
@@ -71,24 +77,33 @@ pub(super) fn summary(
         change.terms.duration_seconds,
     ) {
         (Some(end), Some(length)) if !decides_now && end == decided_at.saturating_add(length) => {
-            format!("until {} after the decision", duration(length))
+            match change.after.first() {
+                Some(first) if first.from == decided_at => {
+                    format!("for {} from the decision", duration(length))
+                }
+                _ => format!("until {} after the decision", duration(length)),
+            }
         }
-        (Some(end), _) => format!("until {}", moment(end)),
+        (Some(end), _) => format!("until {}", names.moment(end)),
         (None, _) => "with no end date".to_owned(),
     };
 
     let effect = match (change.after.first(), action) {
         (None, _) if change.grant.is_none() => "allows nothing".to_owned(),
-        (None, Action::EmergencyFreeze { .. }) => "frozen until its approval expires".to_owned(),
+        (None, Action::EmergencyFreeze { .. }) => format!("frozen until its {noun} expires"),
         (None, _)
             if found
                 .changes
                 .iter()
                 .any(|new| takes_over(new, change, decided_at)) =>
         {
-            format!("the old approval is replaced {when}")
+            format!("the old {noun} is replaced {when}")
         }
         (None, _) => format!("ends {when}"),
+        // A terminal shows the freeze's length directly above.
+        (Some(_), Action::EmergencyFreeze { .. }) if !decides_now && names.is_for_terminal() => {
+            "frozen".to_owned()
+        }
         (
             Some(_),
             Action::EmergencyFreeze {
@@ -101,10 +116,10 @@ pub(super) fn summary(
             )
         }
         (Some(first), Action::EmergencyFreeze { .. }) => {
-            format!("frozen until {}", moment(first.from))
+            format!("frozen until {}", names.moment(first.from))
         }
         (Some(first), _) if first.from > decided_at => {
-            format!("allowed from {}, {end}", moment(first.from))
+            format!("allowed from {}, {end}", names.moment(first.from))
         }
         (Some(_), _) => format!("allowed {end}"),
     };
@@ -160,19 +175,26 @@ pub(super) fn warnings(
         .superseded
         .iter()
         .filter_map(|id| state.proposals.get(*id));
-    if let Some(votes) =
-        listed(superseded.map(|vote| format!("\"{}\" ({})", vote.content.title, vote.id.short())))
-    {
+    if let Some(votes) = listed(superseded.map(|vote| cited(names, vote))) {
         sentences.push(format!("Passing this also ends the voting on {votes}."));
     }
     sentences.dedup();
     sentences
 }
 
+/// Another vote. A terminal quotes titles on lines of their own, so it gets only the id.
+fn cited(names: &Names<'_>, vote: &ProposalState) -> String {
+    if names.is_for_terminal() {
+        return vote.id.short();
+    }
+    let title = in_quotes(vote.content.title.as_str());
+    format!("{title} ({})", vote.id.short())
+}
+
 /// Why a grant that the decision is meant to allow is denied all the same.
 fn obstacle(names: &Names<'_>, change: &GrantChange, cause: &DenialCause) -> Option<String> {
     let holder = names.system(cause.subject.as_str());
-    let until = cause.until.map(moment).unwrap_or_default();
+    let until = cause.until.map(|at| names.moment(at)).unwrap_or_default();
     Some(match (cause.local, cause.reason) {
         (Some(LocalDenial::Blocked), _) => format!(
             "{holder} is blocked at this installation, which denies it until the operator unblocks it."
@@ -188,7 +210,10 @@ fn obstacle(names: &Names<'_>, change: &GrantChange, cause: &DenialCause) -> Opt
         (None, CheckReason::Revoked | CheckReason::Expired)
             if change.kind == GrantKind::Delegation =>
         {
-            "The approval that this is delegated from has ended, so this allows nothing.".to_owned()
+            format!(
+                "The {} that this is delegated from has ended, so this allows nothing.",
+                names.grant_noun()
+            )
         }
         _ => return None,
     })
@@ -215,25 +240,33 @@ fn interruption(
     }
 
     let system = names.system(old.terms.subject.as_str());
-    let limits = words::limits(&old.terms.scope);
+    let limits = names.limits(&old.terms.scope);
+    let noun = names.grant_noun();
     let keeps_files = old
         .terms
         .scope
         .artifact_digests()
         .is_subset(&new.terms.scope.artifact_digests());
+    let is_other_version = !keeps_files || !new.terms.scope.overlaps(&old.terms.scope);
     Some(if new.terms.subject != old.terms.subject {
         format!(
-            "{system} loses the replaced approval at the deciding vote, and stops where it relies on it."
+            "{system} loses the replaced {noun} at the deciding vote, and stops where it relies on it."
         )
-    } else if !keeps_files || !new.terms.scope.overlaps(&old.terms.scope) {
+    } else if is_other_version && names.is_for_terminal() {
+        format!(
+            "The running version stops at the deciding vote. To overlap the two versions, propose this without \
+             --replaces, and revoke {} later.",
+            old.grant?.short()
+        )
+    } else if is_other_version {
         format!(
             "The running version of {system} stops at the deciding vote. To overlap the two, propose the new one without \
              replacing the old approval, and revoke only the old one once the new one runs."
         )
     } else if let Some(first) = new.after.first().filter(|first| first.from > at) {
         format!(
-            "If this is decided before {}, {system} stops at the deciding vote until then. To avoid the gap, do not replace the old approval.",
-            moment(first.from)
+            "If this is decided before {}, {system} stops at the deciding vote until then. To avoid the gap, do not replace the old {noun}.",
+            names.moment(first.from)
         )
     } else {
         format!(
@@ -266,9 +299,10 @@ fn overlap(
         is_issued && old.kind == new.kind && old.terms.scope.overlaps(scope) && !is_narrower
     })?;
     Some(format!(
-        "The approval {} stays in force unless this one replaces it. It holds {}.",
+        "The {} {} stays in force unless this one replaces it. It holds {}.",
+        names.grant_noun(),
         old.grant?.short(),
-        words::limits(&old.terms.scope)
+        names.limits(&old.terms.scope)
     ))
 }
 
@@ -283,14 +317,15 @@ fn survivors(names: &Names<'_>, action: &Action, found: &Consequences) -> Option
         .find(|other| *other != kind)
     {
         return Some(format!(
-            "This does not end the {other} approval of {system}. To end that, propose to revoke the {other}."
+            "This does not end the {other} {} of {system}. To end that, propose to revoke the {other}.",
+            names.grant_noun()
         ));
     }
     let limits = listed(
         found
             .unchanged
             .iter()
-            .map(|grant| words::limits(&grant.terms.scope)),
+            .map(|grant| names.limits(&grant.terms.scope)),
     )?;
     Some(format!("{system} stays approved {limits}."))
 }
@@ -308,14 +343,15 @@ fn stopped_delegates(names: &Names<'_>, action: &Action, found: &Consequences) -
     let delegates = listed(stopped.map(|change| names.system(change.terms.subject.as_str())))?;
     Some(match action.grants() {
         Some(_) => format!(
-            "Delegations from the replaced approval stop until they are renewed too: {delegates}."
+            "Delegations from the replaced {} stop until they are renewed too: {delegates}.",
+            names.grant_noun()
         ),
         None => format!("This also stops those who act under its delegations: {delegates}."),
     })
 }
 
 /// Consequences assume the earliest decision. One at the deadline comes too late for a grant that expires before.
-pub(super) fn gap(found: &Consequences, deadline: Timestamp) -> Option<String> {
+pub(super) fn gap(names: &Names<'_>, found: &Consequences, deadline: Timestamp) -> Option<String> {
     let new = found.changes.iter().find(|change| change.grant.is_none())?;
     let replaced = found
         .changes
@@ -323,6 +359,6 @@ pub(super) fn gap(found: &Consequences, deadline: Timestamp) -> Option<String> {
         .filter(|old| old.grant.is_some_and(|id| new.terms.replaces.contains(&id)));
     let end = replaced.filter_map(|old| old.before.last()?.until).min()?;
     (end < deadline).then(|| {
-        format!("The old approval ends on {}, before this vote does. Unless enough members approve to decide it early, there is a gap.", moment(end))
+        format!("The old {} ends on {}, before this vote does. Unless enough members approve to decide it early, there is a gap.", names.grant_noun(), names.moment(end))
     })
 }

@@ -4,18 +4,19 @@ use serde_json::{Map, Value};
 
 use super::model_files;
 use super::names::Names;
-use super::words::{self, ARTIFACT, moment};
+use super::reasons::{REASON_CHARS, in_quotes};
+use super::words::{self, ARTIFACT};
 use super::{changes, warnings};
+use crate::layout;
 use crate::model::outcome::Outcome;
+use crate::model::standing::end_of;
+use crate::text::plural;
 use althing::authorization::{Authorizer, Standings, VoteBrief};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::{Consequences, past_of};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, ProposalKind, ProposalStatus, Scope, State, Timestamp};
-
-/// How much of a past decision's reason is repeated. Its own page has all of it.
-const REASON_CHARS: usize = 280;
 
 /// Whether `wide` allows everything that `narrow` does. A scope without weights denies a check that names any.
 pub(crate) fn covers(wide: &Scope, narrow: &Scope) -> bool {
@@ -35,20 +36,7 @@ pub fn all(
         return Vec::from_iter(of_failure(state, names, proposal, now));
     }
     let action = &proposal.content.action;
-    let found = Consequences::of_vote(state, proposal, local, now);
-    let mut sentences = worded(
-        state,
-        names,
-        action,
-        &proposal.content.parameters,
-        &found,
-        now,
-    );
-    sentences.extend(model_files::doubts(
-        state,
-        action,
-        &proposal.content.parameters,
-    ));
+    let mut sentences = of_vote(state, names, local, proposal, now);
     sentences.extend(of_the_past(state, names, action));
     sentences.push(of_rejecting(
         state,
@@ -57,6 +45,21 @@ pub fn all(
         &proposal.content.parameters,
         now,
     ));
+    sentences
+}
+
+/// The warnings about an open vote, with every related vote run to its deadline.
+pub fn of_vote(
+    state: &State,
+    names: &Names<'_>,
+    local: Option<&Authorizer>,
+    vote: &ProposalState,
+    now: Timestamp,
+) -> Vec<String> {
+    let (action, parameters) = (&vote.content.action, &vote.content.parameters);
+    let found = Consequences::of_vote(state, vote, local, now);
+    let mut sentences = worded(state, names, action, parameters, &found, now);
+    sentences.extend(model_files::doubts(state, action, parameters));
     sentences
 }
 
@@ -90,7 +93,7 @@ pub fn of_draft(
         Some(found) => worded(state, names, &draft.action, &draft.parameters, &found, now),
         None => Vec::new(),
     };
-    sentences.extend(warnings::of_terms(state, &draft.action, now));
+    sentences.extend(warnings::of_terms(state, names, &draft.action, now));
     sentences.extend(model_files::doubts(state, &draft.action, &draft.parameters));
     sentences.extend(of_the_past(state, names, &draft.action));
     sentences
@@ -122,7 +125,7 @@ pub fn of_the_past(state: &State, names: &Names<'_>, action: &Action) -> Vec<Str
 }
 
 /// The reason of those who prevailed in a vote: its description if it passed, or else the first of their comments.
-pub(super) fn prevailing_reason(vote: &VoteBrief) -> Option<&str> {
+pub(crate) fn prevailing_reason(vote: &VoteBrief) -> Option<&str> {
     let (side, description) = match vote.status {
         ProposalStatus::Rejected => (Decision::Reject, None),
         _ => (Decision::Approve, Some(vote.description.as_str())),
@@ -137,26 +140,33 @@ pub(super) fn prevailing_reason(vote: &VoteBrief) -> Option<&str> {
     reasons.find(|reason| !reason.trim().is_empty())
 }
 
-/// "The group froze triage on 3 April 2027 (3f2a91c0): …", with the reason of those who prevailed.
-pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
-    let title = Some(vote.title.as_str());
-    let (verb, fallback) = match (vote.status, vote.kind) {
-        (ProposalStatus::Rejected, _) => ("rejected a proposal for", None),
-        (_, ProposalKind::EmergencyFreeze) => ("froze", title),
-        _ => ("revoked an approval of", title),
+/// "The group froze triage on 3 April 2027 (3f2a91c0)".
+pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
+    let verb = match (vote.status, vote.kind) {
+        (ProposalStatus::Rejected, _) => "rejected a proposal for".to_owned(),
+        (_, ProposalKind::EmergencyFreeze) => "froze".to_owned(),
+        _ => format!("revoked {} of", names.a_grant()),
     };
-
     let system = match action.subject().unwrap_or_default().as_str() {
         "*" => "everything".to_owned(),
         _ => names.grant(vote.proposal),
     };
-    let decision = format!(
+    format!(
         "The group {verb} {system} on {} ({})",
-        words::day(vote.ends_at),
+        names.day(vote.ends_at),
         vote.proposal.short()
-    );
-    match prevailing_reason(vote).or(fallback) {
-        Some(reason) => format!("{decision}: \"{}\"", words::shortened(reason, REASON_CHARS)),
+    )
+}
+
+/// A [`past_heading`], with the reason of those who prevailed.
+pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
+    let decision = past_heading(names, action, vote);
+    let title = (vote.status != ProposalStatus::Rejected).then(|| vote.title.as_str());
+    match prevailing_reason(vote).or(title) {
+        Some(reason) => format!(
+            "{decision}: {}",
+            in_quotes(&words::shortened(reason, REASON_CHARS))
+        ),
         None => decision + ".",
     }
 }
@@ -170,12 +180,23 @@ pub fn of_rejecting(
     now: Timestamp,
 ) -> String {
     let unchanged = unchanged(state, names, action, parameters, now);
-    if action.grants().is_some() && !approvals(state, names, action, parameters, now).is_empty() {
-        return format!(
-            "Reject does not stop it: {unchanged} To stop it now, propose to revoke it."
-        );
+    let is_approved = !approvals(state, names, action, parameters, now).is_empty();
+    match action.grants() {
+        Some((kind, terms)) if is_approved && names.is_for_terminal() => {
+            let standings = Standings::of(state);
+            let live = standings.live_grants(kind, &terms.subject, now.max(state.now));
+            format!(
+                "Rejecting does not stop {}, which keeps {}. To stop it: althing stop {} --reason TEXT",
+                layout::name(state, &terms.subject),
+                plural(live.count(), "grant"),
+                layout::argument(state, &terms.subject)
+            )
+        }
+        Some(_) if is_approved => {
+            format!("Reject does not stop it: {unchanged} To stop it now, propose to revoke it.")
+        }
+        _ => format!("If it is rejected, {unchanged}"),
     }
-    format!("If it is rejected, {unchanged}")
 }
 
 /// For a vote on a system that did not pass: that the system is approved all the same, if it is.
@@ -239,27 +260,28 @@ fn unchanged(
     now: Timestamp,
 ) -> String {
     if let Some((newest, older)) = approvals(state, names, action, parameters, now).split_first() {
-        let end = match newest.expires_at {
-            Some(end) => format!("until {}", moment(end)),
+        let end = match end_of(state, newest) {
+            Some(end) => format!("until {}", names.moment(end)),
             None => "with no end date".to_owned(),
         };
         let others = match older.len() {
             0 => String::new(),
             count => format!(
                 ", and keeps {}",
-                crate::text::plural(count, "other approval")
+                plural(count, &format!("other {}", names.grant_noun()))
             ),
         };
         let system = names.action(action, parameters, None);
         return format!(
             "{system} stays approved {}, {end}{others}.",
-            words::limits(&newest.terms.scope)
+            names.limits(&newest.terms.scope)
         );
     }
     if action.grants().is_some() {
         return format!(
-            "{} gets no approval from this vote.",
-            names.action(action, parameters, None)
+            "{} gets no {} from this vote.",
+            names.action(action, parameters, None),
+            names.grant_noun()
         );
     }
 

@@ -68,7 +68,12 @@ pub(super) fn change(
     text
 }
 
-fn namesake_warning(state: &State, names: &Names<'_>, name: &str, node: NodeId) -> String {
+pub(crate) fn namesake_warning(
+    state: &State,
+    names: &Names<'_>,
+    name: &str,
+    node: NodeId,
+) -> String {
     match names.namesake(name, node) {
         Some(other) => format!(
             " That name looks like the name of another member, {}.",

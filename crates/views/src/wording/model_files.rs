@@ -15,7 +15,7 @@ use althing::{Action, Digest, State};
 pub(crate) const SHOWN_FILES: usize = 10;
 
 /// A path can be thousands of characters long.
-const NAME_CHARS: usize = 160;
+pub(crate) const NAME_CHARS: usize = 160;
 
 pub(crate) const WRONG_LIST: &str = "The file list in this proposal does not match the digest that it would approve, \
     so the list is not shown. Ask the proposer for the files, and compare them with `althing artifact PATH`.";
@@ -59,45 +59,6 @@ pub(crate) fn heading(model: &ModelFiles) -> Option<String> {
         }
         _ => None,
     }
-}
-
-/// Every file of each folder, as lines for a terminal.
-pub fn all_lines(models: &[ModelFiles]) -> Vec<String> {
-    lines(models, usize::MAX)
-}
-
-/// As [`all_lines`], but only the first files of each folder.
-pub fn first_lines(models: &[ModelFiles]) -> Vec<String> {
-    lines(models, SHOWN_FILES)
-}
-
-fn lines(models: &[ModelFiles], shown: usize) -> Vec<String> {
-    let mut lines = Vec::new();
-    for model in models {
-        let Some(heading) = heading(model) else {
-            continue;
-        };
-        let ModelContents::Folder { files } = &model.contents else {
-            lines.push(heading);
-            continue;
-        };
-
-        lines.push(format!("{heading}:"));
-        for (name, hash) in files.iter().take(shown) {
-            lines.push(format!(
-                "  {}  {}",
-                hash.short(),
-                shortened(name, NAME_CHARS)
-            ));
-        }
-        let more = files.iter().len().saturating_sub(shown);
-        if more > 0 {
-            lines.push(format!(
-                "  and {more} more, which `althing proposal show` lists"
-            ));
-        }
-    }
-    lines
 }
 
 /// The first names of a folder, on one line.

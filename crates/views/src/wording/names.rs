@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_types, reason = "the names are only looked up")]
 
+mod surface;
 mod uses;
 
 use std::borrow::Cow;
@@ -9,7 +10,6 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
 use std::sync::{Arc, Mutex, OnceLock};
 
-use percent_encoding::percent_decode_str;
 use unicode_normalization::UnicodeNormalization as _;
 
 use crate::input;
@@ -128,6 +128,7 @@ pub struct Names<'a> {
     people: BTreeMap<NodeId, String>,
     /// The fingerprints of keys that no longer stand for the person who was invited.
     cancelled_keys: BTreeSet<Digest>,
+    is_for_terminal: bool,
 }
 
 /// The systems that a proposal gives a name. All others go by their identifiers, and are looked up in the state.
@@ -215,20 +216,6 @@ pub(crate) fn appearance(name: &str) -> Cow<'_, str> {
     shapes.to_lowercase().into()
 }
 
-/// A text that keeps its identifiers, each followed by its letters if it is percent-encoded.
-pub fn spelled_out(text: &str) -> String {
-    let words = text.split(' ').map(|word| {
-        let id = word.trim_end_matches([',', '.', ':', ';']);
-        match percent_decode_str(short_name(id)).decode_utf8() {
-            Ok(name) if id.is_ascii() && short_name(id) != id && !name.is_ascii() => {
-                format!("{id} ({name}){}", &word[id.len()..])
-            }
-            _ => word.to_owned(),
-        }
-    });
-    Vec::from_iter(words).join(" ")
-}
-
 impl<'a> Names<'a> {
     /// Names from signed proposals.
     pub fn of(state: &'a State) -> Self {
@@ -249,6 +236,7 @@ impl<'a> Names<'a> {
             uses: Mutex::default(),
             people: people.collect(),
             cancelled_keys: BTreeSet::new(),
+            is_for_terminal: false,
         }
     }
 
@@ -371,6 +359,9 @@ impl<'a> Names<'a> {
 
     /// A system's name. Its identifier follows unless the name spells it, so that a name can't hide what is meant.
     pub fn system(&self, id: &str) -> String {
+        if self.is_for_terminal {
+            return self.identifier(id);
+        }
         let short = short_name(id);
         let Some(name) = self.known_name(id) else {
             return short.to_owned();

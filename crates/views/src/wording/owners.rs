@@ -11,6 +11,7 @@ use crate::model::inventory::Status;
 use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::review::newest_live;
+use crate::model::standing::end_of;
 use crate::model::switch_off::{StoppedUse, passed_stops};
 use crate::model::system_uses::{Use, is_same_name};
 use althing::authorization::VoteBrief;
@@ -34,7 +35,7 @@ pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
     match &stop.switched_off {
         Some(record) => format!(
             "{name} was recorded as switched off on {} ({}). That is a person's word: no software has confirmed the {what}.",
-            moment(record.at()),
+            names.moment(record.at()),
             record.detail().unwrap_or_default()
         ),
         None if stop.is_in_force => format!(
@@ -130,11 +131,9 @@ impl<'a> Ownership<'a> {
                 .not_before
                 .map(|start| format!(", from {}", moment(start))),
         );
-        text += &grant
-            .expires_at
-            .map_or(", with no end date.".to_owned(), |end| {
-                format!(", until {}.", moment(end))
-            });
+        text += &end_of(self.state, grant).map_or(", with no end date.".to_owned(), |end| {
+            format!(", until {}.", moment(end))
+        });
         if let Some(owned) = &self.owned
             && !owned.facts.conditions.is_empty()
         {

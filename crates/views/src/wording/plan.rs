@@ -3,16 +3,18 @@
 use serde::Serialize;
 use serde_json::{Map, Value};
 
+use super::margin::Margin;
 use super::model_files;
 use super::names::Names;
 use super::progress::{self, OUTGROWN};
+use super::reasons::in_quotes;
 use super::{changes, consequences, warnings};
+use crate::layout;
 use crate::pages::card::earlier_objections;
 use crate::text::plural;
 use althing::authorization::VoteBrief;
 use althing::plan::{Caution, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft};
-use althing::rules::action::FreezeTarget;
-use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State, Timestamp};
+use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State};
 
 /// Freezing everything changes every grant. The data lists them all.
 const SHOWN_CHANGES: usize = 12;
@@ -53,9 +55,10 @@ impl WordedPlan {
         };
         for step in plan.steps.iter().map(|step| plan.effective(step)) {
             worded.add_background(step, state, names);
-            worded.verdict.extend(verdict(step, names));
+            let margin = Margin::after(state, plan, step);
+            worded.verdict.extend(verdict(step, &margin, names));
             worded.add_changes(step, names);
-            worded.add_warnings(step, state, names);
+            worded.add_warnings(step, &margin, state, names);
         }
         worded.verdict.dedup();
 
@@ -107,12 +110,15 @@ impl WordedPlan {
         if found.changes.len() > SHOWN_CHANGES {
             self.changes.push(format!(
                 "and {}",
-                plural(found.changes.len() - SHOWN_CHANGES, "more approval")
+                plural(
+                    found.changes.len() - SHOWN_CHANGES,
+                    &format!("more {}", names.grant_noun())
+                )
             ));
         }
     }
 
-    fn add_warnings(&mut self, step: &PlanStep, state: &State, names: &Names<'_>) {
+    fn add_warnings(&mut self, step: &PlanStep, margin: &Margin, state: &State, names: &Names<'_>) {
         let Some(mut found) = step.consequences.clone() else {
             return;
         };
@@ -155,10 +161,11 @@ impl WordedPlan {
         self.warnings.extend(consequences::worded(
             state, names, action, parameters, &found, now,
         ));
-        self.warnings.extend(warnings::of_terms(state, action, now));
+        self.warnings
+            .extend(warnings::of_terms(state, names, action, now));
         if step.prospect != Prospect::DecidesNow {
             self.warnings
-                .extend(changes::gap(&found, deadline(step, state, now)));
+                .extend(changes::gap(names, &found, margin.deadline));
         }
 
         if action.is_stop()
@@ -171,7 +178,8 @@ impl WordedPlan {
                 .push("This stops nothing that is allowed now.".to_owned());
         }
         if !is_proposed || action.grants().is_some() {
-            self.warnings.extend(warnings::similar_name(state, action));
+            self.warnings
+                .extend(warnings::similar_name(state, names, action));
         }
         // Rejecting the grant of a system that has none leaves nothing running.
         let is_first_grant =
@@ -187,7 +195,7 @@ impl WordedPlan {
             for (target, _) in freezes.filter(|(target, _)| target.covers(&terms.subject)) {
                 self.hints.push(format!(
                     "To end the freeze: althing propose lift-freeze {} --title TEXT --approve",
-                    shell_word(target)
+                    layout::argument(state, target)
                 ));
             }
         }
@@ -211,25 +219,23 @@ impl WordedPlan {
                 },
             ) => {
                 self.warnings
-                    .extend(warnings::of_terms(state, &step.action, self.plan.at));
+                    .extend(warnings::of_terms(state, names, &step.action, self.plan.at));
                 let effect = match step.prospect {
                     Prospect::DecidesNow => {
                         format!(
                             "That freezes it until {}.",
-                            super::words::moment(self.plan.at.saturating_add(*duration_seconds))
+                            names.moment(self.plan.at.saturating_add(*duration_seconds))
                         )
                     }
-                    _ => format!(
-                        "It would last {}.",
-                        althing::rules::preview::duration(*duration_seconds)
-                    ),
+                    _ => format!("It would last {}.", layout::duration(*duration_seconds)),
                 };
-                let asked = step
-                    .vote
-                    .as_ref()
-                    .map(|vote| introduction(vote, names))
-                    .unwrap_or_default();
-                format!("You also approve the open freeze {id} ({asked}). {effect}")
+                let asked = match &step.vote {
+                    Some(vote) if !names.is_for_terminal() => {
+                        format!(" ({})", introduction(vote, names))
+                    }
+                    _ => String::new(),
+                };
+                format!("You also approve the open freeze {id}{asked}. {effect}")
             }
             (Purpose::RepeatAdmission, _) => format!(
                 "{OUTGROWN} This ledger shows no objection, so you also propose the same admission to today's members, and approve it."
@@ -240,14 +246,15 @@ impl WordedPlan {
     }
 
     fn add_caution(&mut self, caution: &Caution, state: &State, names: &Names<'_>) {
+        // A terminal shows these votes with their effects, and quotes their titles on lines of their own.
         let vote = |id: &ProposalId| match state.proposals.get(*id) {
-            Some(vote) => format!(
-                "{} (\"{}\", by {})",
+            Some(vote) if !names.is_for_terminal() => format!(
+                "{} ({}, by {})",
                 id.short(),
-                vote.content.title,
+                in_quotes(vote.content.title.as_str()),
                 names.person(vote.content.proposer)
             ),
-            None => id.short(),
+            _ => id.short(),
         };
         let warning = match caution {
             Caution::Repeat(id) => format!("An identical proposal, {}, is already open.", id.short()),
@@ -267,7 +274,8 @@ impl WordedPlan {
             Caution::OpenStop(id) => {
                 let Some(stop) = state.proposals.get(*id).map(VoteBrief::of) else { return };
                 let verb = if stop.kind == ProposalKind::EmergencyFreeze { "freeze" } else { "revoke" };
-                format!("Vote {} to {verb} it is open. {}", id.short(), introduction(&stop, names))
+                let open = format!("Vote {} to {verb} it is open.", id.short());
+                if names.is_for_terminal() { open } else { format!("{open} {}", introduction(&stop, names)) }
             }
             Caution::WrongFileList => model_files::WRONG_LIST.to_owned(),
             Caution::BareDigest(digest) => model_files::bare_digest(*digest),
@@ -291,22 +299,10 @@ impl WordedPlan {
     }
 }
 
-fn deadline(step: &PlanStep, state: &State, now: Timestamp) -> Timestamp {
-    if let Some(vote) = &step.vote {
-        return vote.ends_at;
-    }
-    let rules = state.constitution.rules(&state.policy, &step.action);
-    rules
-        .iter()
-        .map(|rule| now.saturating_add(rule.voting))
-        .max()
-        .unwrap_or(now)
-}
-
 fn introduction(vote: &VoteBrief, names: &Names<'_>) -> String {
     let proposed = format!(
-        "\"{}\", proposed by {}",
-        vote.title,
+        "{}, proposed by {}",
+        in_quotes(vote.title.as_str()),
         names.person(vote.proposer)
     );
     with_reason(proposed, vote.description.as_str())
@@ -315,29 +311,17 @@ fn introduction(vote: &VoteBrief, names: &Names<'_>) -> String {
 fn with_reason(said: String, reason: &str) -> String {
     match reason.trim() {
         "" => said,
-        reason => format!("{said}: \"{reason}\""),
+        reason => format!("{said}: {}", in_quotes(reason)),
     }
 }
 
-fn verdict(step: &PlanStep, names: &Names<'_>) -> Option<String> {
+fn verdict(step: &PlanStep, margin: &Margin, names: &Names<'_>) -> Option<String> {
     Some(match (&step.draft, &step.prospect) {
         (Some(StatementDraft::Withdrawal { .. }), _) => return None,
         (Some(_), Prospect::Ended { status: ProposalStatus::Passed }) => {
             "This is already decided: it passed. Your vote goes into the ledger but has no effect. To undo it, propose the opposite.".to_owned()
         }
         (_, Prospect::DecidesNow) if step.decision() == Some(Decision::Approve) => "Your vote decides it.".to_owned(),
-        (_, prospect) => progress::prospect(prospect, names),
+        (_, prospect) => progress::prospect(prospect, margin, names),
     })
-}
-
-/// A subject may contain any printable character, and people paste these commands.
-fn shell_word(target: &FreezeTarget) -> String {
-    let text = target.to_string();
-    if text
-        .chars()
-        .all(|c| c.is_ascii_alphanumeric() || ":/._-".contains(c))
-    {
-        return text;
-    }
-    format!("'{}'", text.replace('\'', "'\\''"))
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::margin::{Margin, decisive_weight};
 use super::names::Names;
 use super::words;
 use crate::SettledState;
@@ -10,13 +11,14 @@ use crate::proposals::ProposalView;
 use althing::guards::Hazard;
 use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
+use althing::rules::policy::Rule;
 use althing::rules::state::ProposalState;
 use althing::rules::tally::{OtherVotes, Shortfall};
 use althing::values::share::Share;
 use althing::{Action, Decision, NodeId, ProposalStatus, State, Timestamp};
 
 /// The least weight up to `total` that is enough.
-fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
+pub(super) fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
     let (mut low, mut high) = (1, total);
     while low < high {
         let middle = low.midpoint(high);
@@ -29,6 +31,17 @@ fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
     low
 }
 
+/// The rules at a vote's opening, and while it is open also those of today.
+pub fn rules_of(state: &State, proposal: &ProposalState) -> Vec<Rule> {
+    let mut rules = proposal.rules.clone();
+    if proposal.ended.is_none() {
+        let action = &proposal.content.action;
+        let today = state.constitution.rules(&state.policy, action);
+        rules.extend(today.into_iter().filter(|it| !proposal.rules.contains(it)));
+    }
+    rules
+}
+
 /// The approving weight that a proposal needs at its deadline, given its rejections, and the weight that decides it at
 /// once, if any does.
 pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, Option<u64>) {
@@ -36,14 +49,7 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
         Some(end) => end.decision.as_ref().map_or(0, |count| count.reject),
         None => state.tally(proposal).reject,
     };
-    let mut rules = proposal.rules.clone();
-    if proposal.ended.is_none() {
-        rules.extend(
-            state
-                .constitution
-                .rules(&state.policy, &proposal.content.action),
-        );
-    }
+    let rules = rules_of(state, proposal);
     let least = |share: Option<Share>| {
         share.map_or(1, |share| {
             least_weight(total, |weight| share.is_met(weight, total))
@@ -59,14 +65,7 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
         .iter()
         .map(|rule| least(rule.weight).max(rule.assent.map_or(1, outweighs)))
         .fold(1, u64::max);
-    let early = rules
-        .iter()
-        .map(|rule| least(rule.assent))
-        .fold(needed, u64::max);
-    (
-        needed,
-        rules.iter().all(|rule| !rule.runs_in_full).then_some(early),
-    )
+    (needed, decisive_weight(&rules, total))
 }
 
 /// Whether an open vote can pass without another approval: as it stands, or once rejections are taken back.
@@ -88,10 +87,10 @@ pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
 pub fn outlook(state: &State, names: &Names<'_>, proposal: &ProposalState) -> String {
     match Prospect::of(state, proposal) {
         Prospect::DecidesNow | Prospect::PassesAtDeadline { .. } => by_count(state, proposal),
-        lacking => format!(
+        _ => format!(
             "{} {}",
             by_count(state, proposal),
-            prospect(&lacking, names)
+            needs(state, names, proposal)
         ),
     }
 }
@@ -137,7 +136,7 @@ pub fn freeze_status(
         Prospect::CannotPass { is_opposed: false } => {
             "Not frozen: too few of this vote's members are left. Propose it again.".to_owned()
         }
-        open => format!("Not frozen yet. {}", prospect(&open, names)),
+        _ => format!("Not frozen yet. {}", needs(state, names, proposal)),
     };
     let twins = state.proposals.open();
     let twins = twins.filter(|twin| twin.id != proposal.id && frozen_target(twin) == Some(target));
@@ -191,38 +190,32 @@ pub fn refusal(state: &State, proposal: &ProposalState) -> Option<String> {
 }
 
 /// Why an open vote would not do what its terms suggest.
-pub(crate) fn caveat(state: &State, proposal: &ProposalState) -> Option<String> {
+pub(crate) fn caveat(state: &State, names: &Names<'_>, proposal: &ProposalState) -> Option<String> {
     let terms = proposal
         .content
         .action
         .grants()
         .filter(|_| proposal.ended.is_none());
-    refusal(state, proposal).or_else(|| super::warnings::revived(state, terms?.1))
+    refusal(state, proposal).or_else(|| super::warnings::revived(state, names, terms?.1))
 }
 
 /// What a vote still needs, or what became of it.
-pub fn prospect(prospect: &Prospect, names: &Names<'_>) -> String {
+pub fn needs(state: &State, names: &Names<'_>, vote: &ProposalState) -> String {
+    prospect(&Prospect::of(state, vote), &Margin::of(state, vote), names)
+}
+
+/// As [`needs`], also for a vote as it would be after a signature.
+pub(crate) fn prospect(prospect: &Prospect, margin: &Margin, names: &Names<'_>) -> String {
     match prospect {
         Prospect::DecidesNow => "It has enough approvals.".to_owned(),
         Prospect::PassesAtDeadline { deadline } => {
             format!(
                 "Passes on {} unless enough members object.",
-                words::moment(*deadline)
+                names.moment(*deadline)
             )
         }
         Prospect::NeedsMore { approvals, from } => {
-            let count = match approvals {
-                Some(1) => "one more approval".to_owned(),
-                Some(count) => format!("{count} more approvals"),
-                None => "more approvals".to_owned(),
-            };
-            let joint = if *approvals == Some(from.len()) {
-                "and"
-            } else {
-                "or"
-            };
-            let from = words::joined(from.iter().map(|member| names.person(*member)), joint);
-            format!("Needs {count}, from {}.", from.unwrap_or_default())
+            missing_approvals(*approvals, from, margin, names)
         }
         Prospect::CannotPass { is_opposed: true } => {
             // A member who approved such a revocation can't approve this vote, and may have abstained.
@@ -238,9 +231,67 @@ pub fn prospect(prospect: &Prospect, names: &Names<'_>) -> String {
     }
 }
 
-/// The [`prospect`] of a vote that is open.
+/// A bare "Needs one more approval" promises that the vote then passes at once. Otherwise this names the date.
+fn missing_approvals(
+    approvals: Option<usize>,
+    from: &[NodeId],
+    margin: &Margin,
+    names: &Names<'_>,
+) -> String {
+    let people = |members: &[NodeId], joint| {
+        let people = members.iter().map(|member| names.person(*member));
+        words::joined(people, joint).unwrap_or_default()
+    };
+    let deadline = names.moment(margin.deadline);
+    let sooner = if margin.can_end_early() {
+        "Passing sooner takes more."
+    } else {
+        "The policy requires the full voting period."
+    };
+
+    match approvals {
+        None => format!("Needs more approvals, from {}.", people(from, "or")),
+        Some(1) => {
+            let (at_once, later): (Vec<NodeId>, Vec<NodeId>) = from
+                .iter()
+                .partition(|member| margin.is_closed_by(1, &[**member]));
+            let bare = format!("Needs one more approval, from {}.", people(&at_once, "or"));
+            let dated = match later[..] {
+                [] => return bare,
+                [only] => format!("With {}'s approval", names.person(only)),
+                _ => format!("With the approval of {}", people(&later, "or")),
+            };
+            if at_once.is_empty() {
+                format!("{dated} it passes on {deadline}. {sooner}")
+            } else {
+                format!("{bare} {dated} instead, it passes on {deadline}.")
+            }
+        }
+        Some(count) => {
+            let joint = if count == from.len() { "and" } else { "or" };
+            let needed = format!("Needs {count} more approvals, from {}", people(from, joint));
+            if margin.is_closed_by(count, from) {
+                format!("{needed}.")
+            } else {
+                format!("{needed}, to pass on {deadline}. {sooner}")
+            }
+        }
+    }
+}
+
+/// The last time to propose these terms again so that the vote ends by `end`; `None` if that has passed.
+pub fn last_renewal(
+    state: &State,
+    proposal: &ProposalState,
+    end: Timestamp,
+    now: Timestamp,
+) -> Option<Timestamp> {
+    let (_, vote_ends) = state.terms_of_vote(&proposal.content, now);
+    let spare = end.as_micros().checked_sub(vote_ends.as_micros())?;
+    Timestamp::from_micros(now.as_micros() + spare)
+}
+
+/// What a vote [`needs`], if it is open.
 pub fn next_step(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
-    vote.ended
-        .is_none()
-        .then(|| prospect(&Prospect::of(state, vote), names))
+    vote.ended.is_none().then(|| needs(state, names, vote))
 }

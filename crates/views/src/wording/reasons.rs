@@ -6,11 +6,27 @@ use althing::Decision;
 use althing::authorization::{VoteBrief, VoterComment};
 
 /// How much of a reason a list repeats. The vote's own page has all of it.
-const REASON_CHARS: usize = 280;
+pub(crate) const REASON_CHARS: usize = 280;
+
+/// Someone's words on one line, with their own quotation marks escaped so that they can't end the quote.
+fn inner(text: &str) -> String {
+    let mut line = String::new();
+    for letter in Vec::from_iter(text.split_whitespace()).join(" ").chars() {
+        if ['\\', '"', '“', '”'].contains(&letter) {
+            line.push('\\');
+        }
+        line.push(letter);
+    }
+    line
+}
+
+/// A title or reason in straight quotes.
+pub(crate) fn in_quotes(text: &str) -> String {
+    format!("\"{}\"", inner(text))
+}
 
 fn quoted(text: &str) -> String {
-    let line = Vec::from_iter(text.split_whitespace()).join(" ");
-    format!("“{}”", shortened(&line, REASON_CHARS))
+    format!("“{}”", inner(&shortened(text, REASON_CHARS)))
 }
 
 /// "Proposed by ada: “Wrong dosages”". The reason may be in the description, in a ballot or in the title.

@@ -18,7 +18,7 @@ fn names_of<'a>(uses: impl Iterator<Item = &'a Use>) -> Option<String> {
 }
 
 /// The sentence that follows a freeze or revocation of a whole subject, if that has several uses.
-pub(super) fn every_use(
+pub(crate) fn every_use(
     state: &State,
     names: &Names<'_>,
     subject: &Subject,
@@ -36,7 +36,7 @@ pub(super) fn every_use(
 }
 
 /// Checks know only limits, so one use's grant also allows another use with the same limits.
-pub(super) fn overlap(
+pub(crate) fn overlap(
     state: &State,
     names: &Names<'_>,
     action: &Action,
@@ -66,7 +66,7 @@ pub(super) fn overlap(
 }
 
 /// As [`overlap`], for the uses that other open votes would approve.
-pub(super) fn overlap_with_open_votes(
+pub(crate) fn overlap_with_open_votes(
     state: &State,
     names: &Names<'_>,
     action: &Action,

@@ -21,7 +21,7 @@ impl Vocabulary<'_> {
     pub(crate) const fn grant(self) -> &'static str {
         match self {
             Self::Ledger => "grant",
-            Self::Board(_) => "approval",
+            Self::Board(names) => names.grant_noun(),
         }
     }
 }

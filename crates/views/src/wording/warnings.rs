@@ -5,13 +5,12 @@ use std::collections::BTreeSet;
 use super::names::Names;
 use super::words::{self, ARTIFACT};
 use crate::model::review;
-use crate::uses::date;
 use althing::guards::{has_own_server, is_misfiled};
 use althing::rules::preview::percent;
 use althing::{Action, GrantId, GrantTerms, Policy, ProposalKind, Scope, State, Timestamp};
 
 /// The warnings about an action's own terms.
-pub fn of_terms(state: &State, action: &Action, at: Timestamp) -> Vec<String> {
+pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp) -> Vec<String> {
     if let Some((kind, terms)) = action.grants() {
         if is_misfiled(kind, &terms.subject) {
             return vec![format!(
@@ -21,15 +20,15 @@ pub fn of_terms(state: &State, action: &Action, at: Timestamp) -> Vec<String> {
             )];
         }
         let found = [
-            revived(state, terms),
-            escaped_revocation(state, terms),
-            widened(state, action),
+            revived(state, names, terms),
+            escaped_revocation(state, names, terms),
+            widened(state, names, action),
         ];
         return found.into_iter().flatten().collect();
     }
     match action {
         Action::EmergencyFreeze { .. } if minority_can_freeze(state) => {
-            vec![freeze_rule(state, at)]
+            vec![freeze_rule(state, names, at)]
         }
         Action::UpdatePolicy { policy } => evasions(policy),
         _ => Vec::from_iter(replica_warning(state, action)),
@@ -37,11 +36,12 @@ pub fn of_terms(state: &State, action: &Action, at: Timestamp) -> Vec<String> {
 }
 
 /// A misspelt name would start a separate system.
-pub(crate) fn similar_name(state: &State, action: &Action) -> Option<String> {
+pub(crate) fn similar_name(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
     let subject = action.subject().and_then(|subject| subject.parse().ok());
     let near = subject.and_then(|subject| althing::names::suggestion(state, &subject))?;
     Some(format!(
-        "This name is new. The group already knows a similar one: {near}"
+        "This name is new. The group already knows a similar one: {}",
+        names.identifier(near.as_str())
     ))
 }
 
@@ -69,7 +69,7 @@ pub fn evasions(policy: &Policy) -> Vec<String> {
 }
 
 /// Someone who means to renew a grant can easily leave out one of its limits.
-fn widened(state: &State, action: &Action) -> Option<String> {
+fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
     let (kind, terms) = action.grants()?;
     let standing = state.grants.standing(kind, &terms.subject);
     let scopes = standing.filter_map(|id| Some((id, &state.grants.get(id)?.terms.scope)));
@@ -79,9 +79,10 @@ fn widened(state: &State, action: &Action) -> Option<String> {
     });
     let (id, old) = narrower.last()?;
     Some(format!(
-        "This allows more than the approval {}, which holds only {}. To keep its limits, renew it instead.",
+        "This allows more than the {} {}, which holds only {}. To keep its limits, renew it instead.",
+        names.grant_noun(),
         id.short(),
-        words::limits(old)
+        names.limits(old)
     ))
 }
 
@@ -96,7 +97,7 @@ fn is_other_version(old: &Scope, new: &Scope) -> bool {
 }
 
 /// A renewal can be open while the grant that it names ends. It then allows again what the group has stopped.
-pub(crate) fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
+pub(crate) fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
     let is_own = |by| state.grants.get(by).is_some_and(|by| by.terms == *terms);
     let has_ended = |id: &&GrantId| {
         let ended = state.grants.get(**id).and_then(|old| old.ended);
@@ -104,11 +105,12 @@ pub(crate) fn revived(state: &State, terms: &GrantTerms) -> Option<String> {
     };
     let short = terms.replaces.iter().find(has_ended)?.short();
     Some(format!(
-        "The approval {short} has already been revoked or replaced. Passing this brings back what that allowed."
+        "The {} {short} has already been revoked or replaced. Passing this brings back what that allowed.",
+        names.grant_noun()
     ))
 }
 
-fn escaped_revocation(state: &State, terms: &GrantTerms) -> Option<String> {
+fn escaped_revocation(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
     let revocation = state.proposals.open().find(|open| {
         let revoked = open
             .content
@@ -119,7 +121,8 @@ fn escaped_revocation(state: &State, terms: &GrantTerms) -> Option<String> {
     })?;
     let short = revocation.id.short();
     Some(format!(
-        "Vote {short} revokes the approval that this replaces. Once this has passed, that vote stops nothing."
+        "Vote {short} revokes the {} that this replaces. Once this has passed, that vote stops nothing.",
+        names.grant_noun()
     ))
 }
 
@@ -136,7 +139,7 @@ pub(super) fn failed_review(
     Some(format!(
         "{} failed its review on {}, in decision {}. A new review date or new terms end the warning about that.",
         names.vote(review),
-        words::day(review.ended.as_ref()?.at),
+        names.day(review.ended.as_ref()?.at),
         review.id.short()
     ))
 }
@@ -180,7 +183,7 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
         if proposed.is_empty() && *subject == terms.subject && told.insert(subject) {
             found.push(format!(
                 "The group revoked model files of {system} on {}, in decision {}. This proposal names no model files, so it does not keep those from running again.",
-                words::day(at),
+                names.day(at),
                 by.short()
             ));
         } else if revoked.iter().any(is_proposed) && told.insert(subject) {
@@ -191,7 +194,7 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
             };
             found.push(format!(
                 "The group revoked these same model files on {} under {name}: {system}. That was decision {}.",
-                words::day(at),
+                names.day(at),
                 by.short()
             ));
         }
@@ -217,14 +220,14 @@ fn minority_can_freeze(state: &State) -> bool {
         .any(|sum| sum > total / 3 && sum <= total / 2)
 }
 
-fn freeze_rule(state: &State, at: Timestamp) -> String {
+fn freeze_rule(state: &State, names: &Names<'_>, at: Timestamp) -> String {
     let rule = "A freeze needs more than a third of the votes. If it passes without a majority, everyone who approved \
         has used their one such freeze in 30 days. A majority can always freeze.";
     let resting = state.members.iter().filter_map(|(_, member)| {
         let end = member
             .last_minority_freeze()?
             .saturating_add(State::BRAKE_REST);
-        (at < end).then(|| format!("{} (until {})", member.name, date(end)))
+        (at < end).then(|| format!("{} (until {})", member.name, names.day(end)))
     });
     match resting.collect::<Vec<_>>().join(", ").as_str() {
         "" => rule.to_owned(),

@@ -5,12 +5,14 @@ use serde_json::{Map, Value};
 use super::members;
 use super::names::Names;
 use super::shared_model;
+use crate::layout::duration;
 use crate::model::facts::member_name;
 use crate::model::inventory::short_name;
 use crate::model::register::{changed_facts, keeps_terms};
+use crate::model::standing::{end_of, end_through_parent};
 use crate::text::time;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
-use althing::rules::preview::{PreviewedChange, duration};
+use althing::rules::preview::PreviewedChange;
 use althing::rules::state::ProposalState;
 use althing::values::scope::{Scope, ScopeDimension};
 use althing::{Action, GrantKind, GrantTerms, Proposal, ProposalKind, State, Timestamp};
@@ -62,6 +64,13 @@ pub fn shortened(text: &str, most: usize) -> String {
         Some((end, _)) => format!("{}…", text[..end].trim_end()),
         None => text.to_owned(),
     }
+}
+
+/// A text as the start of a sentence.
+pub fn capitalized(text: &str) -> String {
+    let mut letters = text.chars();
+    let first = letters.next().into_iter().flat_map(char::to_uppercase);
+    first.chain(letters).collect()
 }
 
 /// "a, b and c". Of more than twelve names, ten are followed by "and 4 others". `None` for nobody.
@@ -157,7 +166,9 @@ fn described(
 ) -> String {
     if let Some((kind, terms)) = action.grants() {
         let holder = |id| state.grants.get(id).map(|_| names.grant(id));
-        let mut text = granted(&names.action(action, parameters, vote), kind, terms);
+        let parent_end = end_through_parent(state, action, vote);
+        let name = names.action(action, parameters, vote);
+        let mut text = granted(&name, kind, terms, parent_end.map(|(_, end)| end));
         if let Action::Delegation { parent, .. } = action {
             text += &format!(" It acts for {}.", holder(*parent).unwrap_or_default());
         }
@@ -251,13 +262,24 @@ fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &Revocation
         ),
         Some(grant) => format!(
             "Revoke only this approval: {}",
-            granted(&names.grant(id), grant.kind, &grant.terms)
+            granted(
+                &names.grant(id),
+                grant.kind,
+                &grant.terms,
+                end_of(state, grant).filter(|end| Some(*end) != grant.expires_at)
+            )
         ),
         None => format!("Revoke the approval {id} of {name}."),
     }
 }
 
-fn granted(name: &str, kind: GrantKind, terms: &GrantTerms) -> String {
+/// `parent_end` is given if a delegation ends with its parent, before its own terms do.
+fn granted(
+    name: &str,
+    kind: GrantKind,
+    terms: &GrantTerms,
+    parent_end: Option<Timestamp>,
+) -> String {
     let id = terms.subject.as_str();
     let (noun, verb) = match kind {
         GrantKind::Model => ("model", "run"),
@@ -270,10 +292,14 @@ fn granted(name: &str, kind: GrantKind, terms: &GrantTerms) -> String {
     if let Some(start) = terms.not_before {
         text += &format!(", from {}", moment(start));
     }
-    text += &match (terms.expires_at, terms.duration_seconds) {
-        (Some(end), _) => format!(", until {}", moment(end)),
-        (None, Some(length)) => format!(", for {} from the decision", duration(length)),
-        (None, None) => ", with no end date".to_owned(),
+    text += &match (parent_end, terms.expires_at, terms.duration_seconds) {
+        (Some(end), ..) => format!(
+            ", until the approval that it is delegated from ends on {}",
+            moment(end)
+        ),
+        (None, Some(end), _) => format!(", until {}", moment(end)),
+        (None, None, Some(length)) => format!(", for {} from the decision", duration(length)),
+        (None, None, None) => ", with no end date".to_owned(),
     };
     if let Some(age) = terms.fresh_within {
         text += &format!(", if it is checked at least every {}", duration(age));

@@ -16,7 +16,6 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::bold;
 use althing::Decision::{self, Approve, Reject};
 use althing::ProposalKind::{self, AuthorizeAgent, AuthorizeModel, RevokeModel};
 use althing::plan::Intent;
@@ -26,6 +25,7 @@ use althing::{Digest, Timestamp};
 use althing_server::tokens::{TokenBinding, TokenFile};
 use althing_server::{ServerConfig, TokenScope};
 use althing_views::forms::ProposalForm;
+use althing_views::layout::bold;
 use althing_views::uses::date;
 
 const MEMBERS: [&str; 4] = ["medicine", "nursing", "privacy", "visitor"];

@@ -1,11 +1,11 @@
 //! The demo's other members: each with a replica and a machine key of its own, following the host over loopback.
 
-use std::fs;
 use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
-use super::{DemoStage, off_script, set_private};
+use super::files::{copy_key, create_private};
+use super::{DemoStage, off_script};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing_hosting::internal::EnforcementPoints;
@@ -28,24 +28,17 @@ fn failed(error: io::Error) -> CliError {
 }
 
 fn at_member(name: &str, command: &str) -> String {
-    format!(
-        "{command} --quiet --ledger DIR/{name}/ledger --keys DIR/{name} --state DIR/{name}/state"
-    )
+    format!("{command} --quiet --ledger {name}/ledger --keys {name} --state {name}/state")
 }
 
 impl DemoStage<'_> {
     /// A server takes only the real time, so a demo with `--now` has no other members.
-    pub(super) fn join(&self, names: &[&str]) -> Result<(), CliError> {
-        if !self.has_own_clock {
+    pub(super) fn join(&mut self, names: &[&str]) -> Result<(), CliError> {
+        if self.now.is_some() {
             return Ok(());
         }
-        self.now.set(None);
-        let mut serve = Command::new(std::env::current_exe().map_err(failed)?);
-        serve.args(
-            self.arguments("serve --listen 127.0.0.1:0 --log off --grace 1 --json")
-                .iter()
-                .skip(1),
-        );
+        let serve = self.althing("serve --listen 127.0.0.1:0 --log off --grace 1 --json");
+        let mut serve = serve.map_err(failed)?;
         let mut host = Host(serve.stdout(Stdio::piped()).spawn().map_err(failed)?);
         let mut line = String::new();
         if let Some(stdout) = &mut host.0.stdout {
@@ -53,7 +46,7 @@ impl DemoStage<'_> {
                 .read_line(&mut line)
                 .map_err(failed)?;
         }
-        self.host.set(Some(host));
+        self.host = Some(host);
         let report: serde_json::Value = serde_json::from_str(&line).unwrap_or_default();
         let url = report["url"].as_str();
         let url =
@@ -66,25 +59,33 @@ impl DemoStage<'_> {
     }
 
     /// These members sync, and the host shows what the group has confirmed.
-    pub(super) fn confirm(&self, names: &[&str]) -> Result<(), CliError> {
-        for name in names.iter().filter(|_| self.has_own_clock) {
-            self.run(&at_member(name, "status"), ExitReason::Ok)?;
+    pub(super) fn confirm(&mut self, names: &[&str]) -> Result<(), CliError> {
+        if self.host.is_some() {
+            for name in names {
+                self.run(&at_member(name, "status"), ExitReason::Ok)?;
+            }
         }
+        // The ledger is about to be copied, and the server must not write to it meanwhile.
+        self.host = None;
+
         let session = self.session()?;
         let stops =
             EnforcementPoints::of(session.confirming_node()?).recent_stops(&session.authorizer()?);
-        stops
-            .iter()
-            .try_for_each(|stop| self.say(&format!("   {}", stop.sentence)))
+        stops.iter().try_for_each(|stop| {
+            // If all have confirmed, the rest of the sentence only adds details.
+            let sentence = match stop.sentence.split_once([',', ';']) {
+                Some((count, _)) if stop.members.is_complete() => count,
+                _ => &stop.sentence,
+            };
+            self.remark(format!(
+                "Each member signs what became of its processes: {sentence}."
+            ))
+        })
     }
 }
 
 pub(super) fn hand_over_machine_key(dir: &Path, name: &str) -> io::Result<()> {
-    let (from, to) = (dir.join("keys/machines"), dir.join(name).join("machines"));
-    fs::create_dir_all(&to)?;
-    set_private(&dir.join(name))?;
-    set_private(&to)?;
-    [format!("{name}.pem"), format!("{name}.pub.json")]
-        .iter()
-        .try_for_each(|file| fs::copy(from.join(file), to.join(file)).map(drop))
+    let home = dir.join(name);
+    create_private(&home)?;
+    copy_key(name, &dir.join("keys/machines"), &home.join("machines"))
 }

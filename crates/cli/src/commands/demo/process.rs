@@ -1,15 +1,12 @@
 //! The demo's model: a real process under `althing run`.
 
 use std::io::{self, BufRead as _, BufReader};
-use std::process::{Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use super::{DemoStage, off_script};
 use crate::error::CliError;
-use crate::session::PastArgs;
-use althing::records::UseCounts;
-use althing_views::moment::MomentViews as _;
-use althing_views::stops::StopReport;
+use althing_views::layout::Text;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -17,15 +14,19 @@ fn failed(error: io::Error) -> CliError {
     off_script(format!("the model's process: {error}"))
 }
 
+/// `althing run`, and the id of the process that it has started.
+pub(super) struct Model {
+    wrapper: Child,
+    id: String,
+}
+
 impl DemoStage<'_> {
-    pub(super) fn start_process(&self, command: &str) -> Result<(), CliError> {
-        if self.has_own_clock {
-            self.now.set(None);
-        }
-        let mut althing = Command::new(std::env::current_exe().map_err(failed)?);
-        althing.args(self.arguments(command).iter().skip(1));
+    pub(super) fn start_process(&mut self, command: &str) -> Result<(), CliError> {
+        self.prompt(&format!("althing {command} &"))?;
+        let mut althing = self.althing(command).map_err(failed)?;
         // It reads from this pipe, so it ends with the demo whatever happens.
         althing.stdin(Stdio::piped()).stdout(Stdio::piped());
+        althing.stderr(Stdio::null());
         let mut process = althing.spawn().map_err(failed)?;
         let mut line = String::new();
         if let Some(stdout) = &mut process.stdout {
@@ -33,33 +34,29 @@ impl DemoStage<'_> {
                 .read_line(&mut line)
                 .map_err(failed)?;
         }
-        self.process.set(Some(process).filter(|_| !line.is_empty()));
-        self.say(line.trim_end())
+        let id = line.split_whitespace().last();
+        self.process = id.map(|id| Model {
+            wrapper: process,
+            id: id.to_owned(),
+        });
+        self.say(&Text::of(line.trim_end()))
     }
 
-    pub(super) fn await_stop(&self) -> Result<(), CliError> {
+    pub(super) fn await_stop(&mut self) -> Result<(), CliError> {
         let process = self.process.take();
         let mut process =
             process.ok_or_else(|| off_script("the model did not start".to_owned()))?;
         let started = Instant::now();
-        while process.try_wait().map_err(failed)?.is_none() && started.elapsed() < TIMEOUT {
+        while process.wrapper.try_wait().map_err(failed)?.is_none() && started.elapsed() < TIMEOUT {
             std::thread::sleep(Duration::from_millis(5));
         }
-        if process.wait().map_err(failed)?.code() != Some(3) {
+        if process.wrapper.wait().map_err(failed)?.code() != Some(3) {
             return Err(off_script("the vote did not stop the model".to_owned()));
         }
         let millis = started.elapsed().as_millis();
-        self.say(&format!(
-            "\n   The process was gone {millis} ms after the vote. The records say:"
-        ))?;
-        let (session, mut uses) = (self.session()?, UseCounts::default());
-        // The server may not have recorded the stop yet.
-        session.confirming_node()?;
-        uses.update(session.ledger_dir(), session.now())
-            .map_err(failed)?;
-        let reports = StopReport::all(&session.state(PastArgs::default())?.settled(), &uses);
-        reports
-            .iter()
-            .try_for_each(|report| self.say(&format!("   {report}")))
+        self.remark(format!(
+            "Process {} was gone {millis} ms after the vote, and `althing run` exited with 3.",
+            process.id
+        ))
     }
 }

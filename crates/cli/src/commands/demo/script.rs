@@ -2,98 +2,118 @@
 
 use crate::exit::ExitReason;
 
-/// A scene of the story.
+/// A scene of the story. Commands are as a user would type them after `althing`, in the story's directory.
 pub(super) enum DemoScene {
     /// The narrator speaks.
     Says(&'static str),
+    /// These people make their keys.
+    MakeKeys(&'static [&'static str]),
+    /// Somebody runs a command, which ends like this. The first line of its result is shown.
+    Runs(&'static str, ExitReason),
+    /// Somebody signs, and the whole plan is shown.
+    Reviews(&'static str),
+    /// One key signs these commands at the same instant, in this order.
+    SignsAtOnce([&'static str; 2]),
     /// A process starts in the background.
     Starts(&'static str),
-    /// That process must now be stopped by the group's decision.
-    Stops,
-    /// Somebody runs a command, which ends like this. `LAST` is the last proposal, `DIR` the story's directory.
-    Runs(&'static str, ExitReason),
     /// The host starts its server, and these members replicate the ledger.
-    Joins(&'static [&'static str]),
+    Join(&'static [&'static str]),
+    /// The process must now be stopped by the group's decision.
+    Stops,
     /// These members confirm the stop.
-    Confirms(&'static [&'static str]),
-    /// Somebody makes a key.
-    MakesKey(&'static str),
-    /// Somebody copies Coast's key.
-    CopiesKeys,
-    /// Somebody changes one byte in a copy of the ledger.
+    Confirm(&'static [&'static str]),
+    /// Somebody copies this member's key.
+    CopiesKey(&'static str),
+    /// Somebody copies the ledger.
+    CopiesLedger,
+    /// Somebody replays a ledger. Every replay must arrive at the same state.
+    Replays(&'static str),
+    /// Somebody changes one byte in the copy of the ledger.
     FlipsByte,
 }
 
-use DemoScene::{Confirms, CopiesKeys, FlipsByte, Joins, MakesKey, Runs, Says, Starts, Stops};
-use ExitReason::{ChainBroken, NoAuthority, Ok, Refused};
+use DemoScene::{
+    Confirm, CopiesKey, CopiesLedger, FlipsByte, Join, MakeKeys, Replays, Reviews, Runs, Says,
+    SignsAtOnce, Starts, Stops,
+};
+use ExitReason::{ChainBroken, Ok, Refused};
+
+pub(super) const TITLE: &str = "Althing: three members decide whether a model may run";
+
+/// The members other than the host, by the time of the stop.
+const REPLICAS: &[&str] = &["university", "pharmacy"];
 
 /// Everything happens on a real ledger, with real keys.
 pub(super) const STORY: &[DemoScene] = &[
-    Says("1  Four hospitals found a group, each with its own key. The university has two votes."),
-    MakesKey("aurora"),
-    MakesKey("birch"),
-    MakesKey("coast"),
-    MakesKey("university"),
+    Says("1  They found a group. Each has its own key and one vote."),
+    MakeKeys(&["clinic", "university", "lab"]),
     Runs(
-        "init --name 'Hospital consortium' --founder aurora --founder birch --founder coast --founder university:2",
+        "init --name Hospitals --founder clinic --founder university --founder lab",
         Ok,
     ),
-    Says("2  They vote on a medical model. Until enough of them approve, it may not run."),
+    Says(
+        "2  Two of three approve a model. Before signing, a member sees what the signature will do.",
+    ),
     Runs(
-        "propose authorize-model did:example:sepsis-warning --scope environment=prod --duration 90d \
-         --title 'Early warning 2.1' --approve --as aurora",
+        "propose authorize-model triage --title 'Triage 1.2' --approve --as clinic",
         Ok,
     ),
-    Runs("vote LAST approve --as university", Ok),
+    Reviews("vote triage approve --as university"),
+    Starts("run triage -- sh -c 'echo Serving as process $$; exec cat'"),
+    Says(
+        "3  A pharmacy asks to join. The lab cheats: with a copy of its key, it votes both ways at once.",
+    ),
+    MakeKeys(&["pharmacy"]),
     Runs(
-        "check did:example:sepsis-warning --kind model --context environment=prod",
+        "propose add-node pharmacy --title 'Admit the pharmacy' --approve --as clinic",
+        Ok,
+    ),
+    CopiesKey("lab"),
+    // The copy signs first. Once the ledger has a ballot, the next is dated after it, and only changes the vote.
+    SignsAtOnce([
+        "vote pharmacy approve --as lab --keys copied --out ballot.json",
+        "vote pharmacy reject --as lab",
+    ]),
+    Runs("submit ballot.json", Refused),
+    Says(
+        "4  Neither of those ballots approves. The honest members admit the pharmacy, and remove the lab.",
+    ),
+    Runs("vote pharmacy approve --as university", Ok),
+    Runs(
+        "propose remove-node lab --title 'Voted both ways' --approve --as clinic",
+        Ok,
+    ),
+    Runs("vote lab approve --as university", Ok),
+    Runs("vote lab approve --as pharmacy", Ok),
+    Join(REPLICAS),
+    Says(
+        "5  The model turns out to be unsafe. Two of three revoke it, and the running process stops.",
+    ),
+    Runs(
+        "stop triage --revoke --reason 'Misroutes strokes' --as pharmacy",
         Refused,
     ),
-    Runs("vote LAST approve --as birch", Ok),
-    Runs(
-        "check did:example:sepsis-warning --kind model --context environment=prod",
-        Ok,
-    ),
-    Says("3  An outsider cannot vote, and conflicting ballots from a copied key become evidence."),
-    MakesKey("mallory"),
-    Runs(
-        "propose authorize-agent did:example:bed-scheduler --title 'Bed scheduler' --as coast",
-        Ok,
-    ),
-    Runs("vote LAST approve --as mallory", NoAuthority),
-    CopiesKeys,
-    Runs(
-        "vote LAST reject --as coast --keys DIR/copied --out DIR/ballot.json",
-        Ok,
-    ),
-    Runs("vote LAST approve --as coast", Ok),
-    Runs("submit DIR/ballot.json", Refused),
-    Says(
-        "4  The others replicate Aurora's ledger, and Aurora starts the model. A shell stands in for it.",
-    ),
-    Joins(&["birch", "coast", "university"]),
-    Starts(
-        "run did:example:sepsis-warning --context environment=prod -- sh -c 'echo Serving as process $$; exec cat'",
-    ),
-    Says("5  It raises too many false alarms. A vote revokes it, and the running process stops."),
-    Runs(
-        "propose revoke-model did:example:sepsis-warning --title 'Too many false alarms' --approve --as university",
-        Ok,
-    ),
-    Runs("vote LAST approve --as birch", Ok),
+    Runs("stop triage --revoke --reason 'Agreed' --as university", Ok),
     Stops,
-    Says("6  Anyone can verify every signature and decision."),
-    Runs("verify", Ok),
-    Says("   Changing one byte in a copy of the ledger is detected."),
-    FlipsByte,
-    Runs(
-        "verify --ledger DIR/copy --state DIR/elsewhere",
-        ChainBroken,
-    ),
+    Confirm(REPLICAS),
     Says(
-        "7  Each member signs what became of its processes. Coast is offline, and silence is no success:",
+        "6  Anyone with a copy of the ledger can recount every vote, and arrives at the same state.",
     ),
-    Confirms(&["birch", "university"]),
-    Says("   Coast comes back:"),
-    Confirms(&["coast"]),
+    Replays("replay"),
+    CopiesLedger,
+    Replays("replay --ledger copy --state auditor"),
+    Says("7  Someone changes one byte in the copy."),
+    FlipsByte,
+    Runs("verify --ledger copy --state auditor", ChainBroken),
 ];
+
+impl DemoScene {
+    /// How many commands of `althing` it shows.
+    pub(super) const fn commands(&self) -> usize {
+        match self {
+            SignsAtOnce(commands) => commands.len(),
+            Runs(..) | Reviews(_) | Starts(_) | Replays(_) => 1,
+            _ => 0,
+        }
+    }
+}

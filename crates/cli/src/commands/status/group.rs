@@ -1,32 +1,35 @@
 //! Lays out the status of the whole group for a terminal.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use serde::Serialize;
 
+use super::items::{self, SHOWN_ITEMS, Stops};
 use crate::commands::leases::leases_text;
 use crate::output::CommandReport;
-use crate::style::{bad, bold, dim, escaped, good};
 use althing::ProposalId;
 use althing::keys::MlDsaVerifier;
 use althing::rules::State;
-use althing::values::id::NodeId;
 use althing::values::time::Timestamp;
-use althing_app::status::{Alert, Inquiry, Status, StatusDocument};
+use althing_app::status::{Inquiry, Status, StatusDocument};
 use althing_hosting::NodeReport;
-use althing_hosting::internal::{ClusterStatus, ConfirmedStop};
-use althing_views::model::switch_off::leaves_only_other_uses;
-use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
-use althing_views::wording::members::confirmations_beside;
-use althing_views::wording::names::Names;
-use althing_views::{SettledState, View, text};
-
-/// The most items that are printed under one heading.
-const SHOWN_ITEMS: usize = 20;
+use althing_hosting::internal::ClusterStatus;
+use althing_views::View;
+use althing_views::layout::{self, Column, Table, Text, dim, escaped};
+use althing_views::model::notices::Topic;
+use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
+use althing_views::stops::StopReport;
+use althing_views::terminal::{self, Detail};
+use althing_views::wording::progress::last_renewal;
+use althing_views::wording::words::joined;
 
 /// Decisions need no action, so fewer of them are printed.
 const SHOWN_DECISIONS: usize = 5;
+
+const OPEN_VOTES: &str = Topic::Vote.heading();
+const FROZEN: &str = Topic::Frozen.heading();
+const FREEZE_ENDING: &str = Topic::FreezeEnding.heading();
+const EXPIRING: &str = Topic::Expiring.heading();
 
 /// The status, and what this command has learned by asking the host or the cluster.
 #[derive(Serialize)]
@@ -38,6 +41,12 @@ pub(super) struct StatusReport<'a> {
     /// The recent stops that apply to a use which nothing is known to enforce.
     #[serde(skip)]
     pub(super) unenforced: BTreeSet<ProposalId>,
+    /// Whether the decisions are those since this user's last `status`.
+    #[serde(skip)]
+    pub(super) has_looked: bool,
+    /// The stops that are identical to one that the member has approved, and lack its approval.
+    #[serde(skip)]
+    pub(super) unsigned_stops: Vec<ProposalId>,
     #[serde(flatten)]
     pub(super) document: StatusDocument<'a>,
     /// The last head that the host signed; `None` if nobody follows the ledger.
@@ -59,71 +68,226 @@ impl CommandReport for StatusReport<'_> {
             member,
             ..
         } = self.inquiry;
-        let alerts = self.status.alerts().into_iter();
-        let mut paragraphs =
-            Vec::from_iter(alerts.map(|alert| alert_text(alert, state, names, member)));
+        let warnings = self.warnings();
+
+        let mut text = Text::new();
+        for alert in self.status.alerts() {
+            text.append(items::alert(alert, state, names, member));
+        }
         if !self.status.needs_attention() {
-            paragraphs.push(format!("{NOTHING_WAITS}\n"));
+            let is_calm =
+                warnings.is_empty() && self.trouble.is_none() && !self.has_doubtful_stop();
+            text.line(if is_calm {
+                NOTHING_WAITS
+            } else {
+                "No vote is waiting."
+            });
         }
+
+        let mut stops = Stops::new(state, names, &self.status.confirmations, &self.unenforced);
         for section in self.document.sections() {
-            paragraphs.push(section_text(&section, state.at));
+            text.gap().append(self.section(&section, &mut stops));
         }
-        let mut text = paragraphs.join("\n");
+        text.gap().append(stops.rest());
+        text.gap().append(items::preformatted(&leases_text(
+            &self.document.leases,
+            SHOWN_ITEMS,
+        )));
+        text.gap().append(self.enforcement());
 
-        text += &confirmations_text(state, names, &self.status.confirmations, &self.unenforced);
-        text += &leases_text(&self.document.leases, SHOWN_ITEMS);
-        if !self.document.stops.is_empty() {
-            text += &format!("\n{}\n", bold("Enforcement"));
-        }
-        for stop in &self.document.stops {
-            text += &format!("  {}: {stop}\n", stop.subject);
-        }
-
+        text.gap().append(warnings);
         if let Some(seen) = &self.seen {
-            text += &format!("\n{}\n", dim(&seen.text()));
+            text.line(dim(&seen.text()));
         }
         if let Some(ClusterStatus { height, quorum, .. }) = &self.cluster {
-            text += &(dim(&format!("cluster at height {height}: {quorum}")) + "\n");
+            text.line(dim(&format!("Cluster at height {height}: {quorum}")));
         }
-        text + &peers_text(&self.status.node)
+        text.to_string()
     }
 }
 
-pub(super) fn alert_text(
-    alert: Alert<'_>,
-    state: &State,
-    names: &Names<'_>,
-    reader: Option<NodeId>,
-) -> String {
-    let label = match alert {
-        Alert::Kept(..) => bold(alert.label()),
-        _ => bad(alert.label()),
-    };
-    format!(
-        "{label} {}\n",
-        escaped(&alert.sentence(state, names, reader))
-    )
+impl StatusReport<'_> {
+    fn has_doubtful_stop(&self) -> bool {
+        let mut confirmations = self.status.confirmations.iter();
+        confirmations.any(|stop| stop.members.needs_attention())
+            || self.document.stops.iter().any(|stop| stop.unstopped > 0)
+    }
+
+    fn section(&self, section: &StatusSection, stops: &mut Stops<'_>) -> Text {
+        let Inquiry {
+            state,
+            names,
+            member,
+            ..
+        } = self.inquiry;
+        let (title, most, lister) = match section.title {
+            StatusSection::DECIDED if self.has_looked => (
+                "Since you last looked",
+                SHOWN_DECISIONS,
+                "`althing proposal list`",
+            ),
+            StatusSection::DECIDED => (section.title, SHOWN_DECISIONS, "`althing proposal list`"),
+            _ => (section.title, SHOWN_ITEMS, "--json"),
+        };
+        let shown = &section.items[..most.min(section.items.len())];
+
+        let mut body = Text::new();
+        match section.title {
+            EXPIRING => body = self.expiring(shown),
+            StatusSection::DECIDED => body = self.decisions(shown),
+            _ => {
+                for item in shown {
+                    let lines = match (section.title, items::proposal_of(state, item)) {
+                        (StatusSection::YOURS | StatusSection::OTHERS | OPEN_VOTES, Some(vote)) => {
+                            terminal::open_vote(state, names, vote, member)
+                        }
+                        (FROZEN | FREEZE_ENDING, Some(vote)) => {
+                            let until = item.time.map_or(state.at, |(_, until)| until);
+                            let mut lines = items::freeze(names, vote, until, &item.remark);
+                            lines.append(stops.take(vote.id));
+                            lines
+                        }
+                        _ => items::notice(item, state.at),
+                    };
+                    body.hanging(items::label(state, item), lines);
+                }
+            }
+        }
+        if let more @ 1.. = section.items.len() - shown.len() {
+            body.line(format!("and {more} more; {lister} lists all"));
+        }
+
+        let mut text = Text::new();
+        text.heading(title).indented(body);
+        text
+    }
+
+    fn expiring(&self, shown: &[StatusItem]) -> Text {
+        let Inquiry { state, names, .. } = self.inquiry;
+        let mut table = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
+        let mut first = None;
+        for item in shown {
+            let (Some(decision), Some((_, end))) = (items::proposal_of(state, item), item.time)
+            else {
+                continue;
+            };
+            let Some((_, terms)) = decision.content.action.grants() else {
+                continue;
+            };
+            let id = layout::id(state, decision.id);
+            table.row([
+                dim(&id),
+                layout::distance(state.at, end),
+                layout::grant(state, terms),
+            ]);
+            if let Some(found) = names.use_of_grant(decision.id)
+                && !found.facts.name.is_empty()
+            {
+                let mut name = Text::new();
+                name.quote("Use", &found.facts.name);
+                table.below(name);
+            }
+
+            let is_being_replaced = state.proposals.open().any(|vote| {
+                let granted = vote.content.action.grants();
+                granted.is_some_and(|(_, terms)| terms.replaces.contains(&decision.id))
+            });
+            if is_being_replaced {
+                table.below(Text::of(escaped(&item.remark)));
+            } else if first.is_none() {
+                first = Some((item, id, last_renewal(state, decision, end, state.at)));
+            }
+        }
+
+        let mut text = Text::new();
+        text.table(table);
+        if let Some((item, id, latest)) = first {
+            let which = match shown {
+                [_] => "it".to_owned(),
+                [top, ..] if top == item => "the first".to_owned(),
+                _ => id.clone(),
+            };
+            let command = format!("althing propose renew {id}");
+            text.line(match latest {
+                Some(latest) => format!("Renew {which} by {}: {command}", layout::time(latest)),
+                None => format!("{} To renew {which}: {command}", item.remark),
+            });
+        }
+        text
+    }
+
+    fn decisions(&self, shown: &[StatusItem]) -> Text {
+        let state = self.inquiry.state;
+        let mut table = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
+        for item in shown {
+            if let (Some(vote), Some((outcome, _))) = (items::proposal_of(state, item), item.time) {
+                table.row([
+                    dim(&layout::id(state, vote.id)),
+                    outcome.to_owned(),
+                    terminal::effect_of(state, vote, Detail::Brief),
+                ]);
+            }
+        }
+        let mut text = Text::new();
+        text.table(table);
+        text
+    }
+
+    /// What this installation's records say of the subjects that are stopped.
+    fn enforcement(&self) -> Text {
+        // The members' confirmations already tell of a stop that went as it should.
+        let is_confirmed = |stop: &StopReport| {
+            let mut confirmations = self.status.confirmations.iter();
+            confirmations
+                .any(|it| it.subject.covers(&stop.subject) && it.cause.name() == stop.cause)
+        };
+        let mut lines = Text::new();
+        for stop in &self.document.stops {
+            let is_uneventful =
+                stop.denied == 0 && stop.unstopped == 0 && stop.declared_at.is_none();
+            if !(is_uneventful && is_confirmed(stop)) {
+                let name = layout::name(self.inquiry.state, &stop.subject);
+                lines.line(format!("{name}: {stop}"));
+            }
+        }
+
+        let mut text = Text::new();
+        if !lines.is_empty() {
+            text.heading("Enforcement").indented(lines);
+        }
+        text
+    }
+
+    fn warnings(&self) -> Text {
+        let mut text = peer_warnings(&self.status.node);
+        for id in &self.unsigned_stops {
+            let id = id.short();
+            text.warning(format!(
+                "{id} is identical to a stop that you approved: althing vote {id} approve"
+            ));
+        }
+        text
+    }
 }
 
-fn section_text(section: &StatusSection, now: Timestamp) -> String {
-    let (most, lister) = match section.title {
-        StatusSection::DECIDED => (SHOWN_DECISIONS, "`althing proposal list`"),
-        _ => (SHOWN_ITEMS, "--json"),
-    };
-
-    let mut text = bold(section.title) + "\n";
-    text.extend(
-        section
-            .items
-            .iter()
-            .take(most)
-            .map(|shown| item(shown, now)),
-    );
-    if section.items.len() > most {
-        text += &format!(
-            "  and {} more; {lister} lists all\n",
-            section.items.len() - most
-        );
+fn peer_warnings(node: &NodeReport) -> Text {
+    let mut text = Text::new();
+    if let Some(reach) = &node.reach {
+        if let Some(members) = joined(reach.not_reached.iter().cloned(), "or") {
+            let mut warning = format!("If the host is down, a stop would not reach {members}.");
+            // A member whose server has failed is a peer already.
+            if reach.not_reached.len() > reach.problems.len() {
+                warning += " The remedy there: althing serve --url URL";
+            }
+            text.warning(escaped(&warning));
+        }
+        for problem in &reach.problems {
+            text.warning(escaped(problem));
+        }
+    }
+    if !node.outdated_replicas.is_empty() {
+        let replicas = escaped(&node.outdated_replicas.join(", "));
+        text.warning(format!("These replicas may need an upgrade: {replicas}."));
     }
     text
 }
@@ -162,108 +326,13 @@ impl SeenHead {
     fn text(&self) -> String {
         let at = self
             .signed_at
-            .map_or_else(String::new, |at| format!(", on {} UTC", text::time(at)));
+            .map_or_else(String::new, |at| format!(" on {}", layout::time(at)));
         let settled = if self.is_settled {
             ""
         } else {
-            ", half of the weight or less"
+            " That is half of the weight or less."
         };
         let (entries, seen, of) = (self.entries, self.members.len(), self.of);
-        format!("entry {entries}, seen by {seen} of {of} members{settled}{at}")
+        format!("Entry {entries}, seen by {seen} of {of} members{at}.{settled}")
     }
-}
-
-/// A stop that has not taken effect everywhere is never pushed out by newer ones that have.
-pub(super) fn confirmations_text(
-    state: &SettledState<'_>,
-    names: &Names<'_>,
-    stops: &[ConfirmedStop],
-    unenforced: &BTreeSet<ProposalId>,
-) -> String {
-    let mut stops = Vec::from_iter(stops);
-    stops.sort_by_key(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
-    let lines = stops.iter().take(SHOWN_ITEMS).filter_map(|stop| {
-        let ConfirmedStop { subject, cause, .. } = stop;
-        let is_unenforced = unenforced.contains(&stop.proposal);
-        let sentence = if is_unenforced {
-            escaped(&confirmations_beside(names, &stop.members, true)?)
-        } else {
-            stop.sentence.clone()
-        };
-
-        let (at, id) = (text::time(stop.decided_at), stop.proposal.short());
-        let paint = if stop.members.is_complete() && !is_unenforced {
-            good
-        } else if stop.members.needs_attention() {
-            bad
-        } else {
-            dim
-        };
-        let mut line = format!(
-            "  {subject}, {cause} {at} UTC ({id}): {}\n",
-            paint(&sentence)
-        );
-        if !stop.remaining_grants.is_empty() {
-            let grants: Vec<_> = stop.remaining_grants.iter().map(|id| id.short()).collect();
-            let what =
-                if leaves_only_other_uses(state, names, stop.proposal, &stop.remaining_grants) {
-                    "Another use of it"
-                } else {
-                    "It"
-                };
-            line += &format!(
-                "    {what} is allowed now within the scope of grant {}.\n",
-                grants.join(", ")
-            );
-        }
-        Some(line)
-    });
-    match lines.collect::<String>() {
-        lines if lines.is_empty() => lines,
-        lines => format!("\n{}\n{lines}", bold("Stops across the group")),
-    }
-}
-
-fn peers_text(node: &NodeReport) -> String {
-    let mut lines = Vec::new();
-    if let Some(reach) = &node.reach {
-        let (reached, all) = (
-            reach.reached.len(),
-            reach.reached.len() + reach.not_reached.len(),
-        );
-        let mut line = format!(
-            "without the host, a stop would reach {reached} of the {all} remaining members"
-        );
-        if !reach.not_reached.is_empty() {
-            line += &format!(", not {}", reach.not_reached.join(", "));
-        }
-        // A member whose server has failed is a peer already.
-        if reach.not_reached.len() > reach.problems.len() {
-            line += "; `althing serve --url URL` makes a member a peer";
-        }
-        lines.push(line);
-        lines.extend(reach.problems.iter().cloned());
-    }
-    if !node.outdated_replicas.is_empty() {
-        lines.push(format!(
-            "may need an upgrade: {}",
-            node.outdated_replicas.join(", ")
-        ));
-    }
-    lines
-        .iter()
-        .map(|line| dim(&escaped(line)) + "\n")
-        .collect()
-}
-
-fn item(item: &StatusItem, now: Timestamp) -> String {
-    let id = match &item.subject {
-        StatusSubject::Proposal(id) | StatusSubject::Grant(id) => id.short(),
-        StatusSubject::Evidence(seq) => format!("entry {seq}"),
-        StatusSubject::Uses(kind, _) => kind.to_string(),
-    };
-    let note = Some(item.note(now)).filter(|it| !it.is_empty());
-    let note = note.map_or_else(|| id.clone(), |note| format!("{id}: {note}"));
-    let note = dim(&escaped(&note));
-    format!("  {}\n  {note}\n", escaped(&item.sentence))
 }

@@ -4,22 +4,26 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::group::{alert_text, confirmations_text};
+use super::items::{self, SHOWN_ITEMS, Stops};
+use crate::commands::authorization::{Times, delegator, status as grant_status};
+use crate::commands::leases::leases_text;
+use crate::commands::outcome::verb;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bad, bold, dim, escaped};
-use althing::authorization::Authorizer;
+use althing::authorization::{Authorizer, GrantOutlook, NextChange, Permission, VoteBrief};
 use althing::records::UseCounts;
-use althing::{GrantKind, ProposalId, State, Subject, SubjectName};
-use althing_app::invitations::Invitations;
+use althing::{Grant, GrantKind, State, Subject, SubjectName};
 use althing_app::status::SubjectStatus;
 use althing_hosting::Node;
+use althing_hosting::internal::{EnforcementPoints, OpenLease};
+use althing_views::layout::{self, Column, Table, Text, bold, dim, escaped, plural};
 use althing_views::model::inventory::system_kind;
 use althing_views::model::notices::Topic;
+use althing_views::model::standing::end_of;
+use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
-use althing_views::wording::standing;
 use althing_views::{SettledState, View};
 
 /// How many of the grants that have ended are printed. The JSON has all of them.
@@ -33,7 +37,7 @@ pub(super) fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let state = SettledState::of(authorizer);
-    let names = Invitations::new(session.ledger_dir(), &state, state.at).names();
+    let names = super::names(&state, session, output);
     let (kind, subject) = resolve(name, &state)?;
 
     // `althing status` reports records that can't be read.
@@ -42,7 +46,13 @@ pub(super) fn run(
     let records = is_read.then_some(&records);
 
     let status = SubjectStatus::of(node, authorizer, &names, records, kind, &subject)?;
+    let mut leases = EnforcementPoints::of(node)
+        .leases()
+        .inspect_err(|error| session.warn(&escaped(&error.to_string())))
+        .unwrap_or_default();
+    leases.retain(|lease| lease.subject == subject);
     output.show(&SubjectReport {
+        leases,
         status,
         state: &state,
         names: &names,
@@ -51,7 +61,7 @@ pub(super) fn run(
 }
 
 /// What `check` takes the name for, or else what has been proposed under it.
-fn resolve(name: &SubjectName, state: &State) -> Result<(GrantKind, Subject), CliError> {
+pub fn resolve(name: &SubjectName, state: &State) -> Result<(GrantKind, Subject), CliError> {
     if let Ok((kind, subject)) = name.actor(state)
         && GrantKind::ALL
             .iter()
@@ -73,6 +83,8 @@ struct SubjectReport<'a> {
     state: &'a SettledState<'a>,
     #[serde(skip)]
     names: &'a Names<'a>,
+    #[serde(skip)]
+    leases: Vec<OpenLease>,
 }
 
 impl CommandReport for SubjectReport<'_> {
@@ -83,54 +95,170 @@ impl CommandReport for SubjectReport<'_> {
             status,
             state,
             names,
+            leases,
         } = self;
-        let summary = standing::summary(state, names, status.kind, &status.standing);
-        let mut paragraphs = vec![bold(&escaped(&summary)) + "\n"];
+        let mut text = Text::of(bold(&self.headline()));
+
+        text.gap();
         for alert in status.alerts() {
-            paragraphs.push(alert_text(alert, state, names, None));
+            text.append(items::alert(alert, state, names, None));
         }
         for warning in &status.warnings {
-            paragraphs.push(format!("{} {}\n", bad("WARNING:"), escaped(warning)));
+            text.warning(escaped(warning));
         }
-        for notice in status
-            .notices
-            .iter()
-            .filter(|notice| adds_to_lists(notice.topic))
-        {
-            paragraphs.push(escaped(&format!("{}. {}", notice.headline, notice.detail)) + "\n");
+        for notice in status.notices.iter().filter(|it| adds_to_lists(it.topic)) {
+            text.warning(escaped(&format!("{}. {}", notice.headline, notice.detail)));
         }
+        text.gap().append(self.grants());
 
-        let newest_first = status.standing.grants.iter().rev();
-        let (ended, live): (Vec<_>, Vec<_>) =
-            newest_first.partition(|grant| grant.standing.has_ended());
-        let grants = live.iter().chain(ended.iter().take(SHOWN_ENDED));
-        let mut grants = Vec::from_iter(
-            grants.map(|grant| item(grant.standing.id, &standing::grant(state, names, grant))),
-        );
-        if ended.len() > SHOWN_ENDED {
-            grants.push(format!(
-                "  and {} more that ended; --json lists all\n",
-                ended.len() - SHOWN_ENDED
-            ));
-        }
-
-        let freezes = status.standing.freezes.iter();
-        let freezes =
-            freezes.map(|freeze| item(freeze.vote.proposal, &standing::freeze(names, freeze)));
-        let votes = status.standing.open_votes.iter();
-        let votes = votes.map(|vote| item(vote.proposal, &standing::open_vote(state, names, vote)));
-        for (heading, items) in [
-            ("Grants", grants),
-            ("Freezes", freezes.collect()),
-            ("Open votes", votes.collect()),
-        ] {
-            if !items.is_empty() {
-                paragraphs.push(format!("{}\n{}", bold(heading), items.concat()));
+        let mut freezes = Text::new();
+        for freeze in &status.standing.freezes {
+            if let Some(vote) = state.proposals.get(freeze.vote.proposal) {
+                let item = items::freeze(names, vote, freeze.until, "");
+                freezes.hanging(items::id_label(state, vote.id), item);
             }
         }
-        paragraphs.join("\n")
-            + &confirmations_text(state, names, &status.unfinished_stops, &BTreeSet::new())
+        if !freezes.is_empty() {
+            text.heading("Frozen").indented(freezes);
+        }
+        text.gap()
+            .append(items::preformatted(&leases_text(leases, SHOWN_ITEMS)));
+
+        let mut votes = Text::new();
+        for brief in &status.standing.open_votes {
+            if let Some(vote) = state.proposals.get(brief.proposal) {
+                let item = terminal::open_vote(state, names, vote, None);
+                votes.hanging(items::id_label(state, vote.id), item);
+            }
+        }
+        if !votes.is_empty() {
+            text.heading("Open votes").indented(votes);
+        }
+
+        let unenforced = BTreeSet::new();
+        let stops = Stops::new(state, names, &status.unfinished_stops, &unenforced);
+        text.gap().append(stops.rest());
+        text.to_string()
     }
+}
+
+impl SubjectReport<'_> {
+    /// Whether it may run, and the next thing that time alone changes about that.
+    fn headline(&self) -> String {
+        let standing = &self.status.standing;
+        let name = layout::name(self.state, &standing.subject);
+        let verb = verb(self.status.kind);
+        let present = match standing.permission {
+            Permission::Allowed => return format!("{name} may {verb} {}", self.allowing_grants()),
+            Permission::Denied if standing.grants.is_empty() => {
+                format!("{name} may not {verb}: the group has never approved it.")
+            }
+            Permission::Denied => format!("{name} may not {verb}."),
+            _ => format!("This installation can't tell whether {name} may {verb}, so checks fail."),
+        };
+        match standing.next_change {
+            Some(change) => format!("{present} {}", next_change(self.state, change)),
+            None => present,
+        }
+    }
+
+    /// "under 3 grants. The first ends on 2027-03-17 11:00 UTC."
+    fn allowing_grants(&self) -> String {
+        let grants = self.status.standing.grants.iter();
+        let allowing =
+            Vec::from_iter(grants.filter(|it| it.standing.permission == Permission::Allowed));
+        let changes = allowing.iter().filter_map(|grant| grant.next_change);
+        let count = plural(allowing.len(), "grant");
+        match changes.map(|change| change.at).min() {
+            None => format!("under {count}, with no end date."),
+            Some(end) if allowing.len() == 1 => {
+                format!("under {count}, which ends on {}.", layout::time(end))
+            }
+            Some(end) => format!("under {count}. The first ends on {}.", layout::time(end)),
+        }
+    }
+
+    /// The live grants, and then the last ones to have ended.
+    fn grants(&self) -> Text {
+        let state = self.state;
+        let standing = &self.status.standing;
+        let (ended, live): (Vec<_>, Vec<_>) = standing
+            .grants
+            .iter()
+            .partition(|it| it.standing.has_ended());
+
+        let mut table = Table::new([
+            Column::fixed("grant"),
+            Column::fixed("acts for"),
+            Column::wrapped("limits"),
+            Column::wrapped("files"),
+            Column::wrapped("status"),
+        ]);
+        for outlook in live.iter().chain(ended.iter().rev().take(SHOWN_ENDED)) {
+            let Some(grant) = state.grants.get(outlook.standing.id) else {
+                continue;
+            };
+            table.row([
+                dim(&layout::id(state, outlook.standing.id)),
+                delegator(state, grant),
+                layout::limits(&grant.terms.scope),
+                layout::files(&grant.terms.scope),
+                grant_status(state, grant, &outlook.standing, Times::Dated),
+            ]);
+            table.below(self.remarks(grant, outlook));
+        }
+
+        let mut text = Text::new();
+        text.table(table);
+        if let more @ 1.. = ended.len().saturating_sub(SHOWN_ENDED) {
+            let name = layout::argument(state, &standing.subject);
+            text.line(format!("and {more} more that ended: althing grants {name}"));
+        }
+        text
+    }
+
+    /// What a grant's status leaves out: why it was revoked, and what comes from its parent.
+    fn remarks(&self, grant: &Grant, outlook: &GrantOutlook) -> Text {
+        let Self { state, names, .. } = *self;
+        let standing = &outlook.standing;
+        if let Some(decision) = standing.ended_by.and_then(|id| state.proposals.get(id))
+            && decision.content.action.is_stop()
+        {
+            let subject = decision.content.action.subject();
+            return quotes::debate(names, subject, &VoteBrief::of(decision), Detail::Brief);
+        }
+
+        let mut text = Text::new();
+        if standing.has_ended() {
+            return text;
+        }
+        if let Some(cause) = standing
+            .denials()
+            .find(|it| it.subject != grant.terms.subject)
+        {
+            let holder = layout::name(state, &cause.subject);
+            text.line(format!("That comes from {holder}, which it acts for."));
+        }
+        if let Some(parent) = grant.parent
+            && end_of(state, grant) != grant.expires_at
+        {
+            text.line(format!("It ends with grant {}.", layout::id(state, parent)));
+        }
+        text
+    }
+}
+
+fn next_change(state: &State, change: NextChange) -> String {
+    let at = layout::time(change.at);
+    let what = match (change.allows, state.grants.get(change.grant)) {
+        (false, _) => format!("it stops on {at}"),
+        (true, Some(_)) => format!("it is allowed from {at}"),
+        (true, None) => {
+            let vote = layout::id(state, change.grant);
+            format!("the open vote {vote} allows it from {at}")
+        }
+    };
+    format!("Unless someone acts, {what}.")
 }
 
 /// Whether a notice says something that the lists of grants, freezes and votes do not.
@@ -143,9 +271,4 @@ const fn adds_to_lists(topic: Topic) -> bool {
             | Topic::ReviewFailed
             | Topic::ReviewDue
     )
-}
-
-fn item(id: ProposalId, lines: &[String]) -> String {
-    let lines = Vec::from_iter(lines.iter().map(|line| escaped(line)));
-    format!("  {}  {}\n", dim(&id.short()), lines.join("\n            "))
 }

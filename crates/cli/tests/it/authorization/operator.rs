@@ -4,6 +4,7 @@ use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown};
 use std::process::Stdio;
 
+use crate::harness::Says as _;
 use althing::authorization::{Fault, Installation, PinnedHeads};
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::testing::actions;
@@ -69,11 +70,7 @@ fn a_block_works_when_no_file_can_grow() {
         .json();
     assert_eq!(report["recorded"], false);
     host.run("check plain --kind model").exits(3);
-    assert!(
-        host.ok("status")
-            .stdout
-            .contains("BLOCKED: urn:model:plain")
-    );
+    assert!(host.ok("status").stdout.contains("BLOCKED: plain"));
 }
 
 #[test]
@@ -119,7 +116,7 @@ fn an_unhealthy_replica_shows_in_answers_metrics_pages_and_mail() {
     assert!(server.gauge("host_signature_age_seconds") >= 2 * HOUR);
     assert!(server.check("plain")["host_age_seconds"].as_u64() >= Some(2 * HOUR));
     for shown in [server.get("/").1, replica.ok("status").stdout] {
-        assert!(shown.contains("Recent decisions may be missing"), "{shown}");
+        assert!(shown.says("Recent decisions may be missing"), "{shown}");
     }
 
     let replica = replica.with_fault(Fault::CannotStore);

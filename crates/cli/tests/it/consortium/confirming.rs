@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::Year;
 use super::following::{eventually, forward};
+use crate::harness::Says as _;
 use crate::harness::copy_dir;
 use crate::operations::contents;
 
@@ -329,7 +330,7 @@ fn a_new_laptop_does_not_answer_for_a_server_that_went_down_before_a_rotation() 
     assert!(
         laptop("status")
             .stdout
-            .contains("another machine of this member")
+            .says("another machine of this member")
     );
     laptop(&format!("leases --clear {}", others()[0].as_str().unwrap()));
     // Nobody knows what the server ran until it was retired.

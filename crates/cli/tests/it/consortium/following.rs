@@ -11,6 +11,7 @@ use std::sync::mpsc::channel;
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::harness::Says as _;
 use althing::authorization::{PinnedHeads, Question};
 use althing::{Context, GrantKind, KeyStore};
 use althing_hosting::{Follower, Node};
@@ -603,6 +604,6 @@ fn a_kept_delegation_is_not_sent_after_its_agent_was_revoked() {
         group
             .ok("c", "status")
             .stdout
-            .contains("could undo a later decision")
+            .says("could undo a later decision")
     );
 }

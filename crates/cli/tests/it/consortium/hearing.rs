@@ -3,6 +3,7 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 
+use crate::harness::Says as _;
 use althing::Seconds;
 use althing::ledger::clock::system_time;
 use base64::Engine as _;
@@ -130,8 +131,7 @@ fn a_server_without_a_machine_key_is_no_peer_and_a_stop_says_so() {
     group.stop("a");
     let stop = group.run("c", "stop urn:m:x --reason Incident").exits(3);
     assert!(
-        stop.stdout
-            .contains("may not have reached the other members"),
+        stop.stdout.says("may not have reached the other members"),
         "{stop:?}"
     );
 }
@@ -229,7 +229,7 @@ fn a_server_warns_of_an_expiring_token_in_use_and_of_a_stop_that_needs_signing_a
     // Commands know without the server.
     group.stop("b");
     for command in ["status", "token list"] {
-        assert!(group.ok("b", command).stdout.contains(&warning));
+        assert!(group.ok("b", command).stdout.says(&warning));
         let expiring = group.json("b", command)["expiring_tokens"].clone();
         assert_eq!(
             expiring,

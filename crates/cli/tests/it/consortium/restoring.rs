@@ -3,6 +3,7 @@
 use std::fs;
 use std::sync::Arc;
 
+use crate::harness::Says as _;
 use althing::KeyStore;
 use althing::ledger::clock::system_time;
 use althing_hosting::Node;
@@ -69,7 +70,7 @@ fn assert_refused(group: &Year, name: &str, line: &str) {
 #[track_caller]
 fn assert_waits(group: &Year, name: &str) -> String {
     let status = group.ok(name, "status").stdout;
-    assert!(status.contains(GIVE_UP), "{name}: {status}");
+    assert!(status.says(GIVE_UP), "{name}: {status}");
     assert_refused(group, name, CHECK);
     status
 }
@@ -92,7 +93,7 @@ fn a_replica_waits_for_as_long_as_its_host_does_whatever_its_clock() {
     group.serve("a");
     eventually(|| {
         assert_waits(&group, "b");
-        assert_waits(&group, "a").contains("waiting for c)")
+        assert_waits(&group, "a").says("waiting for c)")
     });
     assert_waits(&group, "b");
     assert_refused(&group, "b", "checkpoint create --as b");
@@ -139,7 +140,7 @@ fn an_election_carries_the_wait_over() {
     eventually(|| {
         assert_waits(&group, "a");
         assert_waits(&group, "c");
-        assert_waits(&group, "b").contains("(waiting for c, which has seen")
+        assert_waits(&group, "b").says("(waiting for c, which has seen")
     });
     group.ok("c", GIVE_UP);
     for name in ["b", "a", "c"] {
@@ -159,11 +160,11 @@ fn a_follower_repeats_its_report_to_a_waiting_host() {
     let follower = open(&group, "c").follow().unwrap();
     eventually(|| {
         assert_waits(&group, "b");
-        assert_waits(&group, "a").contains("(waiting for c, which has seen")
+        assert_waits(&group, "a").says("(waiting for c, which has seen")
     });
     // Replicas can still return entries to this host, so it needs no successor.
     let status = assert_waits(&group, "a");
-    assert!(!status.contains("althing host stand"), "{status}");
+    assert!(!status.says("althing host stand"), "{status}");
 
     // Unlike the command, this tells the host nothing, as if the command's one exchange had timed out.
     let home = &group.one("c").home;
@@ -193,7 +194,7 @@ fn an_elected_host_names_the_way_out_that_loses_nothing() {
         "if c still has its entries, electing it loses nothing: run `althing host stand` there";
     eventually(|| {
         group.run("c", "status");
-        group.ok("b", "status").stdout.contains(advice)
+        group.ok("b", "status").stdout.says(advice)
     });
 
     let mut signed = elect("c");
@@ -294,7 +295,7 @@ fn a_host_waits_for_entries_that_a_replica_with_a_token_has_seen() {
         for name in ["z", "b", "c"] {
             assert_waits(&group, name);
         }
-        assert_waits(&group, "a").contains("(waiting for token fleet)")
+        assert_waits(&group, "a").says("(waiting for token fleet)")
     });
 
     group.ok("z", GIVE_UP);

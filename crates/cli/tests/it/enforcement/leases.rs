@@ -5,6 +5,7 @@ use std::fs;
 use rustix::process::{WaitOptions, waitpid};
 
 use super::*;
+use crate::harness::Says as _;
 
 const SERVER: &str = "sh -c 'echo up; exec sleep 600'";
 
@@ -148,10 +149,10 @@ fn a_killed_wrapper_has_lost_contact_until_the_operator_clears_it() {
         group
             .run("status")
             .stdout
-            .contains("lost contact with a process at ada")
+            .says("Lost contact with a process at ada")
     );
     group.run("leases --clear 00000000").exits(2);
-    assert!(group.run("status").stdout.contains("NO CONTACT:"));
+    assert!(group.run("status").stdout.says("NO CONTACT:"));
     group.run(&format!("leases --clear {id}")).exits(0);
     assert_eq!(
         group.status()["confirmations"][0]["sentence"],
@@ -164,7 +165,7 @@ fn a_killed_wrapper_has_lost_contact_until_the_operator_clears_it() {
     assert!(report["stopped_at"].is_null() && report["declared_at"].is_string());
     let status = group.run("status").stdout;
     assert!(
-        status.contains("UTC, an operator declared a silent process stopped, 0 calls denied"),
+        status.says("UTC, an operator declared a silent process stopped, 0 calls denied"),
         "{status}"
     );
     let confirmed = group.events("confirmed").pop().unwrap();

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::{OLD_SEGMENT, columns, fixture, installation, read_json};
 use crate::harness::Place;
+use crate::harness::Says as _;
 use crate::operations::{Server, contents};
 
 const MIGRATE: &str = "migrate old --out althing-ledger";
@@ -158,7 +159,7 @@ fn each_member_signs_for_itself_and_delegations_follow_in_rounds() {
         .exits(12);
     let signed = place.ok(&format!("founding sign {founding} --as lab-2 --ledger old"));
     assert!(
-        signed.stdout.contains("repeats `althing migrate`"),
+        signed.stdout.says("repeats `althing migrate`"),
         "{signed:#?}"
     );
 

@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use super::{Server, decide, recent_group, run_now, token, wait_until};
 use crate::harness::Place;
+use crate::harness::Says as _;
 
 const PASSWORD: &str = " pass wörd ";
 const BOARD: &str = "board@clinic.example";
@@ -220,7 +221,7 @@ fn a_password_goes_only_to_a_verified_server_and_is_never_shown() {
         let _server = serve(&place, &relay.with_login(), authority);
         wait_until("the failure shows", || !failures(&place).is_empty());
         let status = run_now(&place, "status").stdout;
-        assert!(status.contains(expected), "{status}");
+        assert!(status.says(expected), "{status}");
         assert_eq!(relay.seen.lock().unwrap().logins > 0, logs_in, "{expected}");
 
         let log = || fs::read_to_string(place.path("log")).unwrap();
@@ -244,7 +245,7 @@ fn a_refused_address_shows_everywhere_and_is_retried_alone_after_a_restart() {
     let get =
         |server: &Server, path: &str| server.request_text(&format!("GET {path}"), &token, "").1;
     let status = run_now(&place, "status").stdout;
-    assert!(status.contains(&format!("MAIL: mail to {OPS} has failed")));
+    assert!(status.says(&format!("MAIL: mail to {OPS} has failed")));
     assert!(get(&server, "/").contains("no such &lt;b&gt;user"));
     assert!(get(&server, "/metrics").contains("\nalthing_mail_failures 1\n"));
     let (_, served) = server.request("GET /v1/status", &token, "");

@@ -2,6 +2,7 @@
 
 use super::{Server, decide, recent_group, replica_of, run_now, token};
 use crate::harness::Place;
+use crate::harness::Says as _;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::{Action, GrantTerms, KeyAlgorithm, Policy};
 
@@ -19,20 +20,20 @@ fn the_status_of_a_model_has_every_reason_and_who_asked() {
     place.propose("authorize-model fraud --version 2 --approve");
     place.ok("vote fraud reject --reason 'Not tested on refunds' --as cid");
     let frozen = place.ok("status fraud").stdout;
-    assert!(frozen.contains("it is allowed from 7 May 2020"), "{frozen}");
+    assert!(frozen.says("it is allowed from 2020-05-07"), "{frozen}");
 
     place.ok("block fraud --reason 'Incident 4711'");
     let blocked = place.ok("status fraud").stdout;
+    assert!(blocked.starts_with("fraud may not run.\n"), "{blocked}");
     for expected in [
-        "fraud may not run.\n",
         "Incident 4711",
-        "It is frozen until 7 May 2020",
-        "It is blocked here",
-        "Proposed by dan: “Declines every card”",
-        "cid rejects: Not tested on refunds",
-        "Needs one more approval, from dan.",
+        "fraud, until 2020-05-07",
+        "frozen and blocked here",
+        "> dan: \"Declines every card\"",
+        "> cid rejects: \"Not tested on refunds\"",
+        "With dan's approval it passes on 2020-05-11",
     ] {
-        assert!(blocked.contains(expected), "{expected}: {blocked}");
+        assert!(blocked.says(expected), "{expected}: {blocked}");
     }
     assert_eq!(place.json("status fraud")["schema"], "althing.standing/1");
     place.run("status frod").exits(2);
@@ -52,7 +53,7 @@ fn a_grant_whose_kind_contradicts_its_urn_has_a_warning() {
     for name in ["triage", "urn:model:triage"] {
         let text = run_now(&place, &format!("status {name}")).exits(0).stdout;
         assert!(
-            text.contains("is of the kind agent, which contradicts"),
+            text.says("is of the kind agent, which contradicts"),
             "{text}"
         );
     }
@@ -80,10 +81,11 @@ fn kept_ballots_and_the_reason_for_a_pending_stop_reach_every_status() {
     );
 
     let [group, model] = ["status", "status fraud"].map(|line| run_now(&replica, line).stdout);
-    for text in [today, group, model] {
-        assert!(
-            text.contains("Proposed by bea: “Declines every card”"),
-            "{text}"
-        );
+    assert!(
+        today.contains("Proposed by bea: “Declines every card”"),
+        "{today}"
+    );
+    for text in [group, model] {
+        assert!(text.says("> bea: \"Declines every card\""), "{text}");
     }
 }

@@ -3,6 +3,7 @@
 mod interfaces;
 mod properties;
 mod terminal;
+mod truths;
 
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::{Action, KeyStore, Proposal};

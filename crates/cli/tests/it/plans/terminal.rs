@@ -3,6 +3,7 @@
 use std::fs;
 
 use crate::harness::Place;
+use crate::harness::Says as _;
 use crate::operations::{Server, recent_group, run_now, wait_until};
 use althing::Seconds;
 use althing::ledger::clock::system_time;
@@ -31,14 +32,28 @@ fn the_deciding_voter_sees_the_objection_the_past_and_the_freeze_in_text_and_in_
         "Not tested on refunds",
         "Declines every card",
         "Your vote decides it.",
-        "- fraud where version is 1: ends now",
-        "+ fraud where version is 2: allowed from 7 May 2020",
-        "fraud is frozen until 7 May 2020",
     ] {
         assert!(
-            text.contains(expected) && json.contains(expected),
+            text.says(expected) && json.contains(expected),
             "{expected}: {text}{json}"
         );
+    }
+    for (in_text, in_json) in [
+        (
+            "- fraud, version=1: ends now",
+            "- fraud where version is 1: ends now",
+        ),
+        (
+            "+ fraud, version=2: allowed from 2020-05-07",
+            "+ fraud where version is 2: allowed from 7 May 2020",
+        ),
+        (
+            "fraud is frozen until 2020-05-07",
+            "fraud is frozen until 7 May 2020",
+        ),
+    ] {
+        assert!(text.says(in_text), "{in_text}: {text}");
+        assert!(json.contains(in_json), "{in_json}: {json}");
     }
 }
 
@@ -120,11 +135,11 @@ fn a_time_ahead_of_the_clock_is_refused_on_a_served_ledger_and_warned_of_elsewhe
         place.path("althing-ledger/attendant.lock").exists()
     });
     let refused = run_now(&place, &line).exits(3).stderr;
-    assert!(refused.contains("ahead of the clock"), "{refused}");
-    assert_eq!(run_now(&place, "proposal list").stdout, "no proposals\n");
+    assert!(refused.says("ahead of the clock"), "{refused}");
+    assert_eq!(run_now(&place, "proposal list").stdout, "No proposals.\n");
 
     let warned = run_now(&recent_group(), &line).exits(0).stderr;
-    assert!(warned.contains("ahead of the clock"), "{warned}");
+    assert!(warned.says("ahead of the clock"), "{warned}");
 }
 
 #[test]
@@ -147,7 +162,7 @@ fn a_plan_knows_that_an_identical_stop_completes_the_revocation() {
     place.ok(stop);
     assert_eq!(
         place.ok("proposal list --status open").stdout,
-        "no proposals\n"
+        "No proposals.\n"
     );
 }
 
@@ -182,7 +197,7 @@ fn nobody_is_asked_for_an_approval_that_would_be_refused() {
     place.propose("revoke-model fraud --approve");
     let result = place.ok("propose renew fraud --approve --as dan").stdout;
     assert!(
-        result.contains("Needs one more approval, from bea or cid."),
+        result.says("With the approval of bea or cid it passes on"),
         "{result}"
     );
 }
@@ -196,7 +211,7 @@ fn a_lapsed_vote_is_not_worded_as_a_fact() {
     place.wait_days(2);
     let status = place.ok("status").stdout;
     assert!(
-        status.contains("Not adopted: fraud may no longer run."),
+        status.contains("lapsed  Revoke all grants of fraud."),
         "{status}"
     );
 }
@@ -209,7 +224,7 @@ fn a_freeze_does_not_claim_to_end_a_grant_that_expires_meanwhile() {
         .ok("stop fraud --reason Test --dry-run --as dan")
         .stdout;
     assert!(
-        shown.contains("- fraud: frozen until its approval expires"),
+        shown.says("- fraud: frozen until its grant expires"),
         "{shown}"
     );
 }

@@ -111,7 +111,7 @@ fn card(
     if proposal.action.grants().is_some() {
         preview
             .warnings
-            .extend(similar_name(state, &proposal.action));
+            .extend(similar_name(state, names, &proposal.action));
     }
 
     html! {

@@ -118,7 +118,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
                 }
             }
             (plan)
-            @for rule in warnings::of_terms(state, action, state.at) { p.notice.open { (escaped(&rule)) } }
+            @for rule in warnings::of_terms(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
             (signing.form(&link("/stop", subject), &fields, "stop it"))
             @if can_block {
                 form method="post" action=(link("/stop/block", subject)) {

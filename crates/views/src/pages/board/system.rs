@@ -7,6 +7,7 @@ use crate::SettledState;
 use crate::model::inventory::{Status, System, short_name, system_kind};
 use crate::model::notices::Notice;
 use crate::model::review;
+use crate::model::standing::end_of;
 use crate::model::timeline::Timeline;
 use crate::pages::agenda;
 use crate::pages::story::Story;
@@ -300,7 +301,7 @@ fn approvals(state: &State, system: &System<'_>) -> Markup {
                 @for (grant, status) in grants {
                     p {
                         (table::status(status)) " " strong { (escaped(&words::limits(&grant.terms.scope))) }
-                        @match grant.expires_at { Some(end) => { ", until " (parts::utc(end)) }, None => ", with no end date" }
+                        @match end_of(state, grant) { Some(end) => { ", until " (parts::utc(end)) }, None => ", with no end date" }
                     }
                 }
             }

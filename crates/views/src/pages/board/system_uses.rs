@@ -8,6 +8,7 @@ use crate::forms::ProposalForm;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{System, short_name};
 use crate::model::review;
+use crate::model::standing::end_of;
 use crate::pages::{decision, links, parts, table};
 use crate::text::escaped;
 use crate::wording::names::Names;
@@ -63,7 +64,7 @@ fn card(state: &SettledState<'_>, names: &Names<'_>, row: &System<'_>) -> Markup
             @for (id, grant) in row.grants.iter().filter_map(|(id, _)| grant(*id)) {
                 p {
                     "Approved " strong { (escaped(&words::limits(&grant.terms.scope))) }
-                    @match grant.expires_at { Some(end) => { ", until " (parts::utc(end)) "." }, None => ", with no end date." }
+                    @match end_of(state, grant) { Some(end) => { ", until " (parts::utc(end)) "." }, None => ", with no end date." }
                 }
                 p.propose {
                     a href=(review::link(id)) { "Review it" }

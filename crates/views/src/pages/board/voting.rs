@@ -100,7 +100,7 @@ pub fn notices(
 ) -> Markup {
     let action = &proposal.content.action;
     let warnings = match proposal.ended {
-        None => warnings::of_terms(state, action, proposal.opened_at),
+        None => warnings::of_terms(state, names, action, proposal.opened_at),
         Some(_) => Vec::new(),
     };
 

@@ -8,7 +8,7 @@ use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::timeline::{Event, system_of};
 use crate::wording::progress::awaited;
-use crate::wording::words::{listed, moment};
+use crate::wording::words::listed;
 use althing::plan::crossing;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -30,7 +30,7 @@ impl Notifier<'_> {
         let mut notice = Notice::new(Topic::Returning, "returns", event, headline);
         notice.detail = format!(
             "The vote has enough approvals, and passes on {} unless members change their votes.",
-            moment(event.at)
+            self.names.moment(event.at)
         );
         notice.offer("Go to the vote", notice.link());
         Some(notice)

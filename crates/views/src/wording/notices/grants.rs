@@ -14,7 +14,8 @@ use crate::model::standing::live_grants;
 use crate::model::timeline::Event;
 use crate::pages::LinkStyle;
 use crate::wording::consequences::covers;
-use crate::wording::words::moment;
+use crate::wording::progress::last_renewal;
+use crate::wording::words::capitalized;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
@@ -57,7 +58,7 @@ impl Notifier<'_> {
             Some(Status::Frozen) if !self.standings.periods(grant, self.now).is_empty() => {
                 "It is frozen now, but may run again when the freeze ends, unless the group revokes it."
             }
-            _ => "It is stopped here now, but keeps its approval until the group revokes or limits it.",
+            _ => "It is stopped here now, but stays approved until the group revokes or limits it.",
         }
         .to_owned();
         self.offer_revocation(&mut notice, proposal);
@@ -124,12 +125,13 @@ impl Notifier<'_> {
             return None;
         }
 
+        let noun = self.names.grant_noun();
         let extent = if remaining.is_empty() {
-            "its approval".to_owned()
+            format!("its {noun}")
         } else {
             format!(
-                "the approval that holds {}",
-                crate::wording::words::limits(&grant.terms.scope)
+                "the {noun} that holds {}",
+                self.names.limits(&grant.terms.scope)
             )
         };
         let mut notice;
@@ -141,7 +143,7 @@ impl Notifier<'_> {
                 format!("{} has lost {extent}", self.names.grant(id)),
             );
             notice.detail =
-                "What that approval allowed is denied until the group renews it.".to_owned();
+                format!("What that {noun} allowed is denied until the group renews it.");
         } else {
             notice = Notice::new(
                 Topic::Expiring,
@@ -167,13 +169,13 @@ impl Notifier<'_> {
 
     fn renewal_advice(&self, expiry: &Event<'_>) -> String {
         if self.successors.contains_key(&expiry.proposal.id) {
-            return "As it stands, the vote to replace that approval will not pass in time."
-                .to_owned();
+            return format!(
+                "As it stands, the vote to replace that {} will not pass in time.",
+                self.names.grant_noun()
+            );
         }
-        let vote_ends = self.end_of_vote(expiry.proposal, Seconds::ZERO);
-        let spare = expiry.at.as_micros().checked_sub(vote_ends.as_micros());
-        match spare.and_then(|spare| Timestamp::from_micros(self.now.as_micros() + spare)) {
-            Some(latest) => format!("To leave time for the vote, propose a renewal by {}.", moment(latest)),
+        match last_renewal(self.state, expiry.proposal, expiry.at, self.now) {
+            Some(latest) => format!("To leave time for the vote, propose a renewal by {}.", self.names.moment(latest)),
             None => "A renewal now leaves a gap, unless enough members approve it to end the vote early.".to_owned(),
         }
     }
@@ -184,7 +186,8 @@ impl Notifier<'_> {
             return None;
         }
         let headline = format!(
-            "An approval of {} begins",
+            "{} of {} begins",
+            capitalized(self.names.a_grant()),
             self.names.grant(event.proposal.id)
         );
         Some(Notice::new(Topic::Starting, "starts", event, headline))

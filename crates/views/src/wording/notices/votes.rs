@@ -8,8 +8,8 @@ use crate::wording::reasons;
 use crate::wording::words::{self, listed};
 use althing::NodeId;
 use althing::authorization::VoteBrief;
+use althing::plan::crossing;
 use althing::plan::outgrown;
-use althing::plan::{Prospect, crossing};
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 
@@ -34,7 +34,7 @@ impl Notifier<'_> {
             None => "Everybody has voted.".to_owned(),
         };
         vote.detail = progress::freeze_status(state, proposal, self.now, self.names)
-            .unwrap_or_else(|| progress::prospect(&Prospect::of(state, proposal), self.names));
+            .unwrap_or_else(|| progress::needs(state, self.names, proposal));
         let brief = VoteBrief::of(proposal);
         let action = &proposal.content.action;
         if action.is_stop() {

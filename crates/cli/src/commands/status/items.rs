@@ -1,0 +1,239 @@
+//! The items that the status of the group and that of one subject both show.
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use althing::authorization::{Block, VoteBrief};
+use althing::rules::state::ProposalState;
+use althing::{Action, NodeId, ProposalId, State, Timestamp};
+use althing_app::status::{Alert, PendingStop};
+use althing_hosting::internal::ConfirmedStop;
+use althing_views::SettledState;
+use althing_views::layout::{self, Text, dim, escaped};
+use althing_views::model::switch_off::leaves_only_other_uses;
+use althing_views::status::{StatusItem, StatusSubject};
+use althing_views::terminal::{Detail, quotes};
+use althing_views::wording::members::confirmations_beside;
+use althing_views::wording::names::Names;
+use althing_views::wording::words::capitalized;
+
+/// The most items that are printed under one heading.
+pub(super) const SHOWN_ITEMS: usize = 20;
+
+/// Text that another command has already laid out.
+pub(super) fn preformatted(lines: &str) -> Text {
+    let mut text = Text::new();
+    for line in lines.trim_matches('\n').lines() {
+        text.verbatim(line);
+    }
+    text
+}
+
+/// An id at the start of an item.
+pub(super) fn id_label(state: &State, id: ProposalId) -> String {
+    dim(&layout::id(state, id)) + "  "
+}
+
+pub(super) fn label(state: &State, item: &StatusItem) -> String {
+    match &item.subject {
+        StatusSubject::Proposal(id) | StatusSubject::Grant(id) => id_label(state, *id),
+        StatusSubject::Evidence(seq) => dim(&format!("entry {seq}")) + "  ",
+        StatusSubject::Uses(kind, _) => dim(kind.name()) + "  ",
+    }
+}
+
+/// The proposal that an item is about, or that decided its grant.
+pub(super) fn proposal_of<'a>(state: &'a State, item: &StatusItem) -> Option<&'a ProposalState> {
+    match item.subject {
+        StatusSubject::Proposal(id) | StatusSubject::Grant(id) => state.proposals.get(id),
+        _ => None,
+    }
+}
+
+/// An item that has no layout of its own.
+pub(super) fn notice(item: &StatusItem, now: Timestamp) -> Text {
+    let mut text = Text::of(escaped(item.sentence.trim_end_matches('.')) + ".");
+    let when = item.time.map(|(what, at)| {
+        let distance = layout::distance(now, at);
+        format!("{} {}, {distance}. ", capitalized(what), layout::time(at))
+    });
+    let note = when.unwrap_or_default() + &item.remark;
+    if !note.is_empty() {
+        text.line(escaped(note.trim_end()));
+    }
+    text
+}
+
+/// A freeze that is in force, with the reason for it.
+pub(super) fn freeze(
+    names: &Names<'_>,
+    vote: &ProposalState,
+    until: Timestamp,
+    outlook: &str,
+) -> Text {
+    let action = &vote.content.action;
+    let Action::EmergencyFreeze { target, .. } = action else {
+        return Text::new();
+    };
+    let line = format!(
+        "{}, until {}. {outlook}",
+        names.target(target),
+        layout::time(until)
+    );
+
+    let mut text = Text::of(escaped(line.trim_end()));
+    text.append(quotes::debate(
+        names,
+        action.subject(),
+        &VoteBrief::of(vote),
+        Detail::Brief,
+    ));
+    text
+}
+
+/// Something that only this installation knows. Reasons are quoted below the warning.
+pub(super) fn alert(
+    alert: Alert<'_>,
+    state: &State,
+    names: &Names<'_>,
+    reader: Option<NodeId>,
+) -> Text {
+    let mut reasons = Text::new();
+    let sentence = match alert {
+        Alert::Blocked(block) => {
+            if !block.reason.is_empty() {
+                reasons.quote(&block.by, &block.reason);
+            }
+            blocked(block, state)
+        }
+        Alert::PendingStop(stop) => {
+            if let Some(vote) = &stop.vote {
+                let subject = Some(stop.progress.subject.clone());
+                reasons = quotes::debate(names, subject, vote, Detail::Brief);
+            }
+            pending(stop, names)
+        }
+        _ => alert.sentence(state, names, reader),
+    };
+
+    let mut text = Text::new();
+    match alert {
+        Alert::Unhealthy(_) | Alert::ExpiringToken(_) => text.warning(escaped(&sentence)),
+        _ => text.warning(format!("{} {}", alert.label(), escaped(&sentence))),
+    };
+    text.indented(reasons);
+    text
+}
+
+fn blocked(block: &Block, state: &State) -> String {
+    let since = match block.since {
+        Some(since) => format!(", by {} since {}", block.by, layout::time(since)),
+        None => String::new(),
+    };
+    match &block.subject {
+        Some(subject) => format!(
+            "{}{since}. To allow it again: althing unblock {}",
+            layout::name(state, subject),
+            layout::argument(state, subject)
+        ),
+        None => format!("the subject with the SHA-256 {}{since}.", block.digest),
+    }
+}
+
+fn pending(stop: &PendingStop, names: &Names<'_>) -> String {
+    format!(
+        "{} of {} ({}). {}",
+        stop.progress.kind,
+        names.identifier(&stop.progress.subject),
+        stop.progress.proposal.short(),
+        stop.outlook(names)
+    )
+}
+
+/// What the members have confirmed of the recent stops. Each stop is shown once: with its freeze, or in a list.
+pub(super) struct Stops<'a> {
+    state: &'a SettledState<'a>,
+    names: &'a Names<'a>,
+    unshown: Vec<&'a ConfirmedStop>,
+    unenforced: &'a BTreeSet<ProposalId>,
+}
+
+impl<'a> Stops<'a> {
+    pub(super) fn new(
+        state: &'a SettledState<'a>,
+        names: &'a Names<'a>,
+        stops: &'a [ConfirmedStop],
+        unenforced: &'a BTreeSet<ProposalId>,
+    ) -> Self {
+        Self {
+            state,
+            names,
+            unshown: Vec::from_iter(stops),
+            unenforced,
+        }
+    }
+
+    /// The confirmations of one stop.
+    pub(super) fn take(&mut self, proposal: ProposalId) -> Text {
+        match self.unshown.iter().position(|it| it.proposal == proposal) {
+            Some(index) => {
+                let stop = self.unshown.remove(index);
+                self.confirmations(stop)
+            }
+            None => Text::new(),
+        }
+    }
+
+    /// The stops that were not taken, under a heading.
+    pub(super) fn rest(mut self) -> Text {
+        // A stop that has not taken effect everywhere is never pushed out by newer ones that have.
+        self.unshown
+            .sort_by_key(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
+
+        let mut list = Text::new();
+        for stop in self.unshown.iter().take(SHOWN_ITEMS) {
+            let confirmations = self.confirmations(stop);
+            if confirmations.is_empty() {
+                continue;
+            }
+            let name = escaped(&self.names.target(&stop.subject));
+            let at = layout::time(stop.decided_at);
+            let mut item = Text::of(format!("{name}, {} on {at}.", stop.cause));
+            item.append(confirmations);
+            list.hanging(id_label(self.state, stop.proposal), item);
+        }
+
+        let mut text = Text::new();
+        if !list.is_empty() {
+            text.heading("Stops across the group").indented(list);
+        }
+        text
+    }
+
+    fn confirmations(&self, stop: &ConfirmedStop) -> Text {
+        let Self { state, names, .. } = *self;
+        let sentence = match self.unenforced.contains(&stop.proposal) {
+            true => confirmations_beside(names, &stop.members, true),
+            false => Some(stop.sentence.clone()),
+        };
+        let Some(sentence) = sentence else {
+            return Text::new();
+        };
+        let clauses = sentence.split("; ").map(|clause| capitalized(clause) + ".");
+        let mut text = Text::of(escaped(&Vec::from_iter(clauses).join(" ")));
+
+        if !stop.remaining_grants.is_empty() {
+            let grants = stop.remaining_grants.iter();
+            let grants = Vec::from_iter(grants.map(|id| layout::id(state, *id))).join(", ");
+            let what =
+                match leaves_only_other_uses(state, names, stop.proposal, &stop.remaining_grants) {
+                    true => "Another use of it",
+                    false => "It",
+                };
+            text.line(format!(
+                "{what} is allowed now within the scope of grant {grants}."
+            ));
+        }
+        text
+    }
+}

@@ -1,0 +1,202 @@
+//! What a proposal does, from its signed terms.
+
+use crate::layout::{self, Column, Table, escaped};
+use crate::model::standing::end_through_parent;
+use althing::guards::is_misfiled;
+use althing::rules::action::{FreezeTarget, RevocationTerms};
+use althing::rules::preview::PreviewedChange;
+use althing::rules::state::ProposalState;
+use althing::{Action, GrantKind, GrantTerms, State, Subject};
+
+/// How much is said about a proposal.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Detail {
+    /// For someone who may sign it: also what is unlimited, and reasons in full.
+    Full,
+    /// For a row of a list.
+    Brief,
+}
+
+/// The [`effect`] of a proposal in the ledger.
+pub fn effect_of(state: &State, vote: &ProposalState, detail: Detail) -> String {
+    effect(state, &vote.content.action, Some(vote), detail)
+}
+
+/// "Allow the model fraud, environment=prod, files d1992f76, for 90 days."
+pub fn effect(
+    state: &State,
+    action: &Action,
+    vote: Option<&ProposalState>,
+    detail: Detail,
+) -> String {
+    if let Some((kind, terms)) = action.grants() {
+        let mut parts = vec![holder(state, kind, &terms.subject, detail)];
+        parts.extend(limits(kind, terms, detail));
+        parts.extend(period(state, action, terms, vote));
+        return format!(
+            "Allow {}.{}",
+            parts.join(", "),
+            relatives(state, action, terms)
+        );
+    }
+    if let Some((kind, terms)) = action.revokes() {
+        return revocation(state, kind, terms, detail);
+    }
+
+    match action {
+        Action::EmergencyFreeze {
+            target,
+            duration_seconds,
+        } => format!(
+            "Freeze {} for {}.",
+            frozen(state, target, detail),
+            layout::duration(*duration_seconds)
+        ),
+        Action::LiftFreeze { target } => {
+            format!("Lift the freeze on {}.", frozen(state, target, detail))
+        }
+        // Changes of members and of the policy name no subject, time or digest.
+        _ => {
+            let preview = vote.map_or_else(|| state.preview(action), |it| state.preview_of(it));
+            escaped(&preview.sentence)
+        }
+    }
+}
+
+fn holder(state: &State, kind: GrantKind, subject: &Subject, detail: Detail) -> String {
+    let noun = match kind {
+        GrantKind::Model => "model",
+        GrantKind::Agent | GrantKind::Delegation => "agent",
+    };
+    // A model grant for an agent's identifier must not pass for the model of that name.
+    if is_misfiled(kind, subject) {
+        return format!("the {noun} {subject}");
+    }
+    match (kind, detail) {
+        (GrantKind::Model, Detail::Brief) => layout::name(state, subject),
+        _ => format!("the {noun} {}", layout::name(state, subject)),
+    }
+}
+
+fn frozen(state: &State, target: &FreezeTarget, detail: Detail) -> String {
+    let FreezeTarget::Subject(subject) = target else {
+        return "all models and agents".to_owned();
+    };
+    // A freeze has no kind, so only the name can tell.
+    let name = layout::name(state, subject);
+    match detail {
+        Detail::Full if subject.as_str().starts_with("urn:model:") => format!("the model {name}"),
+        Detail::Full if subject.as_str().starts_with("urn:agent:") => format!("the agent {name}"),
+        _ => name,
+    }
+}
+
+fn limits(kind: GrantKind, terms: &GrantTerms, detail: Detail) -> Vec<String> {
+    let is_full = detail == Detail::Full;
+    let mut parts = Vec::new();
+    match layout::limits(&terms.scope).as_str() {
+        "" if is_full => parts.push("everywhere".to_owned()),
+        "" => {}
+        limits => parts.push(limits.to_owned()),
+    }
+    match layout::files(&terms.scope).as_str() {
+        "" if is_full && kind == GrantKind::Model => parts.push("any files".to_owned()),
+        "" => {}
+        files => parts.push(format!("files {files}")),
+    }
+    parts
+}
+
+fn period(
+    state: &State,
+    action: &Action,
+    terms: &GrantTerms,
+    vote: Option<&ProposalState>,
+) -> Vec<String> {
+    let mut parts = Vec::new();
+    if let Some(start) = terms.not_before {
+        parts.push(format!("from {}", layout::time(start)));
+    }
+
+    let own_end = match (terms.expires_at, terms.duration_seconds) {
+        (Some(end), _) => Some(format!("until {}", layout::time(end))),
+        // A duration runs from the decision, even if the grant starts later.
+        (None, Some(length)) if terms.not_before.is_some() => Some(format!(
+            "until {} after the decision",
+            layout::duration(length)
+        )),
+        (None, Some(length)) => Some(format!("for {}", layout::duration(length))),
+        (None, None) => None,
+    };
+    let parent_end = end_through_parent(state, action, vote).map(|(parent, end)| {
+        let parent = layout::id(state, parent);
+        format!("until grant {parent} ends on {}", layout::time(end))
+    });
+    parts.push(match (own_end, parent_end) {
+        (Some(own), Some(parent)) => format!("{own}, but only {parent}"),
+        (Some(end), None) | (None, Some(end)) => end,
+        (None, None) => "with no end date".to_owned(),
+    });
+
+    if let Some(age) = terms.fresh_within {
+        let age = layout::duration(age);
+        parts.push(format!("if the answer is at most {age} old"));
+    }
+    parts
+}
+
+/// The sentences about the grants that a new one is delegated from, or replaces.
+fn relatives(state: &State, action: &Action, terms: &GrantTerms) -> String {
+    let of_another = |id| match state.grants.get(id) {
+        Some(grant) if grant.terms.subject != terms.subject => {
+            format!(" of {}", layout::name(state, &grant.terms.subject))
+        }
+        _ => String::new(),
+    };
+    let grant = |id| format!("grant {}{}", layout::id(state, id), of_another(id));
+
+    let mut text = String::new();
+    if let Action::Delegation { parent, .. } = action {
+        text += &format!(" Delegated from {}.", grant(*parent));
+    }
+    for replaced in &terms.replaces {
+        text += &format!(" Replaces {}.", grant(*replaced));
+    }
+    text
+}
+
+fn revocation(state: &State, kind: GrantKind, terms: &RevocationTerms, detail: Detail) -> String {
+    let holder = holder(state, kind, &terms.subject, detail);
+    let Some(id) = terms.grant_id else {
+        return match kind {
+            GrantKind::Delegation => format!("Revoke all delegations to {holder}."),
+            _ => format!("Revoke all grants of {holder}."),
+        };
+    };
+
+    let grant = state.grants.get(id);
+    let mut parts = vec![holder];
+    parts.extend(
+        grant
+            .into_iter()
+            .flat_map(|it| limits(kind, &it.terms, detail)),
+    );
+    format!(
+        "Revoke grant {} of {}.",
+        layout::id(state, id),
+        parts.join(", ")
+    )
+}
+
+/// What a decision about members or the policy changes, as a table of today and after.
+pub fn changes(changes: &[PreviewedChange]) -> Table {
+    let mut table = Table::new([
+        Column::fixed(""),
+        Column::wrapped("today"),
+        Column::wrapped("after"),
+    ]);
+    for change in changes {
+        table.row([&change.what, &change.today, &change.after].map(|cell| escaped(cell)));
+    }
+    table
+}

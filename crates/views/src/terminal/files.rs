@@ -1,0 +1,73 @@
+//! The files that a proposal approves. Eight digits can be forged, so digests and layouts are shown whole.
+
+use crate::layout::{Text, escaped, plural, shell_word};
+use crate::wording::model_files::{NAME_CHARS, SHOWN_FILES};
+use crate::wording::words::shortened;
+use althing::model_files::{ModelContents, ModelFiles};
+use althing::values::scope::ScopeDimension;
+use althing::{Action, Scope};
+
+/// Each digest of a proposed grant, with every file that is known to be behind it.
+pub fn all_files(action: &Action, known: &[ModelFiles]) -> Text {
+    listed(action, known, usize::MAX)
+}
+
+/// As [`all_files`], with only the first files of each folder.
+pub(super) fn first_files(action: &Action, known: &[ModelFiles]) -> Text {
+    listed(action, known, SHOWN_FILES)
+}
+
+fn listed(action: &Action, known: &[ModelFiles], most: usize) -> Text {
+    let mut text = Text::new();
+    let Some((_, terms)) = action.grants() else {
+        return text;
+    };
+
+    for digest in terms.scope.artifact_digests() {
+        let model = known.iter().find(|it| it.digest.to_string() == digest);
+        let contents = model.map(|model| &model.contents);
+        let short = shell_word(digest.get(..8).unwrap_or(digest));
+        let heading = match contents {
+            Some(ModelContents::Folder { files }) => {
+                format!("Folder {short} has {}.", plural(files.iter().len(), "file"))
+            }
+            Some(ModelContents::UnlistedFolder) => {
+                format!("The files of folder {short} are not listed.")
+            }
+            Some(ModelContents::File { .. }) => format!("{short} is a single file."),
+            _ => format!("The files behind {short} are not known."),
+        };
+
+        text.gap().line(format!(
+            "{heading} To compare your own copy, run `althing artifact PATH`."
+        ));
+        for value in [digest].into_iter().chain(layouts(&terms.scope, &short)) {
+            text.verbatim(format!("  {}", shell_word(value)));
+        }
+        if let Some(ModelContents::Folder { files }) = contents {
+            for (name, hash) in files.iter().take(most) {
+                let name = escaped(&shortened(name, NAME_CHARS));
+                text.hanging(format!("    {}  ", hash.short()), Text::of(name));
+            }
+            if let more @ 1.. = files.iter().len().saturating_sub(most) {
+                let rest = format!("and {more} more, which `althing proposal show` lists");
+                text.hanging("    ", Text::of(rest));
+            }
+        }
+        text.gap();
+    }
+    text
+}
+
+/// The values that bind the file names of the digest with this start.
+fn layouts<'a>(scope: &'a Scope, start: &str) -> Vec<&'a str> {
+    let prefix = format!("layout:{start}:");
+    let values = scope
+        .dimensions()
+        .find_map(|(key, dimension)| match dimension {
+            ScopeDimension::Values(values) if key.as_str() == "artifact" => Some(values),
+            _ => None,
+        });
+    let values = values.into_iter().flatten().map(String::as_str);
+    Vec::from_iter(values.filter(|value| value.starts_with(&prefix)))
+}

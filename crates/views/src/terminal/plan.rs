@@ -1,0 +1,188 @@
+//! A plan as a member reads it before signing.
+
+use super::files::first_files;
+use super::{Detail, changes, effect, effect_of, quotes};
+use crate::layout::{self, Text, bold, dim, escaped, green, red};
+use crate::pages::card::earlier_objections;
+use crate::wording::names::Names;
+use crate::wording::plan::WordedPlan;
+use althing::authorization::VoteBrief;
+use althing::plan::{Caution, Plan, PlanStep, Prospect, Purpose, StatementDraft};
+use althing::rules::state::ProposalState;
+use althing::{Decision, ProposalId, State};
+
+/// Whether a plan says how many approvals its vote would still need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Needs {
+    /// Nothing follows the plan, as in a dry run.
+    Shown,
+    /// The command's result is about to say so.
+    LeftToResult,
+}
+
+/// What is signed, who asked for it, the files, what changes, and last the warnings.
+pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text {
+    let worded = WordedPlan::of(plan, state, names);
+    let mut text = Text::new();
+    for step in &plan.steps {
+        text.append(signed(plan, step, state, names));
+    }
+    match plan.steps.first() {
+        Some(step) => text.append(first_files(&step.action, &plan.model_files)),
+        None => text.line("It is stopped already."),
+    };
+
+    text.append(outcome(&worded, state, needs));
+    for extra in &worded.also_signs {
+        text.line(escaped(extra));
+    }
+    text.append(other_votes(plan, state, names));
+
+    for warning in &worded.warnings {
+        text.warning(escaped(warning));
+    }
+    for hint in &worded.hints {
+        text.indented(Text::of(escaped(hint)));
+    }
+    text
+}
+
+fn vote_of<'a>(step: &PlanStep, state: &'a State) -> Option<&'a ProposalState> {
+    state.proposals.get(step.vote.as_ref()?.proposal)
+}
+
+fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Text {
+    let heading = match (&step.draft, step.decision()) {
+        (None, _) => "You have already approved this:",
+        (Some(StatementDraft::Proposal { .. }), None) => "You propose this:",
+        (Some(StatementDraft::Proposal { .. }), Some(_)) => "You propose and approve this:",
+        (_, Some(Decision::Approve)) => "You approve this:",
+        (_, Some(Decision::Reject)) => "You reject this:",
+        (_, Some(Decision::Abstain)) => "You abstain on this:",
+        (_, None) => "You are withdrawing:",
+    };
+    let action = &step.action;
+    let vote = vote_of(step, state);
+
+    let mut terms = Text::of(bold(&effect(state, action, vote, Detail::Full)));
+    if let Some(brief) = &step.vote {
+        terms.append(quotes::debate(names, action.subject(), brief, Detail::Full));
+    } else if let Some(StatementDraft::Proposal { content, .. }) = &step.draft {
+        terms.append(quotes::case(
+            &names.person(plan.member),
+            quotes::own_title(action.subject(), content.title.as_str()),
+            content.description.as_str(),
+            Detail::Full,
+        ));
+        terms.append(quotes::facts(&content.parameters));
+    }
+    if let Some(vote) = vote {
+        terms.append(quotes::facts(&vote.content.parameters));
+        for objection in earlier_objections(state, names, vote) {
+            terms.quote(&objection, "");
+        }
+    }
+    for earlier in &step.past {
+        terms.append(quotes::past(names, action, earlier));
+    }
+
+    let mut text = Text::of(heading);
+    text.indented(terms);
+    // The plan lists the grants that a revocation ends, and a decided vote changes nothing more.
+    if !action.is_stop() && step.consequences.is_some() {
+        let table = changes(&state.preview(action).changes);
+        if !table.is_empty() {
+            let mut rows = Text::new();
+            rows.table(table);
+            text.gap().indented(rows).gap();
+        }
+    }
+    text
+}
+
+/// What the signature does to the vote, and the grants that gain or lose if it passes.
+fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
+    let plan = &worded.plan;
+    let steps = Vec::from_iter(plan.steps.iter().map(|step| plan.effective(step)));
+    let decides = steps.iter().all(|it| it.prospect == Prospect::DecidesNow);
+    let is_enough = matches!(steps[..], [step] if tips_the_vote(step, state));
+    let only_lacks_approvals = steps.iter().all(|step| {
+        step.consequences.is_some() && matches!(step.prospect, Prospect::NeedsMore { .. })
+    });
+
+    let mut text = Text::new();
+    if is_enough {
+        text.line("Your vote is enough to pass it at the deadline, but not now.");
+    } else if needs == Needs::Shown || !only_lacks_approvals {
+        for verdict in &worded.verdict {
+            text.line(escaped(verdict));
+        }
+    }
+
+    if !decides && !is_enough {
+        // Until the decision gives it dates, a new grant alone only repeats the terms.
+        let repeats_terms =
+            worded.changes.len() == 1 && steps.iter().all(|step| step.action.grants().is_some());
+        if worded.changes.is_empty() || repeats_terms {
+            return text;
+        }
+        text.line("If it passes:");
+    }
+    for change in &worded.changes {
+        let (sign, summary) = match change.split_at_checked(2) {
+            Some(("+ ", summary)) => (green("+") + " ", summary),
+            Some(("- ", summary)) => (red("-") + " ", summary),
+            _ => (String::new(), change.as_str()),
+        };
+        text.hanging(format!("  {sign}"), Text::of(escaped(summary)));
+    }
+    text
+}
+
+/// Whether a step's approval is the one that lets its vote pass at the deadline.
+fn tips_the_vote(step: &PlanStep, state: &State) -> bool {
+    let passes = |prospect: &Prospect| matches!(prospect, Prospect::PassesAtDeadline { .. });
+    let passed_before = vote_of(step, state).is_some_and(|vote| passes(&Prospect::of(state, vote)));
+    step.decision() == Some(Decision::Approve) && passes(&step.prospect) && !passed_before
+}
+
+/// The votes that the warnings and the extra signatures name by their ids.
+fn other_votes(plan: &Plan, state: &State, names: &Names<'_>) -> Text {
+    let mut ids: Vec<ProposalId> = Vec::new();
+    for caution in &plan.cautions {
+        if let Caution::Restoring(id)
+        | Caution::OtherGrant(id)
+        | Caution::OpenRevocation(id)
+        | Caution::OpenStop(id) = caution
+        {
+            ids.push(*id);
+        }
+    }
+    for extra in &plan.extras {
+        if let (Purpose::FreezeMeanwhile, Some(vote)) = (extra.purpose, &extra.step.vote) {
+            ids.push(vote.proposal);
+        }
+    }
+    for found in plan.steps.iter().flat_map(|step| &step.consequences) {
+        ids.extend(&found.superseded);
+    }
+    ids.sort();
+    ids.dedup();
+
+    let mut text = Text::new();
+    for vote in ids.into_iter().filter_map(|id| state.proposals.get(id)) {
+        if text.is_empty() {
+            text.line("Other open votes:");
+        }
+        let subject = vote.content.action.subject();
+        let mut item = Text::of(effect_of(state, vote, Detail::Brief));
+        item.append(quotes::proposer(
+            names,
+            subject,
+            &VoteBrief::of(vote),
+            Detail::Brief,
+        ));
+        text.hanging(format!("  {}  ", dim(&layout::id(state, vote.id))), item);
+    }
+    text
+}

@@ -1,0 +1,135 @@
+//! An open vote as an item of a status.
+
+use super::{Detail, effect_of, quotes};
+use crate::SettledState;
+use crate::layout::{self, Text, escaped};
+use crate::model::facts::member_name;
+use crate::model::register::changed_facts;
+use crate::wording::margin::deciders;
+use crate::wording::members::namesake_warning;
+use crate::wording::names::Names;
+use crate::wording::progress::{self, OUTGROWN};
+use crate::wording::words::joined;
+use crate::wording::{consequences, shared_model};
+use althing::authorization::VoteBrief;
+use althing::plan::{Prospect, crossing, outgrown};
+use althing::rules::action::FreezeTarget;
+use althing::rules::state::ProposalState;
+use althing::{Action, NodeId, State};
+
+/// What a vote would do, who asked for it, who objects, its warnings, and what it needs from `reader` or others.
+pub fn open_vote(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    vote: &ProposalState,
+    reader: Option<NodeId>,
+) -> Text {
+    let subject = vote.content.action.subject();
+    let mut text = Text::of(effect_of(state, vote, Detail::Brief));
+    text.append(quotes::debate(
+        names,
+        subject,
+        &VoteBrief::of(vote),
+        Detail::Brief,
+    ));
+    for change in changed_facts(state, vote) {
+        text.quote("Changes", &change.to_string());
+    }
+
+    let local = state.denials.as_ref();
+    let mut warnings = consequences::of_passing(state, names, local, vote, state.at);
+    warnings.extend(mix_ups(state, names, vote));
+    for revocation in crossing::undone_by(state, vote) {
+        let id = layout::id(state, revocation.id);
+        warnings.push(format!("It would undo the revocation {id}."));
+    }
+    for warning in warnings {
+        text.warning(escaped(warning.trim_start()));
+    }
+
+    let closes = layout::distance(state.at, vote.deadline);
+    let next = next_step(state, names, vote, reader);
+    text.line(format!("Closes {closes}. {}", escaped(&next)));
+    text
+}
+
+fn next_step(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    vote: &ProposalState,
+    reader: Option<NodeId>,
+) -> String {
+    if outgrown::is_outgrown(state, vote) {
+        return OUTGROWN.to_owned();
+    }
+    let command = format!("althing vote {} approve", layout::id(state, vote.id));
+    let freeze_status = progress::freeze_status(state, vote, state.at, names);
+    let decides = reader.is_some_and(|reader| deciders(state, vote).contains(&reader));
+    let is_short = matches!(Prospect::of(state, vote), Prospect::NeedsMore { .. });
+    if decides && is_short && freeze_status.is_none() {
+        return format!("Your vote decides it: {command}");
+    }
+
+    let needs = freeze_status.unwrap_or_else(|| progress::needs(state, names, vote));
+    if decides {
+        format!("{needs} Your vote passes it now: {command}")
+    } else if reader.is_some_and(|reader| progress::awaited(state, vote).contains(&reader)) {
+        format!("{needs} To vote: {command}")
+    } else {
+        needs
+    }
+}
+
+/// The other uses that software can't tell from this one, and members whose names look alike.
+fn mix_ups(state: &State, names: &Names<'_>, vote: &ProposalState) -> Vec<String> {
+    let (action, parameters) = (&vote.content.action, &vote.content.parameters);
+    let mut found = Vec::new();
+    found.extend(shared_model::overlap(
+        state,
+        names,
+        action,
+        parameters,
+        Some(vote),
+    ));
+    found.extend(shared_model::overlap_with_open_votes(
+        state,
+        names,
+        action,
+        parameters,
+        Some(vote),
+    ));
+
+    let stopped = match (action, action.revokes()) {
+        (
+            Action::EmergencyFreeze {
+                target: FreezeTarget::Subject(subject),
+                ..
+            },
+            _,
+        ) => Some(subject),
+        (_, Some((_, terms))) if terms.grant_id.is_none() => Some(&terms.subject),
+        _ => None,
+    };
+    found.extend(stopped.map(|subject| shared_model::every_use(state, names, subject, Some(vote))));
+
+    let member = match action {
+        Action::AddNode(new) => Some(new.keys.node),
+        Action::ChangeNode(change) => Some(change.node),
+        _ => None,
+    };
+    if let (Some(member), Some(name)) = (member, member_name(parameters)) {
+        found.push(namesake_warning(state, names, name.as_str(), member));
+    }
+    found.retain(|sentence| !sentence.is_empty());
+    found
+}
+
+/// For a vote that passes at its deadline: who could pass it at once.
+pub fn passes_now(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
+    if !matches!(Prospect::of(state, vote), Prospect::PassesAtDeadline { .. }) {
+        return None;
+    }
+    let people = deciders(state, vote).into_iter();
+    let people = joined(people.map(|member| names.person(member)), "or")?;
+    Some(format!("One more approval, from {people}, passes it now."))
+}

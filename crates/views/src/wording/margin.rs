@@ -1,0 +1,133 @@
+//! Which approvals pass a vote at once, and which only at its deadline.
+//!
+//! A vote ends early only if it would pass even if everyone else rejected it. So the approvals that a
+//! [`Prospect`] asks for may be enough, and still leave it open for days.
+
+use std::collections::BTreeMap;
+
+use super::progress::{awaited, least_weight, refusal, rules_of};
+use althing::plan::{Plan, PlanStep, Prospect, crossing};
+use althing::rules::policy::Rule;
+use althing::rules::state::ProposalState;
+use althing::{Action, Decision, NodeId, State, Timestamp};
+
+/// How far an open vote is from passing at once.
+pub(crate) struct Margin {
+    approving: u64,
+    /// The approving weight that passes it at once; `None` if it has to run until its deadline.
+    decisive: Option<u64>,
+    /// What each member's approval would add.
+    weights: BTreeMap<NodeId, u64>,
+    pub(crate) deadline: Timestamp,
+}
+
+/// The approving weight that meets every rule however the others vote, unless a rule forbids an early decision.
+pub(super) fn decisive_weight(rules: &[Rule], total: u64) -> Option<u64> {
+    if rules.iter().any(|rule| rule.runs_in_full) {
+        return None;
+    }
+    let shares = rules.iter().flat_map(|rule| [rule.weight, rule.assent]);
+    let least = shares
+        .flatten()
+        .map(|share| least_weight(total, |weight| share.is_met(weight, total)));
+    Some(least.fold(1, u64::max))
+}
+
+fn decisive_for(action: &Action, rules: &[Rule], total: u64) -> Option<u64> {
+    // Rejections don't count against a stop, so it passes as soon as it has enough approvals.
+    if action.is_stop() {
+        return Some(0);
+    }
+    decisive_weight(rules, total)
+}
+
+impl Margin {
+    pub(crate) fn of(state: &State, vote: &ProposalState) -> Self {
+        let tally = state.tally(vote);
+        let weights = vote.electorate.iter().filter_map(|(node, elector)| {
+            let member = state.members.present(*node)?;
+            Some((*node, elector.weight.min(member.weight).get()))
+        });
+        Self {
+            approving: tally.approve,
+            decisive: decisive_for(&vote.content.action, &rules_of(state, vote), tally.total),
+            weights: weights.collect(),
+            deadline: vote.deadline,
+        }
+    }
+
+    /// The margin once a plan's step has been signed. `state` is the one before.
+    pub(crate) fn after(state: &State, plan: &Plan, step: &PlanStep) -> Self {
+        let vote = step.vote.as_ref();
+        let vote = vote.and_then(|vote| state.proposals.get(vote.proposal));
+        let mut margin = match vote {
+            Some(vote) => Self::of(state, vote),
+            None => Self::of_new(state, &step.action, plan.at),
+        };
+
+        let own = margin.weight_of(plan.member);
+        let had_approved = vote.is_some_and(|vote| state.has_approved(vote, plan.member));
+        match step.decision() {
+            Some(Decision::Approve) if !had_approved => margin.approving += own,
+            Some(Decision::Reject | Decision::Abstain) if had_approved => {
+                margin.approving = margin.approving.saturating_sub(own);
+            }
+            _ => {}
+        }
+        margin
+    }
+
+    fn of_new(state: &State, action: &Action, now: Timestamp) -> Self {
+        let rules = state.constitution.rules(&state.policy, action);
+        let members = state.members.iter();
+        let weights = members.map(|(node, member)| (node, member.weight.get()));
+        let ends = rules.iter().map(|rule| now.saturating_add(rule.voting));
+        Self {
+            approving: 0,
+            decisive: decisive_for(action, &rules, state.members.total_weight()),
+            weights: weights.collect(),
+            deadline: ends.max().unwrap_or(now),
+        }
+    }
+
+    fn weight_of(&self, member: NodeId) -> u64 {
+        self.weights.get(&member).copied().unwrap_or(0)
+    }
+
+    pub(super) const fn can_end_early(&self) -> bool {
+        self.decisive.is_some()
+    }
+
+    /// Whether any `count` of these members pass it at once, given that they are enough to pass it at all.
+    pub(super) fn is_closed_by(&self, count: usize, members: &[NodeId]) -> bool {
+        let mut weights = Vec::from_iter(members.iter().map(|member| self.weight_of(*member)));
+        weights.sort_unstable();
+        let least: u64 = weights.iter().take(count).sum();
+        self.decisive
+            .is_some_and(|decisive| self.approving + least >= decisive)
+    }
+}
+
+/// The members each of whom would pass an open vote at once by approving it.
+pub fn deciders(state: &State, vote: &ProposalState) -> Vec<NodeId> {
+    let mut members = match Prospect::of(state, vote) {
+        Prospect::NeedsMore {
+            approvals: Some(1),
+            from,
+        } => from,
+        Prospect::PassesAtDeadline { .. } if refusal(state, vote).is_none() => {
+            let revocations = Vec::from_iter(crossing::undone_by(state, vote));
+            let mut members = awaited(state, vote);
+            members.retain(|member| {
+                !revocations
+                    .iter()
+                    .any(|revocation| state.has_approved(revocation, *member))
+            });
+            members
+        }
+        _ => Vec::new(),
+    };
+    let margin = Margin::of(state, vote);
+    members.retain(|member| margin.is_closed_by(1, &[*member]));
+    members
+}

@@ -1,0 +1,83 @@
+//! The terms that differ between the review board and a terminal.
+//!
+//! Both show the same warnings and notices. Board members read "approval" and "31 March 2027", while a terminal has
+//! the names and formats that its commands take.
+
+use super::Names;
+use crate::layout;
+use crate::wording::words;
+use althing::{GrantTerms, Scope, Timestamp};
+
+impl Names<'_> {
+    /// Makes every sentence that is worded with these names follow the [`layout`] of a terminal.
+    #[must_use]
+    pub fn for_terminal(self) -> Self {
+        Self {
+            is_for_terminal: true,
+            ..self
+        }
+    }
+
+    pub(crate) const fn is_for_terminal(&self) -> bool {
+        self.is_for_terminal
+    }
+
+    /// "grant" in a terminal, where an approval is always a vote.
+    pub(crate) const fn grant_noun(&self) -> &'static str {
+        if self.is_for_terminal {
+            "grant"
+        } else {
+            "approval"
+        }
+    }
+
+    /// As [`grant_noun`](Self::grant_noun), with "a" or "an".
+    pub(crate) const fn a_grant(&self) -> &'static str {
+        if self.is_for_terminal {
+            "a grant"
+        } else {
+            "an approval"
+        }
+    }
+
+    /// A subject where its display name would be too inexact.
+    pub fn identifier(&self, id: &str) -> String {
+        if self.is_for_terminal {
+            layout::name(self.state, id)
+        } else {
+            id.to_owned()
+        }
+    }
+
+    /// A day and a time.
+    pub(crate) fn moment(&self, at: Timestamp) -> String {
+        if self.is_for_terminal {
+            layout::time(at)
+        } else {
+            words::moment(at)
+        }
+    }
+
+    /// A day. A terminal writes all times alike.
+    pub(crate) fn day(&self, at: Timestamp) -> String {
+        if self.is_for_terminal {
+            layout::time(at)
+        } else {
+            words::day(at)
+        }
+    }
+
+    /// "everywhere", or a scope as it follows "may run".
+    pub(crate) fn limits(&self, scope: &Scope) -> String {
+        if self.is_for_terminal && !scope.is_unrestricted() {
+            format!("with {}", layout::scope(scope))
+        } else {
+            words::limits(scope)
+        }
+    }
+
+    /// A grant as a terminal writes it.
+    pub(crate) fn terminal_grant(&self, terms: &GrantTerms) -> String {
+        layout::grant(self.state, terms)
+    }
+}
