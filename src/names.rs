@@ -100,7 +100,8 @@ impl SubjectName {
     }
 
     /// The kind and subject that a question without a kind is about: a model or an agent, whichever has ever had a
-    /// grant under this name. Ask it [with delegations](crate::authorization::Question::with_delegations).
+    /// grant under this name, or else has an open vote on one. Ask it
+    /// [with delegations](crate::authorization::Question::with_delegations).
     ///
     /// # Errors
     /// [`NameError`] if both have had one.
@@ -116,6 +117,7 @@ impl SubjectName {
             }
             (false, true) => GrantKind::Agent,
             (false, false) if self.as_model.as_str().starts_with("urn:agent:") => GrantKind::Agent,
+            (false, false) if self.is_proposed_only_as_agent(state) => GrantKind::Agent,
             (_, false) => GrantKind::Model,
         };
         Ok((kind, self.subject(kind)))
@@ -133,6 +135,12 @@ impl SubjectName {
             return Err(self.unknown(state, kind, kind.name()));
         }
         Ok(subject)
+    }
+
+    fn is_proposed_only_as_agent(&self, state: &State) -> bool {
+        let is_proposed = |kind| is_granted_or_proposed(state, kind, &self.subject(kind));
+        (is_proposed(GrantKind::Agent) || is_proposed(GrantKind::Delegation))
+            && !is_proposed(GrantKind::Model)
     }
 
     /// The model or agent of this name that was once proposed, even if never granted; `None` if neither or both were.

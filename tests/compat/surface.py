@@ -34,7 +34,12 @@ def commands(program, path=()):
     yield name
     if not path:
         yield from (f"exit {code}" for code in re.findall(r"^ +(\d+)  ", text.partition("Exit codes:")[2], re.M))
-    text = text.partition("Global options:" if path else "Examples:")[0]
+    if path:
+        # Releases up to 0.1.3 repeat the global options at the end. Later ones have examples first, and notes last.
+        sections = re.findall(r"^(?:Commands|Arguments|Options):\n(?:(?: .*)?\n)*", text.partition("Global options:")[0], re.M)
+        text = "".join(sections)
+    else:
+        text = text.partition("Examples:")[0]
     flags = re.split(r"^  (?:(-\w), |    )(--[\w-]+)( <)?", text, flags=re.M)[1:]
     for short, flag, takes_value, description in zip(*[iter(flags)] * 4, strict=True):
         if flag == "--help":
@@ -47,7 +52,7 @@ def commands(program, path=()):
         for listed in re.findall(r"\[possible\s+values:([^]]*)", description):
             values += listed.replace(",", " ").split()
         yield from (f"{name} {flag}={value}" for value in values)
-    for command in re.findall(r"^  ([a-z][\w-]*)  ", text, re.M) + re.findall(r"\[alias: (\w[\w-]*)]", text):
+    for command in re.findall(r"^  ([a-z][\w-]*)  ", text, re.M) + re.findall(r"\[alias:\s+(\w[\w-]*)]", text):
         if command == "cluster":  # A program of its own, with its own snapshot.
             yield "command cluster"
         elif command != "help":

@@ -73,7 +73,8 @@ def listed_commands(body):
 
 def options_table(body):
     table = ""
-    for name, meaning in re.findall(r"^ {2,6}(\S.*)\n((?: {10}.*\n|\n)*)", body, re.M):
+    # An explanation is beside its option or below it.
+    for name, meaning in re.findall(r"^ {2,6}(\S+(?: \S+)*)(.*\n(?: {7}.*\n|\n)*)", body, re.M):
         if "--help" not in name:
             meaning = re.sub(r"\[env: (\w+)=?\]", r"[env: `\1`]", meaning)
             meaning = re.sub(r"\.?\s+Possible values:", ". Possible values:", meaning)
@@ -106,13 +107,15 @@ def with_shared_rows(text: str, noun: str) -> str:
 
 
 def command_section(words):
-    about, parts = sections(althing(*words, "--help"))
+    # The notes follow the last list, without a heading. The last line only points to the global options.
+    help_text = althing(*words, "--help").rpartition("\nFor --ledger")[0]
+    lists = re.match(r"(?s:.*)^(?:Arguments|Options):\n(?:(?: .*)?\n)*", help_text, re.M)
+    about, parts = sections(lists[0])
+    examples = f"Examples:{parts['Examples']}{help_text[lists.end() :]}"
+
     text = f"\n{'#' * (len(words) + 1)} althing {' '.join(words)}\n\n{escaped(about)}\n"
-    text += f"\n```text\n{parts['Usage'].strip()}\n```\n"
+    text += f"\n```text\n{parts['Usage'].strip()}\n\n{examples.strip()}\n```\n"
     text += options_table(parts.get("Arguments", "") + parts.get("Options", ""))
-    shared = {"Usage", "Arguments", "Options", "Commands", "Global options", "Exit codes"}
-    notes = "".join(f"{heading}:{body}" for heading, body in parts.items() if heading not in shared)
-    text += f"\n```text\n{notes.strip()}\n```\n"
     for name, _ in listed_commands(parts.get("Commands", "")):
         text += command_section([*words, name])
     return text

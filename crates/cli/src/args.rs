@@ -1,6 +1,8 @@
 //! The arguments of every command.
 
-use clap::{Parser, Subcommand};
+use std::ffi::OsString;
+
+use clap::{FromArgMatches as _, Parser, Subcommand};
 
 use super::artifact;
 use super::commands;
@@ -14,23 +16,30 @@ use super::options::GlobalArgs;
     version,
     // Wrapping to a narrower terminal would break the examples, which people paste.
     term_width = 100,
-    after_long_help = help!(
+    after_long_help = concat!(help!(
         "  althing demo
   althing key new clinic
   althing init --name hospitals --founder clinic --founder university.pub.json:2
-  althing propose authorize-model did:example:triage --title 'Triage 1.2' --as clinic
-  althing vote 3f2a approve --as clinic
-  althing check did:example:triage --kind model
+  althing propose authorize-model triage --title 'Triage 1.2' --approve --as clinic
+  althing vote triage approve --as university
+  althing check triage
   althing verify
 
 Every command has its own examples: althing COMMAND --help"
-    )
+    ), "\n\n", crate::exit_codes!())
 )]
 pub struct CliArgs {
     #[command(flatten)]
     pub global: GlobalArgs,
     #[command(subcommand)]
     pub command: CliCommand,
+}
+
+impl CliArgs {
+    /// Parses a command line, with `parser` deciding what its help looks like.
+    pub fn parse_with(parser: clap::Command, words: &[OsString]) -> Result<Self, clap::Error> {
+        Self::from_arg_matches(&parser.try_get_matches_from(words)?)
+    }
 }
 
 /// The commands, in the order of a group's life.
@@ -72,8 +81,13 @@ pub enum CliCommand {
     /// Add statements that were signed elsewhere to the ledger.
     Submit(commands::submit::SubmitArgs),
     /// List and show proposals.
-    #[command(subcommand, after_long_help = help!("  althing proposal list --status open\n  althing proposal show 3f2a91c0"))]
-    Proposal(commands::proposal::ProposalCommand),
+    #[command(alias = "proposals", after_long_help = help!("  althing proposal list --status open\n  althing proposal show 3f2a91c0"))]
+    Proposal {
+        #[command(subcommand)]
+        command: Option<commands::proposal::ProposalCommand>,
+        #[command(flatten)]
+        list: commands::proposal::ListProposalsArgs,
+    },
     /// List and show members.
     #[command(visible_alias = "node", after_long_help = help!("  althing members\n  althing members show clinic"))]
     Members {
@@ -99,7 +113,7 @@ pub enum CliCommand {
     /// Print the digest of a model's files, for use in a grant.
     Artifact(artifact::ArtifactArgs),
     /// List the grants: what may run, where and until when.
-    #[command(visible_alias = "authorization", after_long_help = help!("  althing grants\n  althing grants triage\n  althing grants --at 2026-05-04"))]
+    #[command(visible_alias = "authorization", alias = "grant", after_long_help = help!("  althing grants\n  althing grants triage\n  althing grants --at 2026-05-04"))]
     Grants(commands::authorization::GrantsArgs),
     /// Show the requirements for grants, and what they mean for the group.
     #[command(subcommand, after_long_help = help!("  althing policy show\n  althing policy lint policy.json"))]
@@ -108,6 +122,7 @@ pub enum CliCommand {
     #[command(subcommand, after_long_help = help!("  althing evidence list\n  althing evidence show clinic"))]
     Evidence(commands::evidence::EvidenceCommand),
     /// Read the history.
+    #[command(alias = "history")]
     Log(commands::log::LogArgs),
     /// Check every hash, link, signature and decision.
     Verify(commands::verify::VerifyArgs),
@@ -134,7 +149,7 @@ pub enum CliCommand {
     /// Upgrade a ledger from the first release.
     Migrate(crate::first_release::migrate::MigrateArgs),
     /// Record what models and agents did, from their logs.
-    #[command(subcommand, after_long_help = help!("  althing record prediction --subject did:example:triage < predictions.jsonl"))]
+    #[command(subcommand, after_long_help = help!("  althing record prediction --subject triage < predictions.jsonl"))]
     Record(commands::record::RecordCommand),
     /// Find, verify, anchor, export and erase records.
     #[command(subcommand, after_long_help = help!("  althing records find --request b1f6\n  althing records verify"))]

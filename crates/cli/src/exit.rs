@@ -98,11 +98,11 @@ macro_rules! exit_codes {
     };
 }
 
-/// The text below the options in every long help: examples to copy, then the exit codes.
+/// A command's examples and, after a blank line, any notes. The help shows the examples first and the notes last.
 #[macro_export]
 macro_rules! help {
     ($examples:literal) => {
-        concat!("Examples:\n", $examples, "\n\n", $crate::exit_codes!())
+        concat!("Examples:\n", $examples)
     };
 }
 pub use help;

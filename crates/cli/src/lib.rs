@@ -13,6 +13,7 @@ mod address;
 mod args;
 mod artifact;
 mod backup;
+mod command_line;
 mod commands;
 #[cfg(test)]
 mod documented;
@@ -20,6 +21,7 @@ mod enforcement;
 mod error;
 mod exit;
 mod first_release;
+mod guesses;
 mod options;
 mod output;
 mod overview;
@@ -35,10 +37,11 @@ use std::io::Write as _;
 use std::ops::ControlFlow;
 use std::process::ExitCode;
 
-use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{CommandFactory as _, FromArgMatches as _};
+use clap::CommandFactory as _;
+use clap::error::ErrorKind;
 
 use args::{CliArgs, CliCommand};
+use command_line::CommandLine;
 use enforcement::warnings::queued;
 use error::CliError;
 use exit::ExitReason;
@@ -65,17 +68,17 @@ pub fn main_with_version(version: &'static str) -> ExitCode {
         althing_views::layout::fit_to_terminal(size.ws_col.into());
     }
 
-    // Clap answers `help` and `--help` alike, but only the former lists every command.
-    let command = match std::env::args_os().any(|argument| argument == "help") {
+    let line = CommandLine::of_process();
+    // Clap answers `help` and `--help` alike, but only the former lists everything.
+    let parser = match line.operands().eq(["help"]) {
         true => overview::complete(),
         false => overview::daily(),
     };
-    let matches = command.version(version).try_get_matches();
-    let arguments = match matches.and_then(|matches| CliArgs::from_arg_matches(&matches)) {
+    let arguments = match CliArgs::parse_with(parser.version(version), &line.words) {
         Ok(arguments) => arguments,
         Err(rejection) => match first_release::retry(rejection) {
             ControlFlow::Continue(Ok(arguments)) => arguments,
-            ControlFlow::Continue(Err(usage)) => return usage_error(&usage),
+            ControlFlow::Continue(Err(usage)) => return usage_error(&usage, &line),
             ControlFlow::Break(exit) => return exit.into(),
         },
     };
@@ -88,14 +91,14 @@ pub fn main_with_version(version: &'static str) -> ExitCode {
 }
 
 /// Help and version go to standard output and succeed, everything else is a usage error.
-fn usage_error(usage: &clap::Error) -> ExitCode {
+fn usage_error(usage: &clap::Error, line: &CommandLine) -> ExitCode {
     if !usage.use_stderr() {
         let output = CliOutput::default();
         let printed = output.text(&usage.render().ansi().to_string());
         let exit = printed.map_or_else(|failure| output.failure(&failure), |()| ExitReason::Ok);
         return exit.into();
     }
-    if usage.kind() == ErrorKind::MissingSubcommand && std::env::args_os().len() == 1 {
+    if usage.kind() == ErrorKind::MissingSubcommand && line.words.len() == 1 {
         // First contact: the list of commands says more than that one is missing.
         let _ = write!(
             anstream::stderr(),
@@ -104,24 +107,22 @@ fn usage_error(usage: &clap::Error) -> ExitCode {
         );
         return ExitReason::Usage.into();
     }
-    if matches!(usage.get(ContextKind::InvalidSubcommand), Some(ContextValue::String(word)) if word == "revoke")
-        && !std::env::args_os().any(|argument| argument == "--json")
-    {
-        let failure = CliError::usage("usage", "there is no command `revoke`").hint(
-            "to revoke a model or agent: `althing stop NAME --revoke --reason TEXT`; \
-             for one of its grants: `althing propose revoke-model NAME --grant ID --title TEXT`",
-        );
-        return CliOutput::default().failure(&failure).into();
-    }
+
+    let text = usage.to_string();
+    let problem = text.split("\n\n").next().unwrap_or_default();
+    let problem = Vec::from_iter(problem.split_whitespace()).join(" ");
+    let failure = CliError::usage("usage", problem.trim_start_matches("error: "));
+    let hint = guesses::hint(line, usage);
+
     // What was meant can't be parsed, but a program that asked for JSON can't read anything else.
-    if std::env::args_os().any(|argument| argument == "--json") {
-        let text = usage.to_string();
-        let problem = text.split("\n\n").next().unwrap_or_default();
-        let words: Vec<&str> = problem.split_whitespace().collect();
-        let message = words.join(" ").trim_start_matches("error: ").to_owned();
-        let failure = CliError::usage("usage", message).hint("`althing help` shows all commands");
-        return CliOutput::json_only().failure(&failure).into();
+    if line.words.iter().any(|word| word == "--json") {
+        let hint = hint.unwrap_or_else(|| "`althing help` shows all commands".to_owned());
+        return CliOutput::json_only().failure(&failure.hint(hint)).into();
     }
+    if let Some(hint) = hint {
+        return CliOutput::default().failure(&failure.hint(hint)).into();
+    }
+    // The exit code reports the mistake even if standard error is closed.
     let _ = usage.print();
     ExitReason::Usage.into()
 }
@@ -156,6 +157,14 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     if let Some(exit) = first_release::intercept(session, output)? {
         return Ok(exit);
     }
+    dispatch(args, session, output).map_err(|failure| session.with_ordinary_cause(failure))
+}
+
+fn dispatch(
+    args: CliArgs,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
     match args.command {
         CliCommand::Invite(args) => commands::invite::run(&args, session, output),
         CliCommand::Inventory(args) => commands::inventory::run(&args, session, output),
@@ -172,7 +181,9 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::Withdraw(it) => commands::withdraw::run(&it, session, output),
         CliCommand::RotateKey(it) => commands::rotate_key::run(&it, session, output),
         CliCommand::Submit(it) => commands::submit::run(&it, session, output),
-        CliCommand::Proposal(it) => commands::proposal::run(&it, session, output),
+        CliCommand::Proposal { command, list } => {
+            commands::proposal::run(&list.or_subcommand(command)?, session, output)
+        }
         CliCommand::Members { command } => commands::node::run(command.as_ref(), session, output),
         CliCommand::Check(it) => commands::check::run(&it, session, output),
         CliCommand::Run(args) => queued(|| enforcement::run::run(&args, session)),

@@ -1,4 +1,4 @@
-//! The top-level help, with commands grouped by task. Clap has headings for options only.
+//! The layout of the help: commands grouped by task at the top, and examples first for each command.
 
 use clap::{Command, CommandFactory as _};
 
@@ -54,9 +54,16 @@ Common options:
 `althing COMMAND --help` explains a command, with examples.
 `althing help` lists all commands, global options and exit codes.";
 
-/// The argument parser, whose help shows only the commands of daily work.
+/// What ends the help of every command.
+const FOOTER: &str =
+    "For --ledger, --json, the other global options and all exit codes: althing help";
+
+/// The argument parser, whose own help shows only the commands of daily work.
 pub fn daily() -> Command {
-    let command = CliArgs::command();
+    // Global options are copied into every command, and would be listed there too.
+    let command = CliArgs::command()
+        .mut_args(|option| option.hide(true))
+        .mut_subcommands(with_examples_first);
     let list: String = DAILY
         .iter()
         .map(|(title, names)| section(&command, title, names.split(' ')))
@@ -66,9 +73,33 @@ pub fn daily() -> Command {
     ))
 }
 
-/// The argument parser, whose help lists every command.
+/// Moves the examples of a command and its subcommands above the options.
+///
+/// Without any long help left, clap also prints each option beside its explanation instead of above it.
+fn with_examples_first(command: Command) -> Command {
+    let text = command
+        .get_after_long_help()
+        .unwrap_or_default()
+        .to_string();
+    let text = text.trim_start_matches("Examples:");
+    let (examples, ending) = match text.split_once("\n\n") {
+        Some((examples, notes)) => (examples, format!("{notes}\n\n{FOOTER}")),
+        None => (text, FOOTER.to_owned()),
+    };
+
+    let header = *command.get_styles().get_header();
+    command
+        .help_template("{about}\n\n{usage-heading} {usage}\n\n{before-help}{all-args}{after-help}")
+        .before_help(format!("{header}Examples:{header:#}{examples}"))
+        .after_help(ending)
+        .after_long_help(None::<&str>)
+        .mut_subcommands(with_examples_first)
+}
+
+/// The argument parser for `althing help`, which lists every command, the global options and the exit codes.
 pub fn complete() -> Command {
     let command = CliArgs::command();
+    // Clap has headings for options only.
     let mut list: String = GROUPS
         .iter()
         .map(|(title, names)| section(&command, title, names.split(' ')))

@@ -130,14 +130,19 @@ pub fn member(state: &State, text: &str) -> Result<NodeId, CliError> {
     if let Some((node, _)) = state.members.named(text) {
         return Ok(node);
     }
-    let matching = state.members.ever().filter(|(node, member)| {
-        let did = node.to_string();
-        let hash = did.rsplit(':').next().unwrap_or_default();
-        did.starts_with(text) || hash.starts_with(text) || member.name.as_str() == text
-    });
+    let everyone = state.members.ever();
+    let matching =
+        everyone.filter(|(node, member)| starts_id(text, *node) || member.name.as_str() == text);
     let matching = matching.map(|(node, _)| node).collect();
     unique("member", text, matching, NodeId::to_string)
         .map_err(|failure| failure.hint("`althing members` shows the members"))
+}
+
+/// Returns whether a member's id starts with `text`, with or without `did:pqaid:`.
+pub fn starts_id(text: &str, member: NodeId) -> bool {
+    let did = member.to_string();
+    let hash = did.rsplit(':').next().unwrap_or_default();
+    did.starts_with(text) || hash.starts_with(text)
 }
 
 fn unique<T>(

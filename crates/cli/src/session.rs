@@ -1,6 +1,7 @@
 //! Surroundings of a command: the ledger, the keys, the time, and the person who can be asked.
 
 mod authorization;
+mod causes;
 mod copy;
 mod hosting;
 mod ledger;

@@ -37,9 +37,9 @@ use althing_views::{View, text};
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing check triage --context environment=prod
-  althing check did:example:triage --kind model --artifact ./triage-1.2
-  althing check did:example:triage --kind model --why
-  althing check did:example:triage --kind model --receipt receipt.json \\
+  althing check triage --context environment=prod --artifact ./triage-1.2
+  althing check triage --why
+  althing check triage --kind model --receipt receipt.json \\
       --group 61919f817a71a6e5bfc99bc974df81e43d880c829320359e3b79054e7da02223
 
 Exit code 0 means allowed and 3 means denied. Any other code means that the answer is
@@ -57,7 +57,7 @@ pub struct CheckArgs {
     #[arg(long)]
     kind: Option<GrantKind>,
     /// The context of the action, trusted as you supply it. Repeatable.
-    #[arg(long, value_name = "KEY=VALUE")]
+    #[arg(long, alias = "scope", value_name = "KEY=VALUE")]
     context: Vec<String>,
     /// The model's files, or their digest: only the approved ones are allowed.
     #[arg(long, value_name = "PATH|SHA-256")]
@@ -299,7 +299,7 @@ pub fn moment(
     group: Option<LedgerId>,
     session: &CliSession,
 ) -> Result<Moment, CliError> {
-    if past.at.is_none() && past.as_known_at.is_none() {
+    if !past.is_given() {
         session.sync_briefly()?;
     }
     let found = session.state(past)?;

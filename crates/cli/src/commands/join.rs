@@ -182,6 +182,11 @@ fn explain(error: CopyError) -> CliError {
         error if error.code().starts_with("access.token-") || error.code() == "access.scope" => {
             "ask the host's operator for `althing token create NAME --scope read`, and pass it with --token-file FILE"
         }
+        error if error.code() == "session.no-member" => {
+            "a new member is admitted before it joins. Ask a member for the ledger id, and send them the output of \
+             `althing key claim NAME --group LEDGER-ID`. Join once their vote has passed. If you are a member \
+             already, use your current machine key; an auditor uses `althing join URL --token-file FILE`"
+        }
         _ => return error.into(),
     };
     CliError::from(error).hint(hint)

@@ -321,7 +321,10 @@ fn write_claim(
         (Some(group), None) => (group, None),
         (Some(group), Some(Ok(node))) => (group, Some(node)),
         (group, _) => {
-            let state = session.state(PastArgs::default())?.state;
+            let state = session
+                .state(PastArgs::default())
+                .map_err(without_ledger)?
+                .state;
             let node = member.map(|text| resolve::member(&state, text));
             (group.unwrap_or(state.ledger), node.transpose()?)
         }
@@ -329,6 +332,17 @@ fn write_claim(
     let claimed = claim_own(&arguments.name, node, ledger, session)?;
     let text = serde_json::to_string(&claimed).unwrap_or_default();
     write_text(&arguments.out, &(text + "\n"), output)
+}
+
+/// A newcomer can't fetch the ledger before the admission, so the usual hint to join would lead in a circle.
+fn without_ledger(failure: CliError) -> CliError {
+    if failure.code != "ledger.not-found" {
+        return failure;
+    }
+    failure.hint(
+        "ask a member for the ledger id, which `althing verify` prints, and add --group LEDGER-ID. With --for, also \
+         give the member's id instead of its name",
+    )
 }
 
 fn claim_own(

@@ -1,5 +1,6 @@
 //! `althing log`: read the history.
 
+mod actor;
 mod row;
 
 use std::collections::VecDeque;
@@ -48,10 +49,10 @@ pub struct LogArgs {
     #[arg(long, value_name = "MEMBER")]
     actor: Option<String>,
     /// Only from this time on.
-    #[arg(long, value_name = "RFC3339", value_parser = althing_views::input::time)]
+    #[arg(long, value_name = "TIME", value_parser = althing_views::input::time)]
     since: Option<Timestamp>,
     /// Only before this time.
-    #[arg(long, value_name = "RFC3339", value_parser = althing_views::input::time)]
+    #[arg(long, value_name = "TIME", value_parser = althing_views::input::time)]
     until: Option<Timestamp>,
     /// The maximum number of entries.
     #[arg(long, value_name = "N")]
@@ -77,6 +78,9 @@ pub fn run(
     if let Some(name) = &log.name {
         let (_, subject) = resolve_subject(name, &session.view()?.state)?;
         history.subject = Some(subject);
+    }
+    if let Some(member) = &log.actor {
+        history.filter.actor = Some(actor::id_of(member, session)?);
     }
     let mut entries = VecDeque::new();
     history.read(session, |text| {
@@ -122,7 +126,7 @@ impl LoggedHistory {
         let filter = EntryFilter {
             operations: log.operation.clone(),
             proposal: log.proposal.clone(),
-            actor: log.actor.clone(),
+            actor: None,
             since: log.since,
             until: log.until,
         };

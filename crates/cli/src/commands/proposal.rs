@@ -47,6 +47,23 @@ pub struct ListProposalsArgs {
     past: PastArgs,
 }
 
+impl ListProposalsArgs {
+    /// `althing proposal` alone is `proposal list`, and takes its options.
+    pub fn or_subcommand(
+        self,
+        given: Option<ProposalCommand>,
+    ) -> Result<ProposalCommand, CliError> {
+        match given {
+            None => Ok(ProposalCommand::List(self)),
+            Some(_) if self.status.is_some() || self.past.is_given() => Err(CliError::usage(
+                "usage",
+                "--status, --at and --as-known-at go after `list` or `show`",
+            )),
+            Some(command) => Ok(command),
+        }
+    }
+}
+
 /// Arguments of `proposal show`.
 #[derive(Debug, Args)]
 pub struct ShowProposalArgs {

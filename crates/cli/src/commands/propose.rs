@@ -26,13 +26,12 @@ use terms::{DelegationArgs, FreezeArgs, GrantArgs, LiftArgs, RevocationArgs};
 
 /// Examples of every kind.
 pub const EXAMPLES: &str = help!(
-    "  althing propose authorize-model did:example:triage --title 'Triage 1.2' --as clinic \\
-      --scope environment=prod --scope max_rate_qps=50 --duration 90d
-  althing propose renew did:example:triage --as clinic
-  althing propose revoke-model did:example:triage --title 'Too many errors' --as clinic
-  althing propose emergency-freeze did:example:triage --duration 12h --title 'Incident' --approve
-  althing propose add-node newcomer.claim.json --weight 2 --title 'Join' --as clinic
-  althing propose update-policy policy.json --title 'Two doctors' --as clinic"
+    "  althing propose authorize-model triage --artifact ./triage-1.2 --scope environment=prod \\
+      --duration 90d --title 'Triage 1.2' --approve
+  althing propose renew triage --approve
+  althing propose revoke-model triage --grant 3f2a91c0 --title 'Too many errors' --approve
+  althing propose add-node newcomer.claim.json --weight 2 --title 'Admit the newcomer'
+  althing propose update-policy policy.json --title 'Two doctors'"
 );
 
 /// The kinds of proposals.
@@ -40,8 +39,9 @@ pub const EXAMPLES: &str = help!(
 pub enum ProposeCommand {
     /// Let an AI model run.
     #[command(after_long_help = help!(
-        "  althing propose authorize-model did:example:triage --title 'Triage 1.2' --as clinic \\
-      --scope environment=prod --scope max_rate_qps=50 --duration 90d"
+        "  althing propose authorize-model triage --title 'Triage 1.2' --approve
+  althing propose authorize-model triage --artifact ./triage-1.2 --scope environment=prod \\
+      --scope max_rate_qps=50 --duration 90d --title 'Triage 1.2' --approve"
     ))]
     AuthorizeModel(Proposed<GrantArgs>),
     /// Revoke a model's grants, or one of them.
@@ -51,7 +51,7 @@ pub enum ProposeCommand {
     RevokeModel(Proposed<RevocationArgs>),
     /// Let an agent act.
     #[command(after_long_help = help!(
-        "  althing propose authorize-agent did:example:porter --title 'Plans beds' --as clinic \\
+        "  althing propose authorize-agent porter --title 'Plans beds' --as clinic \\
       --scope tool=beds.plan --scope max_amount=100 --duration 30d"
     ))]
     AuthorizeAgent(Proposed<GrantArgs>),
@@ -68,18 +68,18 @@ pub enum ProposeCommand {
     Delegation(Proposed<DelegationArgs>),
     /// Revoke delegations to an agent.
     #[command(after_long_help = help!(
-        "  althing propose revoke-delegation did:example:helper --title 'Ward 7 is closed' --as clinic"
+        "  althing propose revoke-delegation helper --title 'Ward 7 is closed' --as clinic"
     ))]
     RevokeDelegation(Proposed<RevocationArgs>),
     /// Replace a grant with a new one that has the same scope.
     #[command(after_long_help = help!(
         "  althing propose renew triage --approve --as clinic
-  althing propose renew triage --grant 3f2a --duration 180d --title 'Second half-year'"
+  althing propose renew 3f2a91c0 --duration 180d --title 'Second half-year'"
     ))]
     Renew(RenewalArgs),
     /// Stop a model or agent, or everything, for a while.
     #[command(after_long_help = help!(
-        "  althing propose emergency-freeze did:example:triage --duration 12h --title 'Incident' --approve
+        "  althing propose emergency-freeze triage --duration 12h --title 'Incident' --approve
   althing propose emergency-freeze '*' --title 'Break-in' --approve
 
 It takes effect as soon as more than a third of the weight approves."
@@ -87,23 +87,23 @@ It takes effect as soon as more than a third of the weight approves."
     EmergencyFreeze(Proposed<FreezeArgs>),
     /// End a freeze early.
     #[command(after_long_help = help!(
-        "  althing propose lift-freeze did:example:triage --title 'Fixed' --as clinic"
+        "  althing propose lift-freeze triage --title 'Fixed' --as clinic"
     ))]
     LiftFreeze(Proposed<LiftArgs>),
     /// Admit a member.
-    #[command(after_long_help = help!(
+    #[command(visible_alias = "add-member", after_long_help = help!(
         "  althing key claim newcomer --group c2fe1f… > newcomer.claim.json     (the newcomer)
   althing propose add-node newcomer.claim.json --weight 2 --title 'Join' --as clinic"
     ))]
     AddNode(Proposed<AddNodeArgs>),
     /// Change a member's weight, name, roles or domain.
-    #[command(after_long_help = help!(
+    #[command(visible_alias = "change-member", after_long_help = help!(
         "  althing propose change-node university --weight 2 --role doctor \\
       --title 'A second ward' --as clinic"
     ))]
     ChangeNode(Proposed<ChangeNodeArgs>),
     /// Remove a member, or leave the group.
-    #[command(after_long_help = help!(
+    #[command(visible_alias = "remove-member", after_long_help = help!(
         "  althing propose remove-node university --title 'It has closed' --as clinic"
     ))]
     RemoveNode(Proposed<RemoveNodeArgs>),

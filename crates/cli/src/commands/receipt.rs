@@ -57,7 +57,8 @@ pub enum ReceiptCommand {
   althing receipt create --stop 3f2a91c0 --out stopped.json
 
 Members with more than half of the weight must sign. Their servers do so by themselves; a member
-without one runs `althing status`. If too few have signed, the others are named and nothing is written."
+without one runs `althing status`. If too few have signed, the others are named and nothing is
+written."
     ))]
     Create(CreateReceiptArgs),
     /// Check a subject against a receipt, like `althing check --receipt`. `receipt verify FILE` is `receipt show FILE`.

@@ -53,7 +53,7 @@ To name another, give its path, such as body.messages[0].user.
     /// Record an agent's tool calls.
     #[command(after_long_help = help!(
         "  althing record action agent.jsonl --mapping agent.toml --dry-run
-  althing record action --subject did:example:booker --input arguments < actions.jsonl"
+  althing record action --subject booker --input arguments < actions.jsonl"
     ))]
     Action(RecordedLogArgs),
     /// Record overrides, corrections or outcomes of earlier requests.

@@ -26,9 +26,7 @@ use althing::values::digest::Digest;
 
 Copies the longest valid prefix of whole batches, and never changes the original. Entries after
 the damage cannot be kept, so ask another member for their replica first. If the result is shorter
-than this machine's pinned head, accept the loss with
-
-`althing verify --forget --ledger NEWDIR`."
+than this machine's pinned head, accept the loss with `althing verify --forget --ledger NEWDIR`."
 ))]
 pub struct RepairArgs {
     /// The directory for the repaired ledger. It must not exist yet.

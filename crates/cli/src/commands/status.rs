@@ -36,7 +36,6 @@ pub use subject::resolve as resolve_subject;
 #[command(after_long_help = help!("  althing status\n  althing status triage\n  althing status --as clinic"))]
 pub struct StatusArgs {
     /// Show one model or agent: its grants, freezes, open votes and next change.
-    #[arg(conflicts_with = "member")]
     name: Option<SubjectName>,
     /// A member: its name or id. [default: the one whose key is yours]
     #[arg(long = "as", value_name = "MEMBER")]

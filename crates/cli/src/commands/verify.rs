@@ -197,7 +197,7 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
     if let Some(first) = problems.first_mut() {
         // Other commands send people here, where they need the next step.
         let is_damage = failure.exit != ExitReason::Mismatch && failure.code != "event.unknown";
-        let hint = is_damage.then(|| REPAIR.to_owned());
+        let hint = is_damage.then(|| session.conversion().unwrap_or(REPAIR).to_owned());
         first.hint = hint.or_else(|| failure.hint.clone());
     }
     problems.truncate(MAX_PROBLEMS);

@@ -15,8 +15,8 @@ use althing::values::label::Prose;
 /// Arguments of `vote`.
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
-    "  althing vote 3f2a91c0 approve --as clinic
-  althing vote triage reject --reason 'no evaluation on children' --as clinic
+    "  althing vote triage approve
+  althing vote 3f2a91c0 reject --reason 'No evaluation on children'
   althing vote 3f2a91c0 approve --as clinic --out ballot.json    (submit it elsewhere)
 
 Vote again to change your vote. Your latest ballot before the decision counts."

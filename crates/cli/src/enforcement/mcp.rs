@@ -48,7 +48,7 @@ const GRACE: Duration = Duration::from_secs(10);
 Each tool call is checked with the context tool=NAME, and recorded. A limit such as max_amount
 applies to every argument named amount, or in a tool that has it, to the one that --map names.
 Other requests for content are checked with their method as the tool, such as tool=resources/read.
-A stop cancels the agent's calls and tasks. Unless the server shows that they have ended, it is ended.
+A stop cancels the agent's calls and tasks. The server is ended unless it shows that they ended.
 If ALTHING_URL is set and --ledger is not given, that server is asked, with ALTHING_TOKEN."
 ))]
 pub struct McpArgs {

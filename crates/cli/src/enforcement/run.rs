@@ -33,34 +33,33 @@ const STARTUP: Duration = Duration::from_secs(30);
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
     "  althing run triage -- python serve.py
-  althing run qwen3:14b --artifact qwen3.gguf --grace 2 -- llama-server -m qwen3.gguf
-  althing run triage --resume --token-file /run/secrets/althing -- python serve.py
+  althing run triage --artifact ./triage-1.2 --context environment=prod --resume -- ./serve
 
 A revocation, freeze, expiry or block stops the command, and the exit code is 3. Otherwise signals,
 standard streams and the command's exit code pass through.
 If ALTHING_URL is set and --ledger is not given, that server is asked, with ALTHING_TOKEN."
 ))]
 pub struct RunArgs {
-    /// The model or agent: a name such as gpt-4o, a DID or a URN.
+    /// The model or agent: a name such as triage, a DID or a URN.
     subject: SubjectName,
-    /// model or agent. [default: the kind of the subject's grants]
-    #[arg(long)]
-    kind: Option<GrantKind>,
-    /// Context for the check, such as environment=prod. Repeatable.
-    #[arg(long, value_name = "KEY=VALUE")]
-    context: Vec<String>,
     /// The model's files, which are hashed before the start, or their digest.
     #[arg(long, value_name = "PATH|SHA-256")]
     artifact: Option<String>,
+    /// Context for the check, such as environment=prod. Repeatable.
+    #[arg(long, alias = "scope", value_name = "KEY=VALUE")]
+    context: Vec<String>,
+    /// Wait until it is allowed, and start it again after each stop.
+    #[arg(long)]
+    resume: bool,
     /// The time between SIGTERM and SIGKILL.
     #[arg(long, value_name = "SECONDS", default_value = "5", value_parser = seconds)]
     grace: Duration,
-    /// How long a running command may continue while no decision is available, or this wrapper is paused.
+    /// How long it may keep running while no decision is available, or this wrapper is paused.
     #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
     tolerance: Duration,
-    /// After a stop, wait and start the command again when it is allowed again. Also waits for the first start.
+    /// model or agent. [default: the kind of the subject's grants]
     #[arg(long)]
-    resume: bool,
+    kind: Option<GrantKind>,
     #[command(flatten)]
     token: TokenArgs,
     /// The command and its arguments.

@@ -17,10 +17,12 @@ use clap::Parser as _;
 use serde_json::Value;
 
 use crate::args::CliArgs;
+use crate::command_line::CommandLine;
 use crate::commands::policy::read_policy;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
+use crate::overview;
 use crate::session::CliSession;
 use crate::style::escaped;
 use althing::Founding;
@@ -30,7 +32,6 @@ use althing_legacy::{LegacyError, describe_receipt, holds_first_release, is_migr
 use aliases::AliasArgs;
 use reading::ReadArgs;
 use source::OldLedger;
-use spellings::CommandLine;
 
 /// Commands, with an option where one matters, that work whatever `--ledger` names.
 const LEDGER_INDEPENDENT: &[&str] = &[
@@ -64,11 +65,11 @@ pub fn retry(rejection: clap::Error) -> ControlFlow<ExitReason, Result<CliArgs, 
     if !rejection.use_stderr() {
         return ControlFlow::Continue(Err(rejection));
     }
-    let line = CommandLine::of_process();
+    let line = CommandLine::of_first_release();
     let finish = |output: &CliOutput, result: Result<ExitReason, CliError>| {
         ControlFlow::Break(result.unwrap_or_else(|failure| output.failure(&failure)))
     };
-    if let Ok(read) = ReadArgs::try_parse_from(line.words()) {
+    if let Ok(read) = ReadArgs::try_parse_from(&line.words) {
         let output = CliOutput::new(&read.global);
         let result = CliSession::new(&read.global).and_then(|session| intercept(&session, &output));
         if let Some(result) = result.transpose() {
@@ -85,20 +86,20 @@ pub fn retry(rejection: clap::Error) -> ControlFlow<ExitReason, Result<CliArgs, 
         return finish(&output, Err(failure));
     }
     if line.is_alias() {
-        let alias = match AliasArgs::try_parse_from(line.words()) {
+        let alias = match AliasArgs::try_parse_from(&line.words) {
             Ok(alias) => alias,
             Err(usage) => return ControlFlow::Continue(Err(usage)),
         };
         let output = CliOutput::new(&alias.global);
         return finish(&output, alias.run(&output));
     }
-    ControlFlow::Continue(CliArgs::try_parse_from(translated.words()))
+    ControlFlow::Continue(CliArgs::parse_with(overview::daily(), &translated.words))
 }
 
 /// Keeps today's commands away from a first-release ledger: reads it if the command can, and refuses otherwise.
 /// Returns `None` if no such ledger is involved.
 pub fn intercept(session: &CliSession, output: &CliOutput) -> Result<Option<ExitReason>, CliError> {
-    let line = CommandLine::of_process();
+    let line = CommandLine::of_first_release();
     if ["diff", "import", "export"]
         .iter()
         .any(|command| line.matches(command))
@@ -117,7 +118,7 @@ pub fn intercept(session: &CliSession, output: &CliOutput) -> Result<Option<Exit
     {
         return Ok(None);
     }
-    let read = ReadArgs::try_parse_from(line.words())
+    let read = ReadArgs::try_parse_from(&line.words)
         .map_err(|_| needs_migration(&session.ledger_name()))?;
     read.run(session, output).map(Some)
 }

@@ -1,11 +1,7 @@
 //! The first release's command lines, word by word: what is ignored, renamed or gone.
 
-use std::ffi::{OsStr, OsString};
-
-use clap::Args as _;
-
+use crate::command_line::CommandLine;
 use crate::error::CliError;
-use crate::options::GlobalArgs;
 
 /// Flags that no longer change anything, after their commands.
 const IGNORED: &[&str] = &[
@@ -163,26 +159,10 @@ const PERSONS: &str =
     "user ids are always pseudonymized; look one up with `althing records find --person ID`";
 const INPUTS: &str = "send your own keyed hash as input_digest";
 
-/// The process's arguments, without the ignored flags.
-#[derive(Clone)]
-pub(super) struct CommandLine {
-    words: Vec<OsString>,
-    /// The global options that take a value.
-    globals: Vec<String>,
-}
-
 impl CommandLine {
-    pub(super) fn of_process() -> Self {
-        let command = GlobalArgs::augment_args(clap::Command::new("althing"));
-        let globals = command
-            .get_arguments()
-            .filter(|option| option.get_action().takes_values());
-        let mut line = Self {
-            words: std::env::args_os().collect(),
-            globals: globals
-                .filter_map(|option| Some(format!("--{}", option.get_long()?)))
-                .collect(),
-        };
+    /// The process's arguments, without the ignored flags.
+    pub(super) fn of_first_release() -> Self {
+        let mut line = Self::of_process();
         for pattern in IGNORED {
             let flag = pattern.rsplit(' ').next().unwrap_or_default();
             let index = line.own_words().position(|word| word == flag);
@@ -209,38 +189,6 @@ impl CommandLine {
             _ => return,
         };
         self.words[command + 1..kind + count].rotate_right(count);
-    }
-
-    pub(super) fn words(&self) -> &[OsString] {
-        &self.words
-    }
-
-    /// Whether the line has all of a pattern's command names, in order, and its options.
-    pub(super) fn matches(&self, pattern: &str) -> bool {
-        let mut operands = self.operands();
-        pattern
-            .split_whitespace()
-            .all(|part| match part.starts_with('-') {
-                true => self.has_option(part),
-                false => operands.next().is_some_and(|word| word == part),
-            })
-    }
-
-    /// Whether the line has an option; for `--name=value`, with that value.
-    pub(super) fn has_option(&self, option: &str) -> bool {
-        if let Some((name, value)) = option.split_once('=') {
-            let mut pairs = self.own_words().zip(self.own_words().skip(1));
-            return self.own_words().any(|word| word == option)
-                || pairs.any(|(first, second)| first == name && second == value);
-        }
-        self.own_words()
-            .any(|word| word.to_string_lossy().split('=').next() == Some(option))
-    }
-
-    /// The words that are neither options nor values of global options. The command's names come first.
-    pub(super) fn operands(&self) -> impl Iterator<Item = &OsStr> {
-        self.operand_indices()
-            .map(|index| self.words[index].as_os_str())
     }
 
     pub(super) fn is_alias(&self) -> bool {
@@ -297,20 +245,5 @@ impl CommandLine {
         if let Some((old, word)) = found {
             self.words.splice(old, [word.into()]);
         }
-    }
-
-    /// Whatever follows `--` is not ours to interpret.
-    fn own_words(&self) -> impl Iterator<Item = &OsString> {
-        self.words.iter().take_while(|word| *word != "--")
-    }
-
-    fn operand_indices(&self) -> impl Iterator<Item = usize> {
-        (1..self.words.len()).filter(|index| {
-            let is_value = self
-                .globals
-                .iter()
-                .any(|option| self.words[index - 1] == option.as_str());
-            !is_value && !self.words[*index].as_encoded_bytes().starts_with(b"-")
-        })
     }
 }

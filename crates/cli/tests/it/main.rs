@@ -18,6 +18,7 @@ mod daily;
 mod enforcement;
 mod first_release;
 mod gate;
+mod guesses;
 mod harness;
 mod hostile;
 mod mistakes;

@@ -103,3 +103,75 @@ fn openssl_keys_are_imported_if_they_have_a_seed() {
             .contains("ml-dsa.output_formats=seed-only")
     );
 }
+
+#[test]
+fn a_time_from_the_log_includes_the_entries_that_are_shown_at_it() {
+    let place = Place::founded();
+    let id = place.propose("authorize-model triage");
+    for member in ["ada", "bea", "dan"] {
+        place.ok(&format!(
+            "vote {id} approve --as {member} --now 2020-05-04T09:00:02.5Z"
+        ));
+    }
+
+    for (time, code) in [
+        ("2020-05-04 09:00:02", 0),
+        ("2020-05-04 09:00 UTC", 0),
+        ("2020-05-04 09:00:01", 3),
+        ("2020-05-04 08:59 UTC", 3),
+        ("2020-05-04T09:00:02Z", 3),
+    ] {
+        let line = format!("check triage --at '{time}' --now 2020-05-04T10:00:00Z");
+        place.run(&line).exits(code);
+    }
+}
+
+#[test]
+fn each_name_of_a_member_finds_its_whole_history() {
+    let place = Place::founded();
+    place.pass("change-node bea --name beatrice");
+    let id = place.propose("authorize-model triage");
+    place.ok(&format!("vote {id} reject --as bea"));
+
+    for name in ["bea", "beatrice", "Beatrice"] {
+        let ballots = place.json_lines(&format!("log --actor {name} --operation vote_cast"));
+        assert_eq!(ballots.len(), 2, "{name}");
+    }
+    let unknown = place.run("log --actor beatrix --json").exits(3).json();
+    assert_eq!(unknown["error"]["code"], "member.unknown");
+}
+
+#[test]
+fn a_ledger_that_a_text_tool_has_changed_is_refused_with_that_cause() {
+    let place = Place::founded();
+    place.propose("authorize-model triage");
+    let intact = std::fs::read_to_string(place.segment()).unwrap();
+    let utf16 = format!("\u{feff}{intact}");
+    let utf16 = Vec::from_iter(utf16.encode_utf16().flat_map(u16::to_le_bytes));
+
+    for (damaged, cause) in [
+        (intact.replace('\n', "\r\n").into_bytes(), "CRLF"),
+        (format!("\u{feff}{intact}").into_bytes(), "byte order mark"),
+        (utf16, "UTF-16"),
+        (intact.replacen('{', "{\n", 1).into_bytes(), "indented JSON"),
+        (
+            intact.replacen('\n', "\n<<<<<<< HEAD\n", 1).into_bytes(),
+            "merge conflict",
+        ),
+        (
+            intact.replace("Clinics", "Clinixs").into_bytes(),
+            "`althing ",
+        ),
+    ] {
+        std::fs::write(place.segment(), damaged).unwrap();
+        for (command, hint) in [
+            ("status", "/error/hint"),
+            ("log", "/error/hint"),
+            ("verify", "/problems/0/hint"),
+        ] {
+            let refused = place.run(&format!("{command} --json")).exits(10).json();
+            let hint = refused.pointer(hint).unwrap().to_string();
+            assert!(hint.contains(cause), "{command}: {hint}");
+        }
+    }
+}

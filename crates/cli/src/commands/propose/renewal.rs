@@ -13,14 +13,14 @@ use althing::rules::action::{Action, GrantTerms};
 use althing::rules::grants::CheckReason;
 use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
-use althing::{Grant, GrantId, GrantKind, State, SubjectName};
+use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
 use althing_views::authorizations::GrantView;
 use althing_views::{SettledState, input};
 
 /// Arguments of `propose renew`.
 #[derive(Debug, Args)]
 pub struct RenewalArgs {
-    /// The model or agent.
+    /// The model or agent, or the id of a grant.
     subject: SubjectName,
     /// The grant to renew, if the subject has several: its id, or a prefix.
     #[arg(long, value_name = "GRANT")]
@@ -72,11 +72,26 @@ impl RenewalArgs {
         })
     }
 
+    /// The subject, and the grant if one was named. A subject's name wins over a grant's id.
+    fn subject_and_grant(&self, state: &State) -> Result<(Subject, Option<GrantId>), CliError> {
+        let chosen = self.grant.as_ref().map(|text| resolve::grant(state, text));
+        let unknown = match self.subject.resolve(state) {
+            Ok((_, subject)) => return Ok((subject, chosen.transpose()?)),
+            Err(error) => name_error(error),
+        };
+
+        let text = self.subject.to_string();
+        if chosen.is_some() || state.proposals.with_id_prefix(&text).next().is_none() {
+            return Err(unknown);
+        }
+        let id = resolve::grant(state, &text)?;
+        let grant = state.grants.get(id).ok_or(unknown)?;
+        Ok((grant.terms.subject.clone(), Some(id)))
+    }
+
     /// Expired grants are considered only if no other is left, and revoked ones never.
     fn old_grant<'a>(&self, state: &'a State) -> Result<(GrantId, &'a Grant), CliError> {
-        let (_, subject) = self.subject.resolve(state).map_err(name_error)?;
-        let chosen = self.grant.as_ref().map(|text| resolve::grant(state, text));
-        let chosen = chosen.transpose()?;
+        let (subject, chosen) = self.subject_and_grant(state)?;
         let kinds = GrantKind::ALL.iter();
         let standing = kinds.flat_map(|kind| state.grants.standing(*kind, &subject));
         let settled = SettledState::new(state, state.now);

@@ -69,9 +69,15 @@ pub fn resolve(name: &SubjectName, state: &State) -> Result<(GrantKind, Subject)
     {
         return Ok((kind, subject));
     }
-    let (kind, subject) = name
-        .resolve(state)
-        .map_err(|error| CliError::usage(error.code(), error.to_string()))?;
+    let (kind, subject) = name.resolve(state).map_err(|error| {
+        let failure = CliError::usage(error.code(), error.to_string());
+        match state.proposals.with_id_prefix(&name.to_string()).next() {
+            Some(_) => failure.hint(format!(
+                "to see this proposal or grant: `althing proposal show {name}`"
+            )),
+            None => failure,
+        }
+    })?;
     Ok((system_kind(kind), subject))
 }
 

@@ -120,7 +120,7 @@ fn a_name_means_the_only_open_vote_or_else_the_latest_decision() {
             .run("revoke fraud")
             .exits(2)
             .stderr
-            .contains("althing stop NAME --revoke")
+            .contains("althing stop fraud --revoke")
     );
 }
 

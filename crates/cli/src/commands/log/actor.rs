@@ -1,0 +1,55 @@
+//! The member that `log --actor` means.
+
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use crate::resolve;
+use crate::session::{CliSession, each_line};
+use althing::chain::line::Line;
+use althing::values::slug::Slug;
+use althing::{Entry, Event, NodeId};
+
+/// The id of the last member that took this name, so that a filter also finds its entries under other names. An id or
+/// id prefix is returned as it is.
+///
+/// This reads the entries instead of asking the rules, because the log also shows ledgers that they refuse.
+pub(super) fn id_of(text: &str, session: &CliSession) -> Result<String, CliError> {
+    let mut names = Vec::new();
+    each_line(&session.reader()?, |raw| {
+        let line = Line::decode(raw).ok();
+        if let Some(entry) = line.and_then(|line| Entry::read(&line).ok()) {
+            names.extend(names_given(&entry.event));
+        }
+        Ok(true)
+    })?;
+
+    let has_name = |name: &Slug| name.as_str().eq_ignore_ascii_case(text);
+    if let Some((member, _)) = names.iter().rfind(|(_, name)| has_name(name)) {
+        return Ok(member.to_string());
+    }
+    if names
+        .iter()
+        .any(|(member, _)| resolve::starts_id(text, *member))
+    {
+        return Ok(text.to_owned());
+    }
+
+    let message = format!("no member has ever had the name, id or id prefix \"{text}\"");
+    Err(
+        CliError::new(ExitReason::Refused, "member.unknown", message)
+            .hint("`althing members` shows the members"),
+    )
+}
+
+fn names_given(event: &Event) -> Vec<(NodeId, Slug)> {
+    match event {
+        Event::LedgerCreated(genesis) => {
+            let founders = genesis.statement.content().founders.iter();
+            Vec::from_iter(founders.map(|founder| (founder.node(), founder.name.clone())))
+        }
+        Event::NodeAdded { member, .. } => vec![(member.keys.node, member.name.clone())],
+        Event::NodeChanged { change, .. } => {
+            Vec::from_iter(change.name.clone().map(|name| (change.node, name)))
+        }
+        _ => Vec::new(),
+    }
+}

@@ -1,0 +1,72 @@
+//! The ordinary reasons for which a ledger is missing or refused.
+
+use std::io::{BufRead as _, BufReader, Read as _};
+
+use super::CliSession;
+use crate::enforcement::server::server_url;
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use althing::storage::LedgerReader;
+
+/// Limits how much of a damaged ledger is read for a diagnosis.
+const MAX_EXAMINED_BYTES: u64 = 64 << 20;
+
+impl CliSession {
+    /// Adds the ordinary cause of a failure, if it has one.
+    pub fn with_ordinary_cause(&self, mut failure: CliError) -> CliError {
+        if failure.code == "ledger.not-found" && server_url().is_some() {
+            failure.message = format!(
+                "this command needs a local ledger, and there is none at {}",
+                self.ledger_name()
+            );
+            failure
+                .causes
+                .push("only `check`, `run` and `mcp` ask the server in ALTHING_URL".to_owned());
+        }
+        if failure.exit == ExitReason::ChainBroken
+            && let Some(conversion) = self.conversion()
+        {
+            return failure.hint(conversion);
+        }
+        failure
+    }
+
+    /// Says what a tool for text files has done to the ledger, and how to undo it.
+    pub fn conversion(&self) -> Option<&'static str> {
+        let reader = LedgerReader::open(&self.ledger).ok()?;
+        // The failure may be about other files, such as the records.
+        reader.refusal()?;
+
+        let lines = BufReader::new(reader.reader().take(MAX_EXAMINED_BYTES)).split(b'\n');
+        lines
+            .map_while(Result::ok)
+            .find_map(|line| conversion_of(&line))
+    }
+}
+
+/// No line that Althing writes begins or ends like these.
+fn conversion_of(line: &[u8]) -> Option<&'static str> {
+    Some(match line {
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
+            "the ledger was converted to UTF-16, as PowerShell's > does. Copy it again, byte for byte"
+        }
+        [0xef, 0xbb, 0xbf, ..] => {
+            "an editor has added a byte order mark to the ledger. Copy it again, or remove those three bytes"
+        }
+        [.., b'}', b'\r'] => {
+            "the ledger's line ends were converted to CRLF, as Git does on Windows. Copy it again, byte for byte, or \
+             convert them back to LF. In Git, mark the files with `* -text` in .gitattributes"
+        }
+        b"{" => {
+            "the ledger was reformatted as indented JSON, but its hashes cover every byte. Copy it again"
+        }
+        _ if line.starts_with(b"<<<<<<< ") => {
+            "the ledger contains the markers of a merge conflict. Two histories can't be merged: restore one of \
+             them, and compare them with `althing diff A B`"
+        }
+        _ if line.starts_with(b"version https://git-lfs") => {
+            "this is a Git LFS pointer instead of the ledger. Run `git lfs pull`"
+        }
+        _ => return None,
+    })
+}

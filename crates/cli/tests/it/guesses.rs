@@ -1,0 +1,158 @@
+//! What a newcomer types before reading the manual.
+
+use serde_json::json;
+
+use crate::harness::{Place, ran};
+
+#[test]
+fn another_spelling_gives_the_same_answer() {
+    let place = Place::founded();
+    place.pass("authorize-model triage --scope environment=prod");
+    place.propose("authorize-model churn");
+    let now = format!("--json --now {}", place.now());
+
+    for (guess, command) in [
+        ("proposals", "proposal list"),
+        ("proposal", "proposal list"),
+        ("proposals --status open", "proposal list --status open"),
+        ("proposal --quiet list", "proposal list"),
+        ("grant", "grants"),
+        ("grants --at 1", "grants list --at 1"),
+        ("history", "log"),
+        ("status triage --as ada", "status triage"),
+        (
+            "check triage --scope environment=prod",
+            "check triage --context environment=prod",
+        ),
+        (
+            "propose remove-member dan --title T --as ada --dry-run",
+            "propose remove-node dan --title T --as ada --dry-run",
+        ),
+    ] {
+        let [guessed, expected] = [guess, command].map(|line| place.ok(&format!("{line} {now}")));
+        assert_eq!(guessed.stdout, expected.stdout, "{guess}");
+    }
+
+    place.ok("key new eve");
+    let admission = place.propose("add-member eve");
+    let shown = place.json(&format!("proposal show {admission}"));
+    assert_eq!(shown["kind"], "add-node");
+    place.ok(&format!(
+        "run triage {now} --scope environment=prod -- /bin/sh -c :"
+    ));
+}
+
+#[test]
+fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() {
+    let place = Place::founded();
+    let id = &place.pass("authorize-model triage")[..8];
+    let entries = place.json_lines("log").len();
+
+    for (guess, hint) in [
+        ("approve triage", "althing vote triage approve"),
+        ("reject triage --reason No", "althing vote triage reject"),
+        ("vote approve triage", "althing vote triage approve"),
+        ("approve", "althing vote NAME approve"),
+        ("approve 'a b'", "althing vote NAME approve"),
+        ("freeze triage", "althing stop triage"),
+        ("--ledger elsewhere pause triage", "althing block triage"),
+        ("propose freeze triage", "althing stop triage"),
+        ("unfreeze triage", "althing propose lift-freeze triage"),
+        ("resume triage", "althing unblock triage"),
+        ("revoke triage", "althing stop triage --revoke"),
+        ("renew triage", "althing propose renew triage"),
+        ("key rotate", "althing rotate-key"),
+        ("stop triage --grant 3f2a", "revoke-model NAME --grant 3f2a"),
+        ("check triage --version 2", "--context version=2"),
+        ("run triage --version 2", "--context version=2"),
+        ("propose authorize-model m --context a=b", "--scope a=b"),
+        ("grants show ID", "althing proposal show ID"),
+        ("proposal ID", "althing proposal show ID"),
+        ("status ID", "althing proposal show ID"),
+        ("check triage --at 2020-05-04 08:00 UTC", "needs quotes"),
+        ("vote triage approve --yes", "--no-input"),
+    ] {
+        let (guess, hint) = (guess.replace("ID", id), hint.replace("ID", id));
+        let refused = place.run(&format!("{guess} --json")).exits(2).json();
+        let found = refused["error"]["hint"].as_str().unwrap();
+        assert!(found.contains(&hint), "{guess}: {found}");
+        assert!(place.run(&guess).exits(2).stderr.contains("\nhint: "));
+    }
+    assert_eq!(place.json_lines("log").len(), entries);
+
+    // Other mistakes keep the parser's own advice.
+    for mistake in ["proposal list --status done", "proposal list --statu open"] {
+        assert!(!place.run(mistake).exits(2).stderr.contains("hint:"));
+    }
+    place.run("proposal --status open list").exits(2);
+}
+
+#[test]
+fn a_grant_is_renewed_by_its_id() {
+    let place = Place::founded();
+    place.pass("authorize-model triage --scope environment=staging");
+    let prod = place.pass("authorize-model triage --scope environment=prod");
+
+    let renewal = place.json(&format!("propose renew {} --as ada", &prod[..8]));
+    assert_eq!(renewal["action"]["replaces"], json!([prod]));
+    let unknown = place.run("propose renew nothing --as ada --json").exits(2);
+    assert_eq!(unknown.json()["error"]["code"], "subject.unknown");
+}
+
+#[test]
+fn a_check_of_an_agent_that_has_only_an_open_vote_names_that_vote() {
+    let place = Place::founded();
+    let vote = place.propose("authorize-agent refunds");
+
+    let answer = place.run("check refunds --json").exits(3).json();
+    assert_eq!(answer["subject"], "urn:agent:refunds");
+    assert!(place.run("check refunds").stdout.contains(&vote[..8]));
+}
+
+#[test]
+fn a_claim_without_a_ledger_asks_for_the_ledger_id() {
+    let place = Place::empty();
+    place.ok("key new eve");
+
+    let refused = place.run("key claim eve --json").exits(1).json();
+    let hint = refused["error"]["hint"].as_str().unwrap();
+    assert!(hint.contains("--group") && !hint.contains("join"), "{hint}");
+}
+
+#[test]
+fn a_missing_ledger_is_explained_if_a_server_is_configured() {
+    let place = Place::empty();
+    let mut grants = place.command("grants --json");
+    grants.env("ALTHING_URL", "http://127.0.0.1:1");
+
+    let error = &ran("grants", grants.output().unwrap()).exits(1).json()["error"];
+    assert_eq!(error["code"], "ledger.not-found");
+    assert!(
+        error["message"]
+            .to_string()
+            .contains("needs a local ledger")
+    );
+    assert!(!place.run("grants").exits(1).stderr.contains("ALTHING_URL"));
+}
+
+#[test]
+fn each_help_opens_with_examples_and_only_one_has_the_global_options() {
+    let place = Place::empty();
+    let help = |line: &str| {
+        ran(line, place.command(line).output().unwrap())
+            .exits(0)
+            .stdout
+    };
+
+    for line in ["run --help", "help run", "run -h", "propose renew --help"] {
+        let text = help(line);
+        let headings = text.lines().filter(|line| line.ends_with(':'));
+        assert_eq!(
+            Vec::from_iter(headings),
+            ["Examples:", "Arguments:", "Options:"]
+        );
+        assert!(!text.contains("--passphrase-file"), "{text}");
+    }
+    let complete = help("help");
+    assert!(complete.contains("--passphrase-file") && complete.contains("Exit codes:"));
+}
