@@ -20,9 +20,10 @@ use crate::ledger_files::{LedgerError, LedgerView, reading_pages};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
 use crate::rules::kind::GrantKind;
+use crate::rules::preview::duration;
 use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
-use crate::values::time::{Seconds, Timestamp};
+use crate::values::time::{self, Seconds, Timestamp};
 
 pub(super) const ISOLATION_HINT: &str = "check the connections between the host and the members' servers; a member \
     whose server is gone for good runs `althing host withdraw-address`";
@@ -527,7 +528,7 @@ impl Authorizer {
             return match self.informed_at().filter(is_too_old) {
                 Some(since) => {
                     let demand =
-                        format!("{source} requires a ledger at most {} s old", limit.get());
+                        format!("{source} requires a ledger at most {} old", duration(limit));
                     let message = format!("{demand}, and {}", self.isolation(since, at));
                     Err(Unavailable::new("host.silent", message, ISOLATION_HINT))
                 }
@@ -538,15 +539,15 @@ impl Authorizer {
         let (found, hint) = if confirmed == Timestamp::EARLIEST {
             ("is dated in the future".to_owned(), Fault::ClockSkew.hint())
         } else {
-            let age = elapsed(confirmed, at).get();
+            let age = time::elapsed(elapsed(confirmed, at).get());
             (
-                format!("was last confirmed {age} s ago"),
+                format!("was last confirmed {age} ago"),
                 self.staleness_hint(),
             )
         };
         let message = format!(
-            "{source} requires a ledger at most {} s old, and this one {found}",
-            limit.get()
+            "{source} requires a ledger at most {} old, and this one {found}",
+            duration(limit)
         );
         Err(Unavailable::new("host.silent", message, hint))
     }
@@ -571,8 +572,8 @@ impl Authorizer {
             names.join(", ")
         };
         format!(
-            "for {} s the host has not heard from the servers of {whom}, who could revoke without it",
-            elapsed(since, at).get()
+            "for {} the host has not heard from the servers of {whom}, who could revoke without it",
+            time::elapsed(elapsed(since, at).get())
         )
     }
 

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use super::authorizer::ISOLATION_HINT;
 use super::{Authorizer, Fault, Role, Unavailable, elapsed};
-use crate::values::time::{Seconds, Timestamp};
+use crate::values::time::{self, Seconds, Timestamp};
 
 /// A healthy host signs at least once a minute. This leaves room for a long poll and for clock skew.
 const SILENCE: Seconds = Seconds::FIVE_MINUTES;
@@ -195,7 +195,10 @@ impl Authorizer {
 
         let age = elapsed(self.confirmed?, self.now());
         if self.local.role == Role::ClusterNode && age > NO_QUORUM {
-            let message = format!("this node has not heard from a quorum for {} s", age.get());
+            let message = format!(
+                "this node has not heard from a quorum for {}",
+                time::elapsed(age.get())
+            );
             let problem = Unavailable::new("cluster.no-quorum", message, self.staleness_hint());
             return Some(("no-quorum", problem));
         }
@@ -203,8 +206,8 @@ impl Authorizer {
             return None;
         }
         let message = format!(
-            "this ledger was last confirmed {} minutes ago",
-            age.get() / 60
+            "this ledger was last confirmed {} ago",
+            time::elapsed(age.get())
         );
         Some((
             "silent",

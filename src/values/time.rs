@@ -294,6 +294,18 @@ impl From<Seconds> for u64 {
     }
 }
 
+/// A measured length of time for people, rounded down to a unit that it holds at least twice: `45 seconds`, `9 days`.
+#[doc(hidden)]
+#[must_use]
+pub fn elapsed(seconds: u64) -> String {
+    let units = [(86_400, "days"), (3_600, "hours"), (60, "minutes")];
+    match units.into_iter().find(|(size, _)| seconds >= 2 * size) {
+        Some((size, unit)) => format!("{} {unit}", seconds / size),
+        None if seconds == 1 => "1 second".to_owned(),
+        None => format!("{seconds} seconds"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -41,6 +41,8 @@ VARYING = [
     r"\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?)?",
     r"\d\d:\d\d:\d\d",
     r"\b\d+(?:\.\d+)? m?s\b",
+    r"\b\d+ seconds? ago",
+    r"\bpid \d+",
 ]
 
 # These only look at what a background process does, so they are repeated until it has done it.

@@ -8,10 +8,10 @@ use std::path::Path;
 
 use crate::error::CliError;
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::State;
 use althing::records::{RecordLog, RecordsError, VerifyLogError};
 use althing::storage::LedgerReader;
+use althing_views::layout::escaped;
 
 /// The archive's directories.
 const LEDGER: &str = "ledger";

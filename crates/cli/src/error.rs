@@ -15,6 +15,7 @@ use althing::replay::ReplayError;
 use althing::rules::Refusal;
 use althing::storage::files;
 use althing::storage::{AppendError, OpenError, UpstreamError};
+use althing_views::layout::Text;
 
 /// A command that did not do what it was asked to. Boxed, so that success stays small.
 #[derive(Debug)]
@@ -35,6 +36,17 @@ pub struct ErrorParts {
     pub exit: ExitReason,
     /// Further members of the JSON answer.
     pub details: Map<String, Value>,
+    /// What a terminal shows instead of the message, the causes and the hint.
+    pub layout: Option<ErrorLayout>,
+}
+
+/// An error with lists or commands, which a message and a hint have no room for.
+#[derive(Debug)]
+pub struct ErrorLayout {
+    /// The first line, without the code.
+    pub headline: String,
+    /// The lines below it.
+    pub details: Text,
 }
 
 impl Deref for CliError {
@@ -61,6 +73,7 @@ impl CliError {
             hint: None,
             exit,
             details: Map::new(),
+            layout: None,
         }))
     }
 

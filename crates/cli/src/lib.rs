@@ -30,8 +30,8 @@ mod resolve;
 mod session;
 mod state_directory;
 mod statement_file;
-mod style;
 mod upstream;
+mod verdict;
 
 use std::io::Write as _;
 use std::ops::ControlFlow;
@@ -40,6 +40,7 @@ use std::process::ExitCode;
 use clap::CommandFactory as _;
 use clap::error::ErrorKind;
 
+use althing_views::layout::{self, Text};
 use args::{CliArgs, CliCommand};
 use command_line::CommandLine;
 use enforcement::warnings::queued;
@@ -65,7 +66,7 @@ pub fn main_with_version(version: &'static str) -> ExitCode {
     if let Ok(size) = rustix::termios::tcgetwinsize(std::io::stdout())
         && size.ws_col > 0
     {
-        althing_views::layout::fit_to_terminal(size.ws_col.into());
+        layout::fit_to_terminal(size.ws_col.into());
     }
 
     let line = CommandLine::of_process();
@@ -123,7 +124,8 @@ fn usage_error(usage: &clap::Error, line: &CommandLine) -> ExitCode {
         return CliOutput::default().failure(&failure.hint(hint)).into();
     }
     // The exit code reports the mistake even if standard error is closed.
-    let _ = usage.print();
+    let text = usage.render().ansi().to_string();
+    let _ = write!(anstream::stderr(), "{}", Text::of(text.trim_end()));
     ExitReason::Usage.into()
 }
 

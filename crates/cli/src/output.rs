@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 use super::error::CliError;
 use super::exit::ExitReason;
 use super::options::{ColorMode, GlobalArgs};
-use super::style;
+use althing_views::layout::{Text, dim, escaped, red};
 
 /// A result that a command reports.
 pub trait CommandReport: Serialize {
@@ -136,7 +136,7 @@ impl CliOutput {
     /// Tells the user something that is not data.
     pub fn note(&self, text: &str) {
         if !self.quiet && !self.json {
-            self.complain(&format!("{text}\n"));
+            self.complain(&Text::of(text).to_string());
         }
     }
 
@@ -156,6 +156,11 @@ impl CliOutput {
         }
         failure.exit
     }
+}
+
+/// A warning on standard error, which is no part of a report.
+pub fn warning(text: &str) -> String {
+    Text::new().hanging("warning: ", Text::of(text)).to_string()
 }
 
 /// A value as one line of JSON with its schema.
@@ -179,17 +184,24 @@ fn failure_json(failure: &CliError) -> Value {
 }
 
 fn failure_text(failure: &CliError) -> String {
-    let mut text = format!(
-        "{}: {} {}\n",
-        style::bad("error"),
-        style::escaped(&failure.message),
-        style::dim(&format!("[{}]", failure.code)),
-    );
+    let (headline, details) = match &failure.layout {
+        Some(layout) => (layout.headline.clone(), layout.details.clone()),
+        None => (escaped(&failure.message), causes_and_hint(failure)),
+    };
+    let code = dim(&format!("[{}]", failure.code));
+
+    let mut text = Text::new();
+    text.hanging(red("error") + ": ", Text::of(format!("{headline} {code}")));
+    text.append(details).to_string()
+}
+
+fn causes_and_hint(failure: &CliError) -> Text {
+    let mut text = Text::new();
     for cause in &failure.causes {
-        text.push_str(&format!("caused by: {}\n", style::escaped(cause)));
+        text.indented(Text::of(escaped(cause)));
     }
     if let Some(hint) = &failure.hint {
-        text.push_str(&format!("{}: {hint}\n", style::good("hint")));
+        text.hint(escaped(hint));
     }
     text
 }

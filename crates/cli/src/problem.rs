@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::style::escaped;
+use althing_views::layout::escaped;
 
 /// Something that is wrong, or worth knowing.
 #[derive(Serialize)]

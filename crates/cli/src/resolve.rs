@@ -2,14 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::error::CliError;
+use super::error::{CliError, ErrorLayout};
 use super::exit::ExitReason;
-use super::style::escaped;
-use althing::authorization::Standings;
+use althing::authorization::{Standings, VoteBrief};
 use althing::rules::State;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
 use althing::{Action, GrantKind, ProposalStatus, SubjectName};
+use althing_views::layout::{self, Text, dim, escaped};
+use althing_views::terminal::{self, Detail, quotes};
+use althing_views::wording::names::Names;
+
+/// The most proposals that an ambiguous name lists.
+const SHOWN_CHOICES: usize = 10;
 
 /// The subjects that a text can name: a model, an agent, a member, or `*`.
 pub fn subjects(state: &State, text: &str) -> BTreeSet<String> {
@@ -65,6 +70,45 @@ fn choice(vote: &ProposalState) -> String {
     )
 }
 
+/// The only one of the proposals or grants that `text` matches. If there are several, a terminal lists their effects.
+fn only_vote<'a>(
+    state: &State,
+    what: &str,
+    text: &str,
+    matching: Vec<&'a ProposalState>,
+) -> Result<&'a ProposalState, CliError> {
+    unique(what, text, matching.clone(), |vote| choice(vote)).map_err(|mut failure| {
+        if matching.len() > 1 {
+            failure.layout = Some(ErrorLayout {
+                headline: format!("{} {what}s match {}", matching.len(), layout::quoted(text)),
+                details: choices(state, &matching),
+            });
+        }
+        failure
+    })
+}
+
+fn choices(state: &State, votes: &[&ProposalState]) -> Text {
+    let names = Names::of(state).for_terminal();
+    let mut text = Text::new();
+    for vote in votes.iter().take(SHOWN_CHOICES) {
+        let subject = vote.content.action.subject();
+        let mut item = Text::of(terminal::effect_of(state, vote, Detail::Brief));
+        item.append(quotes::proposer(
+            &names,
+            subject,
+            &VoteBrief::of(vote),
+            Detail::Brief,
+        ));
+        text.hanging(format!("  {}  ", dim(&layout::id(state, vote.id))), item);
+    }
+    if let more @ 1.. = votes.len().saturating_sub(SHOWN_CHOICES) {
+        text.indented(Text::of(format!("and {more} more")));
+    }
+    text.hint("run the command again with one of these ids");
+    text
+}
+
 /// The proposal whose id starts with `text`. A name means the only open vote on it, or else the latest one.
 pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliError> {
     let subjects = subjects(state, text);
@@ -82,7 +126,7 @@ pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, C
 
     matching.sort_by_key(|vote| vote.entry);
     matching.dedup_by_key(|vote| vote.entry);
-    unique("proposal", text, matching, |vote| choice(vote))
+    only_vote(state, "proposal", text, matching)
         .map_err(|failure| failure.hint("`althing proposal list` shows them"))
 }
 
@@ -94,7 +138,7 @@ pub fn stop<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, CliEr
     if stops.is_empty() || state.proposals.with_id_prefix(text).next().is_some() {
         return proposal(state, text);
     }
-    unique("proposal", text, stops, |vote| choice(vote))
+    only_vote(state, "proposal", text, stops)
 }
 
 /// The grant whose id starts with `text`. A name means its only live grant, or else its latest one.
@@ -119,7 +163,7 @@ pub fn grant(state: &State, text: &str) -> Result<GrantId, CliError> {
         matching = latest(state, text, is_grant);
     }
 
-    let found = unique("grant", text, matching, |vote| choice(vote));
+    let found = only_vote(state, "grant", text, matching);
     Ok(found
         .map_err(|failure| failure.hint("`althing grants` shows them"))?
         .id)

@@ -22,8 +22,8 @@ use zeroize::Zeroizing;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::options::GlobalArgs;
+use crate::output::warning;
 use crate::state_directory::StateDirectory;
-use crate::style::escaped;
 use crate::upstream;
 use althing::keys::KeyStore;
 use althing::ledger::clock::system_time;
@@ -31,6 +31,7 @@ use althing::ledger::signing::JournaledKey;
 use althing::storage::{LockTimeout, Upstream};
 use althing::values::time::Timestamp;
 use althing_hosting::Node;
+use althing_views::layout::{Text, escaped};
 
 pub use ledger::{check_intact, each_line};
 pub use past::PastArgs;
@@ -303,7 +304,7 @@ impl CliSession {
 
     pub fn warn(&self, text: &str) {
         if !self.global.quiet {
-            crate::enforcement::warnings::write(&format!("warning: {text}\n"));
+            crate::enforcement::warnings::write(&warning(text));
         }
     }
 }
@@ -337,7 +338,8 @@ fn ask(
         Answer::Yes => "[Y/n]",
         Answer::No => "[y/N]",
     };
-    write!(questions, "{question} {choices} ")?;
+    let prompt = Text::of(format!("{question} {choices}")).to_string();
+    write!(questions, "{} ", prompt.trim_end())?;
     questions.flush()?;
     let mut answer = String::new();
     if answers.read_line(&mut answer)? == 0 {

@@ -11,8 +11,8 @@ use zeroize::Zeroizing;
 use super::error::CliError;
 use super::exit::ExitReason;
 use super::output::CliOutput;
-use super::style::escaped;
 use althing::rules::Command;
+use althing_views::layout::escaped;
 
 /// The most bytes that are read from outside at once.
 const MAX_FILE_BYTES: u64 = 64 << 20;

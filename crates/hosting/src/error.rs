@@ -71,7 +71,8 @@ pub enum CopyError {
     Unsigned,
     /// The host's clock or this machine's is wrong.
     #[error(
-        "the host's signature is dated {seconds} s in the future: its clock is wrong, or this machine's"
+        "the host's signature is dated {} in the future: its clock is wrong, or this machine's",
+        althing::values::time::elapsed(*seconds)
     )]
     FromTheFuture {
         /// The difference.

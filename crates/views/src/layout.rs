@@ -41,6 +41,7 @@ mod wrap;
 use std::sync::OnceLock;
 
 pub use crate::text::{distance, escaped, plural};
+pub use althing::values::time::elapsed;
 pub use colour::{bold, dim, green, red, yellow};
 pub use names::{
     argument, bare_name, context, files, grant, id, limits, name, numbers, quoted, scope,
@@ -48,7 +49,7 @@ pub use names::{
 };
 pub use table::{Column, Table, fields};
 pub use text::Text;
-pub use times::{duration, elapsed, log_time, time};
+pub use times::{duration, log_time, time};
 
 /// The width in a pipe, and the most that is used of a terminal.
 pub const FULL_WIDTH: usize = 100;

@@ -3,7 +3,7 @@
 //! They are plain text, which the terminal and the pages each escape. Keeping them here lets every interface say the
 //! same thing.
 
-pub(crate) mod answers;
+pub mod answers;
 mod changes;
 pub mod consequences;
 pub mod margin;

@@ -3,9 +3,9 @@
 use serde::Deserialize;
 
 use crate::enforcement::server::Server;
-use crate::style::escaped;
 use althing::artifact::Artifact;
 use althing::model_files::{ApprovedFiles, Mismatch};
+use althing_views::layout::escaped;
 use althing_views::wording::model_files;
 
 /// Why the files were denied, as far as that is known.

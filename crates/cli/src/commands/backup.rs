@@ -15,13 +15,13 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{escaped, fields, plural};
 use althing::authorization::{Fault, Installation, Role};
 use althing::ledger::LedgerView;
 use althing::side_files::NODE_KEYS;
 use althing::storage::files;
 use althing::{KeyStore, LedgerId, MlDsaVerifier, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, mark_moved};
+use althing_views::layout::{escaped, fields, plural};
 
 /// Arguments of `backup`.
 #[derive(Debug, Args)]
@@ -64,19 +64,20 @@ impl CommandReport for BackupReport {
             0 => "none; keep a copy of the key directory, or add --with-keys".to_owned(),
             count => plural(count, "private key"),
         };
-        let next = if self.is_final {
-            "\nThis installation is disabled. Stop its server, and on the new machine run `althing restore FILE --moved`\n\
-             and `althing serve`, at the same address.\n"
-        } else {
-            ""
-        };
-        fields(&[
+        let mut text = fields(&[
             ("backup", escaped(&self.file)),
             ("role", self.role.to_string()),
             ("entries", format!("{}, all verified", self.entries)),
             ("records", self.records.to_string()),
             ("keys", keys),
-        ]) + next
+        ]);
+        if self.is_final {
+            text.gap().line(
+                "This installation is disabled. Stop its server, and on the new machine run \
+                 `althing restore FILE --moved` and `althing serve`, at the same address.",
+            );
+        }
+        text.to_string()
     }
 }
 

@@ -9,13 +9,12 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bold, escaped};
 use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::{Genesis, Timestamp};
 use althing_server::ServerConfig;
 use althing_server::founding::{PendingGroup, VALID_FOR, await_founders};
-use althing_views::text;
+use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::wording::names::PersonName;
 
 #[derive(Serialize)]
@@ -36,21 +35,27 @@ impl CommandReport for FounderLinks {
     const SCHEMA: &'static str = "althing.founder-invitations/1";
 
     fn text(&self) -> String {
-        let links = self.founders.iter().map(|founder| {
+        let end = layout::time(self.expires_at);
+        let mut text = Text::of(format!(
+            "Send each founder their own link. It works once, until {end}."
+        ));
+        for founder in &self.founders {
             let name = founder
                 .display_name
                 .as_ref()
                 .map_or(founder.name.as_str(), Name::as_str);
-            format!("  {}\n  {}\n\n", bold(&escaped(name)), founder.link)
-        });
-        format!(
-            "Send each founder their own link. It works once, until {} UTC.\n\n{}\
-             Start the server now, and leave it running. The group exists when all have signed:\n\n  \
-             althing serve --url {} --access tokens\n",
-            text::time(self.expires_at),
-            String::from_iter(links),
+            text.gap().indented(Text::of(bold(&escaped(name))));
+            text.verbatim(format!("  {}", founder.link));
+        }
+
+        text.gap().line(
+            "Start the server now, and leave it running. The group exists when all have signed:",
+        );
+        text.gap().verbatim(format!(
+            "  althing serve --url {} --access tokens",
             self.url
-        )
+        ));
+        text.to_string()
     }
 }
 

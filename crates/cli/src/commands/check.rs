@@ -6,17 +6,18 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
+use serde_json::json;
 
 use super::receipt::{self, trust::TrustView};
 use crate::artifact::{self, FilesDenial};
+use crate::enforcement::authority::Decision;
 use crate::enforcement::server::{server_url, token_without_server};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::options::{each_pair, parse_ledger};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
-use crate::style::{bad, bold, dim, escaped, fields, good};
-use althing::SubjectName;
+use crate::verdict::{Verdict, hint_to_state};
 use althing::artifact::Artifact;
 use althing::authorization::Question;
 use althing::ledger::Moment;
@@ -26,11 +27,14 @@ use althing::rules::grants::CheckReason;
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
 use althing::values::scope::Context;
-use althing::values::time::{Seconds, Timestamp};
+use althing::values::time::Seconds;
+use althing::{State, SubjectName};
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::{CheckView, GrantView};
+use althing_views::layout::{self, Text, bold, escaped, fields};
 use althing_views::moment::MomentViews as _;
-use althing_views::why::{GrantOrigin, WhyView};
+use althing_views::terminal::{self, Detail};
+use althing_views::why::WhyView;
 use althing_views::{View, text};
 
 /// Arguments of `check`.
@@ -132,91 +136,63 @@ pub fn context_and_files(
 
 /// An answer, and how the files differ from the approved ones.
 #[derive(Serialize)]
-struct AnswerWithFiles<R> {
+struct CheckReport<'a, A> {
     #[serde(flatten)]
-    answer: R,
+    answer: A,
     #[serde(skip_serializing_if = "Option::is_none")]
-    file_mismatch: Option<Mismatch>,
+    file_mismatch: Option<&'a Mismatch>,
+    #[serde(skip)]
+    text: Text,
 }
 
-impl<R: CommandReport> CommandReport for AnswerWithFiles<R> {
-    const SCHEMA: &'static str = R::SCHEMA;
+impl<A: View> CommandReport for CheckReport<'_, A> {
+    const SCHEMA: &'static str = A::SCHEMA;
 
     fn text(&self) -> String {
-        self.answer.text()
+        self.text.to_string()
     }
 }
 
-fn report(answer: impl CommandReport, denial: FilesDenial, output: &CliOutput) {
-    output.report(&AnswerWithFiles {
+fn report(answer: impl View, files: &FilesDenial, text: Text, output: &CliOutput) {
+    output.report(&CheckReport {
         answer,
-        file_mismatch: denial.mismatch,
+        file_mismatch: files.mismatch.as_ref(),
+        text,
     });
-    if let Some(hint) = denial.hint {
-        output.note(&format!("hint: {hint}"));
-    }
 }
 
-impl CommandReport for CheckView {
-    const SCHEMA: &'static str = <Self as View>::SCHEMA;
+/// Every grant of the subject, those that have ended last, with the votes behind it.
+pub fn origins(why: &WhyView, state: &State) -> Text {
+    let mut origins = Vec::from_iter(&why.grants);
+    origins.sort_by_key(|origin| {
+        let GrantView {
+            status, ended_by, ..
+        } = origin.grant;
+        matches!(status, CheckReason::Revoked | CheckReason::Expired) || ended_by.is_some()
+    });
 
-    fn text(&self) -> String {
-        verdict_text(self.allowed, &self.sentence, self.at, self.as_of_seq)
-    }
-}
-
-fn verdict_text(allowed: bool, sentence: &str, at: Timestamp, entry: u64) -> String {
-    let answer = if allowed {
-        good("allowed")
-    } else {
-        bad("denied")
+    let mut text = Text::new();
+    let terms = |grant: &GrantView| match state.proposals.get(grant.id) {
+        Some(vote) => Text::of(terminal::effect_of(state, vote, Detail::Full)),
+        None => Text::of(layout::grant(state, &grant.terms)),
     };
-    let as_of = format!("as of {} UTC, entry {entry}", text::time(at));
-    let sentence = escaped(sentence);
-    format!("{}: {sentence}\n{}\n", bold(&answer), dim(&as_of))
-}
-
-impl CommandReport for WhyView {
-    const SCHEMA: &'static str = <Self as View>::SCHEMA;
-
-    fn text(&self) -> String {
-        let (ended, live): (Vec<_>, Vec<_>) = self.grants.iter().partition(|origin| {
-            matches!(
-                origin.grant.status,
-                CheckReason::Revoked | CheckReason::Expired
-            ) || origin.grant.ended_by.is_some()
-        });
-        let grants = live.into_iter().chain(ended).map(origin);
-        CommandReport::text(&self.check) + &grants.collect::<String>()
-    }
-}
-
-impl<V: CommandReport> CommandReport for AnswerView<V> {
-    const SCHEMA: &'static str = V::SCHEMA;
-
-    fn text(&self) -> String {
-        let age = self
-            .host_age_seconds
-            .map(|age| dim(&format!("last confirmed as current {} s ago", age.get())) + "\n");
-        self.view.text() + &age.unwrap_or_default()
-    }
-}
-
-fn origin(origin: &GrantOrigin) -> String {
-    let GrantView { id, sentence, .. } = &origin.grant;
-    let mut text = format!("\ngrant {}  {}\n", bold(&id.short()), escaped(sentence));
-    let decisions = [
-        ("given by", &origin.granted_by),
-        ("ended by", &origin.ended_by),
-    ];
-    for (what, decision) in decisions {
-        if let Some(decision) = decision {
-            text += &format!("\n{what} {}", super::proposal::decided(decision));
+    for origin in origins {
+        let id = bold(&layout::id(state, origin.grant.id));
+        text.gap()
+            .hanging(format!("Grant {id}  "), terms(&origin.grant));
+        for (what, decision) in [
+            ("Given by", &origin.granted_by),
+            ("Ended by", &origin.ended_by),
+        ] {
+            if let Some(decision) = decision {
+                text.gap().append(super::proposal::decided(what, decision));
+            }
         }
-    }
-    for parent in &origin.parents {
-        let (id, sentence) = (parent.id.short(), escaped(&parent.sentence));
-        text += &format!("\ndelegated from grant {id}  {sentence}\n");
+        for parent in &origin.parents {
+            let id = layout::id(state, parent.id);
+            text.gap().line(format!("Delegated from grant {id}:"));
+            text.indented(terms(parent));
+        }
     }
     text
 }
@@ -230,12 +206,8 @@ struct ReceiptAnswer {
     trust: TrustView,
 }
 
-impl CommandReport for ReceiptAnswer {
-    const SCHEMA: &'static str = <CheckView as View>::SCHEMA;
-
-    fn text(&self) -> String {
-        CommandReport::text(&self.check) + &fields(&self.trust.fields()) + &self.trust.caveats()
-    }
+impl View for ReceiptAnswer {
+    const SCHEMA: &'static str = CheckView::SCHEMA;
 }
 
 /// Runs `althing check`.
@@ -247,8 +219,13 @@ pub fn run(
     let (context, artifact) = context_and_files(&asked.context, asked.artifact.as_deref())?;
     if let Some(file) = &asked.receipt {
         let answer = ask_receipt(asked, file, &context, session)?;
-        output.report(&answer);
-        return Ok(exit(answer.check.allowed));
+        let decision = Decision::read(json!(answer.check))?;
+        let files = FilesDenial::default();
+        let mut text = Verdict::new(&decision, &context, None, &files).text(Text::new());
+        text.append(fields(&answer.trust.fields()));
+        text.append(answer.trust.caveats());
+        report(answer, &files, text, output);
+        return Ok(exit(decision.allowed));
     }
     if let Some(url) = asked.server() {
         return remote::check(asked, &url, &context, artifact.as_ref(), output);
@@ -285,10 +262,19 @@ pub fn run(
             ApprovedFiles::instead_of(&found.current, answer.kind, &subject, &context, answer.at);
         denial = FilesDenial::of(artifact, &approved);
     }
+
+    let state = found.settled();
+    let decision = Decision::read(json!(answer))?;
+    let verdict = Verdict::new(&decision, &context, Some(&state), &denial);
+    let restated = verdict.restated(&asked.subject, &asked.context, asked.artifact.as_deref());
+    let hint = restated.map(|arguments| hint_to_state(&format!("althing check {arguments}")));
+    let mut text = verdict.text(hint.unwrap_or_default());
     if asked.why {
-        report(answer.why(&found.settled()), denial, output);
+        let why = answer.why(&state);
+        text.append(origins(&why, &state));
+        report(why, &denial, text, output);
     } else {
-        report(answer, denial, output);
+        report(answer, &denial, text, output);
     }
     Ok(exit)
 }

@@ -12,7 +12,6 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::{read_text, write_text};
-use crate::style::{TextGrid, bad, bold, escaped, fields, good};
 use althing::authorization::verify_tree_head;
 use althing::chain::checkpoint::{Checkpoint, CheckpointError};
 use althing::chain::note::NoteError;
@@ -25,6 +24,7 @@ use althing::rules::{Command, State};
 use althing_hosting::internal::Replication;
 use althing_views::View;
 use althing_views::checkpoint::CheckpointView;
+use althing_views::layout::{Column, Table, Text, escaped, fields, green, red};
 
 /// Create, sign and verify checkpoints.
 #[derive(Debug, Subcommand)]
@@ -95,9 +95,9 @@ impl CommandReport for CheckpointView {
 
     fn text(&self) -> String {
         let verdict = if self.is_settled {
-            good("the ledger matches the checkpoint, and more than half of the weight signed it")
+            green("The ledger matches the checkpoint, and more than half of the weight signed it.")
         } else {
-            bad("the ledger matches the checkpoint, but half of the weight or less signed it")
+            red("The ledger matches the checkpoint, but half of the weight or less signed it.")
         };
         let weight = format!("{} of {}", self.signed_weight, self.total_weight);
         let lines = fields(&[
@@ -105,11 +105,15 @@ impl CommandReport for CheckpointView {
             ("Merkle root", self.root.to_string()),
             ("signed weight", weight),
         ]);
-        let mut grid = TextGrid::new(&["signed by", "weight"]).right(1);
+        let mut table = Table::new([Column::fixed("signed by"), Column::number("weight")]);
         for signer in &self.signers {
-            grid.row([escaped(&signer.node.name), signer.weight.to_string()]);
+            table.row([escaped(&signer.node.name), signer.weight.to_string()]);
         }
-        format!("{}\n{lines}\n{}", bold(&verdict), grid.text())
+        Text::of(verdict)
+            .append(lines)
+            .gap()
+            .table(table)
+            .to_string()
     }
 }
 

@@ -10,7 +10,6 @@ use serde_json::Value;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
-use crate::style::{TextGrid, bad, bold, dim, escaped, fields, good};
 use althing::analysis::divergence::{
     EntrySummary, HistoryComparison, HistoryRelation, HistorySide, LineDamage, compare,
 };
@@ -23,6 +22,7 @@ use althing::rules::State;
 use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
+use althing_views::layout::{self, Column, Table, Text, dim, escaped, fields, green, red};
 
 /// Arguments of `diff`.
 #[derive(Debug, Args)]
@@ -177,55 +177,52 @@ impl CommandReport for DiffReport {
     const SCHEMA: &'static str = "althing.diff/1";
 
     fn text(&self) -> String {
-        let mut text = format!("{}\n", bold(&self.verdict()));
-        text.push_str(&fields(&[
-            ("shared", plural_entries(self.common_entries)),
+        let mut text = Text::of(self.verdict());
+        text.append(fields(&[
+            ("shared", entries(self.common_entries)),
             ("A", side_line(&self.a)),
             ("B", side_line(&self.b)),
         ]));
+
+        let mut problems = Vec::new();
         for (name, side) in [("A", &self.a), ("B", &self.b)] {
             if let Some(damage) = &side.damage {
-                text.push_str(&format!(
-                    "{} {name} is damaged at entry {}, byte {}: {} [{}]\n",
-                    bad("problem:"),
-                    damage.seq,
-                    damage.offset,
-                    escaped(&damage.message),
-                    damage.code
+                problems.push(format!(
+                    "{name} is damaged at entry {}, byte {}: {} [{}]",
+                    damage.seq, damage.offset, damage.message, damage.code
                 ));
             }
-            if let Some(illegal) = &side.illegal {
-                let illegal = escaped(illegal);
-                text.push_str(&format!(
-                    "{} {name} is illegal: {illegal}\n",
-                    bad("problem:")
-                ));
-            }
+            problems.extend(
+                side.illegal
+                    .iter()
+                    .map(|why| format!("{name} is illegal: {why}")),
+            );
         }
-        text.push_str(&self.entry_text());
-        let states = states_table(&self.states, "in A", "in B");
-        if !states.is_empty() {
-            text.push_str(&format!("\n{states}"));
+        for problem in problems {
+            text.hanging(red("problem:") + " ", Text::of(escaped(&problem)));
         }
-        text
+
+        text.gap().append(self.first_difference());
+        text.gap().table(states_table(&self.states, "in A", "in B"));
+        text.to_string()
     }
 }
 
 impl DiffReport {
     fn verdict(&self) -> String {
         match self.relation {
-            HistoryRelation::Equal => good("the ledgers are the same"),
-            HistoryRelation::AIsLonger => "A extends B".to_owned(),
-            HistoryRelation::BIsLonger => "B extends A".to_owned(),
-            HistoryRelation::Diverged => bad("the ledgers have forked"),
-            HistoryRelation::DifferentFounding => bad("these ledgers belong to different groups"),
-            HistoryRelation::Damaged => bad("the ledgers cannot be compared because of damage"),
+            HistoryRelation::Equal => green("The ledgers are the same."),
+            HistoryRelation::AIsLonger => "A extends B.".to_owned(),
+            HistoryRelation::BIsLonger => "B extends A.".to_owned(),
+            HistoryRelation::Diverged => red("The ledgers have forked."),
+            HistoryRelation::DifferentFounding => red("These ledgers belong to different groups."),
+            HistoryRelation::Damaged => red("The ledgers cannot be compared because of damage."),
         }
     }
 
-    fn entry_text(&self) -> String {
+    fn first_difference(&self) -> Text {
         let Some(entry) = &self.entry else {
-            return String::new();
+            return Text::new();
         };
         let summary = |entry: &EntrySummary| {
             let EntrySummary {
@@ -233,13 +230,15 @@ impl DiffReport {
                 timestamp,
                 entry_hash,
             } = entry;
-            format!("{operation} {timestamp} {}", entry_hash.short())
+            format!(
+                "{operation} {} {}",
+                layout::log_time(*timestamp),
+                entry_hash.short()
+            )
         };
-        let mut text = format!(
-            "\nfirst difference at entry {}\n",
-            bold(&entry.seq.to_string())
-        );
-        text.push_str(&fields(&[
+
+        let mut text = Text::of(format!("The first difference is at entry {}.", entry.seq));
+        text.append(fields(&[
             ("A", summary(&entry.a)),
             ("B", summary(&entry.b)),
         ]));
@@ -248,51 +247,44 @@ impl DiffReport {
                 Some(value) => escaped(value),
                 None => dim("absent"),
             };
-            text.push_str(&format!("{}\n", escaped(&field.path)));
-            text.push_str(&format!(
-                "  A  {}\n  B  {}\n",
-                value(&field.a),
-                value(&field.b)
-            ));
+            text.line(escaped(&field.path));
+            text.indented(fields(&[("A", value(&field.a)), ("B", value(&field.b))]));
         }
         if entry.more_fields > 0 {
-            text.push_str(&dim(&format!("and {} more\n", entry.more_fields)));
+            text.line(dim(&format!("and {} more", entry.more_fields)));
         }
         text
     }
 }
 
 /// The differences of two states as a table; empty where there are none.
-pub fn states_table(states: &StateDifferences, a: &str, b: &str) -> String {
+pub fn states_table(states: &StateDifferences, a: &str, b: &str) -> Table {
     let StateDifferences {
         proposals,
         authorizations,
         nodes,
     } = states;
-    let mut grid = TextGrid::new(&["what", "which", a, b]);
-    add_rows(&mut grid, "proposal", proposals, ToString::to_string);
-    add_rows(&mut grid, "grant", authorizations, ToString::to_string);
-    add_rows(&mut grid, "member", nodes, |facts| {
+    let mut table = Table::new(["what", "which", a, b].map(Column::wrapped));
+    add_rows(&mut table, "proposal", proposals, ToString::to_string);
+    add_rows(&mut table, "grant", authorizations, ToString::to_string);
+    add_rows(&mut table, "member", nodes, |facts| {
         let key = facts
             .key
             .map_or_else(String::new, |key| format!(", key {}", key.short()));
         format!("weight {}{key}", facts.weight)
     });
-    if proposals.is_empty() && authorizations.is_empty() && nodes.is_empty() {
-        return String::new();
-    }
-    grid.text()
+    table
 }
 
 fn add_rows<I, T>(
-    grid: &mut TextGrid,
+    table: &mut Table,
     what: &str,
     differences: &[Difference<I, T>],
     said: impl Fn(&T) -> String,
 ) {
     for difference in differences {
         let side = |side: &Option<T>| side.as_ref().map_or_else(|| "-".to_owned(), &said);
-        grid.row([
+        table.row([
             what.to_owned(),
             escaped(&difference.name),
             side(&difference.a),
@@ -305,14 +297,15 @@ fn side_line(side: &SideView) -> String {
     let ledger = side.ledger.map(|ledger| ledger.to_string());
     format!(
         "{}, head {}, ledger {}  {}",
-        plural_entries(side.entries),
+        entries(side.entries),
         side.head.short(),
         ledger.map_or_else(|| "unknown".to_owned(), |ledger| ledger[..12].to_owned()),
         dim(&escaped(&side.path))
     )
 }
 
-fn plural_entries(count: u64) -> String {
+/// `1 entry`, `24 entries`.
+pub fn entries(count: u64) -> String {
     match count {
         1 => "1 entry".to_owned(),
         _ => format!("{count} entries"),

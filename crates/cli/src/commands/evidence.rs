@@ -12,7 +12,6 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs, each_line};
 use crate::statement_file;
-use crate::style::{TextGrid, bold, dim, escaped};
 use althing::chain::checkpoint::Checkpoint;
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
@@ -23,6 +22,7 @@ use althing::storage::{LedgerFiles, check_exists};
 use althing::values::merkle::TreeRoot;
 use althing_views::View;
 use althing_views::evidence::{EvidenceList, EvidenceView};
+use althing_views::layout::{Column, Table, Text, bold, dim, escaped};
 use althing_views::moment::MomentViews as _;
 
 /// Look at evidence that a member contradicted itself.
@@ -73,15 +73,19 @@ impl CommandReport for EvidenceList {
 
     fn text(&self) -> String {
         if self.evidence.is_empty() {
-            return "no evidence\n".to_owned();
+            return "There is no evidence against any member.\n".to_owned();
         }
-        let mut grid = TextGrid::new(&["entry", "what happened", "judged"]).right(0);
+        let mut table = Table::new([
+            Column::number("entry"),
+            Column::wrapped("what happened"),
+            Column::fixed("judged"),
+        ]);
         for item in &self.evidence {
             let judged = if item.is_judged { "yes" } else { "not yet" };
             let sentence = escaped(&item.sentence);
-            grid.row([item.seq.to_string(), sentence, judged.to_owned()]);
+            table.row([item.seq.to_string(), sentence, judged.to_owned()]);
         }
-        grid.text()
+        table.to_string()
     }
 }
 
@@ -89,9 +93,13 @@ impl CommandReport for EvidenceView {
     const SCHEMA: &'static str = <Self as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let mut grid = TextGrid::new(&["", "one", "the other"]);
+        let mut table = Table::new([
+            Column::fixed(""),
+            Column::wrapped("one"),
+            Column::wrapped("the other"),
+        ]);
         for value in self.compared() {
-            grid.row([
+            table.row([
                 value.name.to_owned(),
                 escaped(&value.one),
                 escaped(&value.other),
@@ -99,7 +107,7 @@ impl CommandReport for EvidenceView {
         }
         let both = dim("The member signed both statements. The group decides on any sanction.");
         let sentence = bold(&escaped(&self.summary.sentence));
-        format!("{sentence}\n\n{}{both}\n", grid.text())
+        Text::of(sentence).gap().table(table).line(both).to_string()
     }
 }
 

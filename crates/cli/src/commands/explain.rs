@@ -7,13 +7,13 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::problem::VerifyFinding;
 use crate::session::CliSession;
-use crate::style::{bad, bold, dim, escaped, good};
 use althing::chain::line::Line;
 use althing::chain::lines::{LineEnding, LineReader};
 use althing::chain::verify::{ChainVerifier, VerifyError};
 use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
 use althing::values::merkle::{LeafHash, ProofSide, WholeTree, node_hash};
+use althing_views::layout::{Text, bold, dim, escaped, green, red};
 
 /// The part of a line that its hash does not cover: `,"entry_hash":"<64 hex>"}`.
 const UNCOVERED_BYTES: usize = 81;
@@ -310,41 +310,38 @@ impl CommandReport for ExplainReport {
     const SCHEMA: &'static str = "althing.explain/1";
 
     fn text(&self) -> String {
-        let mut text = format!("entry {}", bold(&self.seq.to_string()));
-        for part in [&self.operation, &self.timestamp].into_iter().flatten() {
-            text.push_str(&format!("  {part}"));
-        }
-        text.push_str(&format!(
-            "\n{}\nline {}, from byte {}: {} bytes and a line feed, of which the first {} are hashed\n",
-            dim(&escaped(&self.file)),
-            self.line,
-            self.offset,
-            self.bytes,
-            self.hashed_bytes
+        let mut heading = vec![format!("entry {}", bold(&self.seq.to_string()))];
+        heading.extend(
+            [&self.operation, &self.timestamp]
+                .into_iter()
+                .flatten()
+                .cloned(),
+        );
+        let mut text = Text::of(heading.join("  "));
+        text.line(dim(&escaped(&self.file)));
+        text.line(format!(
+            "line {}, from byte {}: {} bytes and a line feed, of which the first {} are hashed",
+            self.line, self.offset, self.bytes, self.hashed_bytes
         ));
-        for (number, step) in self.steps.iter().enumerate() {
-            let none = || "nothing".to_owned();
-            text.push_str(&format!(
-                "\n{}. {}\n   {}\n",
-                number + 1,
-                step.what,
-                dim(&escaped(&step.command))
-            ));
-            let found = step.found.clone().unwrap_or_else(none);
+
+        for (number, step) in (1..).zip(&self.steps) {
+            let mut item = Text::of(&step.what);
+            item.verbatim(dim(&escaped(&step.command)));
+            let found = step.found.as_deref().unwrap_or("nothing");
             if step.ok {
-                text.push_str(&format!("   {}\n", good(&found)));
+                item.verbatim(green(found));
             } else {
-                let expected = step.expected.clone().unwrap_or_else(none);
-                text.push_str(&format!("   {} {found}\n", bad("found   ")));
-                text.push_str(&format!("   {} {expected}\n", bad("expected")));
+                let expected = step.expected.as_deref().unwrap_or("nothing");
+                item.verbatim(format!("{} {found}", red("found   ")));
+                item.verbatim(format!("{} {expected}", red("expected")));
             }
+            text.gap().hanging(format!("{number}. "), item);
         }
+
         if let Some(problem) = &self.problem {
-            text.push_str(&format!(
-                "\n{} the chain breaks at {problem}\n",
-                bad("problem:")
-            ));
+            let problem = Text::of(format!("the chain breaks at {problem}"));
+            text.gap().hanging(red("problem:") + " ", problem);
         }
-        text
+        text.to_string()
     }
 }

@@ -12,11 +12,11 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::{CliSession, each_line};
-use crate::style::escaped;
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
 use althing::storage::LedgerReader;
 use althing_views::audit::AuditLog;
+use althing_views::layout::escaped;
 
 /// Arguments of `export`.
 #[derive(Debug, Args)]

@@ -8,11 +8,11 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bold, escaped, fields, plural};
 use althing::authorization::Role;
 use althing::values::label::Label;
 use althing_hosting::internal::{Election, Elections, Replication};
 use althing_hosting::{CopyError, NodeError};
+use althing_views::layout::{self, Text, bold, escaped, fields, plural};
 
 /// Let another member write the ledger.
 #[derive(Debug, Subcommand)]
@@ -124,7 +124,7 @@ impl CommandReport for HostReport {
             total_weight,
             ..
         } = self;
-        let lines = fields(&[
+        let mut text = fields(&[
             (
                 "host",
                 format!("{} at {}", bold(&escaped(&self.host)), escaped(&self.url)),
@@ -143,7 +143,7 @@ impl CommandReport for HostReport {
                 escaped(&self.url)
             )
         };
-        format!("{lines}{next}\n")
+        text.line(next).to_string()
     }
 }
 
@@ -156,7 +156,7 @@ impl CommandReport for Done {
     const SCHEMA: &'static str = "althing.host-action/1";
 
     fn text(&self) -> String {
-        format!("{}\n", self.message)
+        Text::of(&self.message).to_string()
     }
 }
 
@@ -177,7 +177,10 @@ pub fn run(
             }
             let now = session.now();
             session.unsynced_node()?.confirm_time()?;
-            done(format!("Confirmed that the time is {now}."));
+            done(format!(
+                "Confirmed that the time is {}.",
+                layout::log_time(now)
+            ));
         }
         HostCommand::Resume => done(resume(session)?),
         HostCommand::WithdrawAddress => {
@@ -235,10 +238,11 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
         "if elected, it goes on waiting until every other member has reported, or until you run `althing restore \
          --discard-history`; a member that was not restored should stand instead",
     )?;
-    session.confirm(&format!(
-        "You stand for host at {}, after entry {count}.\n\n",
+    let terms = format!(
+        "You stand for host at {}, after entry {count}.",
         escaped(url.as_str())
-    ))?;
+    );
+    session.confirm(&format!("{}\n", Text::of(terms)))?;
     Ok(HostReport::of(
         &Elections::of(session.node()?).stand(url, &mut key)?,
     ))
@@ -278,12 +282,13 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
         session,
         "make sure that the candidate has the decisions that came after the backup",
     )?;
-    session.confirm(&format!(
-        "You elect {} as host at {}, after entry {}. {effect}.\n\n",
+    let terms = Text::of(format!(
+        "You elect {} as host at {}, after entry {}. {effect}.",
         bold(&escaped(&host)),
         escaped(change.host.url.as_ref().map_or("", Label::as_str)),
         change.size
-    ))?;
+    ));
+    session.confirm(&format!("{terms}\n"))?;
     let election = Elections::of(node).support(&sign.url, election, &mut key).map_err(|error| match error {
         NodeError::Copy(CopyError::Sign(_)) => CliError::from(error)
             .hint("the candidate catches up with `althing join MEMBER-URL` and runs `althing host stand` again; or stand yourself"),

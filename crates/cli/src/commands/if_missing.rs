@@ -6,9 +6,9 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CommandReport;
 use crate::session::CliSession;
-use crate::style::escaped;
 use crate::upstream::local_data::id_in;
 use althing::LedgerId;
+use althing_views::layout::{Text, escaped};
 
 /// The ledger that made a command unnecessary.
 #[derive(Serialize)]
@@ -22,10 +22,11 @@ impl CommandReport for ExistingLedger {
 
     fn text(&self) -> String {
         let directory = escaped(&self.directory);
-        format!(
-            "{directory} already holds the ledger {}; nothing was changed\n",
+        let result = format!(
+            "{directory} already holds the ledger {}; nothing was changed",
             self.ledger
-        )
+        );
+        Text::of(result).to_string()
     }
 }
 

@@ -9,7 +9,6 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, check_intact};
-use crate::style::{escaped, fields};
 use althing::chain::batches::BatchAssembler;
 use althing::chain::line::Head;
 use althing::chain::lines::{LineEnding, LineReader};
@@ -18,6 +17,7 @@ use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::storage::{EntryStore as _, FileStore, LedgerReader};
 use althing::values::digest::Digest;
+use althing_views::layout::{escaped, fields};
 
 /// Arguments of `import`.
 #[derive(Debug, Args)]
@@ -53,6 +53,7 @@ impl CommandReport for ImportReport {
             ("head", self.head.to_string()),
             ("to", escaped(&self.to)),
         ])
+        .to_string()
     }
 }
 

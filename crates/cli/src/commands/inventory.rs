@@ -12,10 +12,10 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{TextGrid, escaped};
 use althing::plan::Intent;
 use althing::{Subject, Timestamp};
 use althing_logs::Workbook;
+use althing_views::layout::{self, Column, Table, Text, escaped};
 use althing_views::model::columns::{Field, Mapping, Register};
 use althing_views::model::facts::{FactChange, SystemFacts};
 use althing_views::model::import::{Change, ImportPlan, ImportTerms};
@@ -106,15 +106,14 @@ impl CommandReport for ImportReport<'_> {
     const SCHEMA: &'static str = "althing.inventory-import/1";
 
     fn text(&self) -> String {
-        match self.dry_run {
-            true => format!(
-                "{}{}{} Nothing was signed.\n",
-                preview(self.plan, self.terms),
-                notes(self.plan),
-                self.plan.summary()
-            ),
-            false => notes(self.plan) + &self.plan.summary() + "\n",
+        let mut text = Text::new();
+        let mut summary = self.plan.summary();
+        if self.dry_run {
+            text.append(preview(self.plan, self.terms));
+            summary += " Nothing was signed.";
         }
+        text.gap().append(notes(self.plan));
+        text.gap().line(summary).to_string()
     }
 }
 
@@ -129,66 +128,61 @@ fn listed(notes: &[String]) -> Vec<String> {
 }
 
 /// The rows that are not proposed, and why.
-fn notes(plan: &ImportPlan) -> String {
-    let mut text = String::new();
+fn notes(plan: &ImportPlan) -> Text {
+    let mut text = Text::new();
     for (heading, notes) in [
         ("Left out:", &plan.skipped),
         ("Could not be read:", &plan.problems),
     ] {
         if !notes.is_empty() {
-            text += &format!("{heading}\n  {}\n\n", listed(notes).join("\n  "));
+            text.heading(heading)
+                .indented(Text::of(listed(notes).join("\n")));
         }
     }
     if !plan.unknown_statuses.is_empty() {
         let statuses = plan.unknown_statuses.iter().take(50);
         let statuses = Vec::from_iter(statuses.map(|status| format!("“{}”", escaped(status))));
-        text += &format!(
-            "If a status means that a system is in use, pass it with --in-use: {}\n\n",
+        text.gap().line(format!(
+            "If a status means that a system is in use, pass it with --in-use: {}",
             statuses.join(", ")
-        );
+        ));
     }
     text
 }
 
-fn preview(plan: &ImportPlan, terms: &ImportTerms) -> String {
+fn preview(plan: &ImportPlan, terms: &ImportTerms) -> Text {
+    let mut text = Text::new();
     if plan.today.is_empty() {
-        return String::new();
+        return text;
     }
-    let mut grid = TextGrid::new(&[
-        "subject",
-        "change",
-        "owner",
-        "purpose",
-        "risk",
-        "review date",
+
+    let mut table = Table::new([
+        Column::wrapped("subject"),
+        Column::fixed("change"),
+        Column::wrapped("owner"),
+        Column::wrapped("risk"),
+        Column::fixed("review date"),
+        Column::quoted("purpose"),
     ]);
-    let mut changes = String::new();
+    let mut changes = Text::new();
     for row in &plan.today {
         let facts = &row.facts;
-        let [owner, purpose, risk] =
-            [&facts.owner, &facts.purpose, &facts.risk].map(|fact| shortened(fact, 40));
-        grid.row(
-            [
-                &althing_views::layout::bare_name(&row.subject),
-                row.change.name(),
-                &owner,
-                &purpose,
-                &risk,
-                &facts.review_date,
-            ]
-            .map(escaped),
-        );
-        changes.extend(
-            row.changes
-                .iter()
-                .map(|change| escaped(&format!("{}: {change}", facts.name)) + "\n"),
-        );
+        table.row([
+            layout::bare_name(&row.subject),
+            row.change.name().to_owned(),
+            escaped(&shortened(&facts.owner, 40)),
+            escaped(&shortened(&facts.risk, 40)),
+            escaped(&facts.review_date),
+            facts.purpose.clone(),
+        ]);
+        for change in &row.changes {
+            changes.line(escaped(&format!("{}: {change}", facts.name)));
+        }
     }
-    format!(
-        "{}\n{changes}{}\n",
-        grid.text(),
-        escaped(&plan.notice(terms))
-    )
+
+    text.table(table).gap().append(changes);
+    text.line(escaped(&plan.notice(terms)));
+    text
 }
 
 fn parse_column(text: &str) -> Result<(Field, Option<String>), String> {
@@ -246,7 +240,13 @@ fn ask<T>(
     loop {
         let mut answer = String::new();
         let asked = crate::session::discard_typed_input()
-            .and_then(|()| write!(io::stderr(), "{prompt} "))
+            .and_then(|()| {
+                write!(
+                    io::stderr(),
+                    "{} ",
+                    Text::of(&prompt).to_string().trim_end()
+                )
+            })
             .and_then(|()| io::stdin().read_line(&mut answer));
         if asked.unwrap_or(0) == 0 {
             return Err(CliError::new(
@@ -331,7 +331,7 @@ pub fn run(
         plan = plan_in(&view.state, &terms);
     }
     if !import.dry_run && !plan.today.is_empty() {
-        session.confirm(&preview(&plan, &terms))?;
+        session.confirm(&preview(&plan, &terms).to_string())?;
         session.writable_node()?;
         // Another import may have run while the user read the preview.
         let current = plan_in(&session.view()?.state, &terms);

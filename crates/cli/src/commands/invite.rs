@@ -9,15 +9,15 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::bold;
 use althing::plan::Intent;
 use althing::values::slug::Slug;
 use althing::values::time::Seconds;
 use althing::{Timestamp, Weight};
 use althing_app::invitations::{InvitationError, Invitations};
 use althing_server::PublicUrl;
+use althing_views::input;
+use althing_views::layout::{self, Text, bold};
 use althing_views::wording::names::PersonName;
-use althing_views::{input, text};
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -75,12 +75,17 @@ impl CommandReport for InviteReport {
     const SCHEMA: &'static str = "althing.invitation/1";
 
     fn text(&self) -> String {
-        let (name, link, end) = (&self.name, bold(&self.link), text::time(self.expires_at));
-        format!(
-            "Send this link to {name}. It works once, until {end} UTC.\n\n  {link}\n\n\
-             When they read you their fingerprint, enter it on the Members page, or run:\n\n  \
-             althing invite {name} --confirm 'FINGERPRINT'\n"
-        )
+        let name = &self.name;
+        let end = layout::time(self.expires_at);
+        let mut text = Text::of(format!(
+            "Send this link to {name}. It works once, until {end}."
+        ));
+        text.gap().verbatim(format!("  {}", bold(&self.link)));
+        text.gap()
+            .line("When they read you their fingerprint, enter it on the Members page, or run:");
+        text.gap()
+            .verbatim(format!("  althing invite {name} --confirm 'FINGERPRINT'"));
+        text.to_string()
     }
 }
 

@@ -13,11 +13,11 @@ use crate::exit::{ExitReason, help};
 use crate::options::parse_ledger;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bold, escaped, fields, plural};
 use althing::authorization::{Installation, Role};
 use althing::values::id::LedgerId;
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, JoinOptions};
 use althing_hosting::{CopyError, HostError, MachineKey, NodeError};
+use althing_views::layout::{Text, escaped, fields, plural};
 
 /// Arguments of `join`.
 #[derive(Debug, Args)]
@@ -72,27 +72,23 @@ impl CommandReport for JoinReport {
     const SCHEMA: &'static str = "althing.join/1";
 
     fn text(&self) -> String {
-        let name = bold(&escaped(&self.name));
-        let mut text = fields(&[
-            (
-                "group",
-                format!("{name} with {}", plural(self.members, "member")),
-            ),
+        let members = plural(self.members, "member");
+        let host = match self.is_cluster {
+            true => "none: a cluster's quorum attests the ledger".to_owned(),
+            false => escaped(&self.host),
+        };
+
+        let mut text = Text::of(format!("Joined {} with {members}.", escaped(&self.name)));
+        text.append(fields(&[
             ("ledger id", self.ledger.to_string()),
-            match self.is_cluster {
-                true => (
-                    "host",
-                    "none: a cluster's quorum attests the ledger".to_owned(),
-                ),
-                false => ("host", escaped(&self.host)),
-            },
+            ("host", host),
             ("entries", format!("{}, all verified", self.entries)),
             ("directory", escaped(&self.directory)),
-        ]);
+        ]));
         if !self.is_known {
-            text += "\nCompare the ledger id with another member's: anyone can create a group with the same name.\n";
+            text.warning("Compare the ledger id with another member's: anyone can create a group with the same name.");
         }
-        text
+        text.to_string()
     }
 }
 

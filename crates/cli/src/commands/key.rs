@@ -16,7 +16,6 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::{read_text, write_text};
-use crate::style::{TextGrid, bold, escaped, fields};
 use althing::keys::{KeyStore, PublicKeyExport, StoredSecret};
 use althing::ledger::signing::{ClaimedKey, claim};
 use althing::rules::State;
@@ -24,6 +23,7 @@ use althing::rules::preview::fingerprint;
 use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::KeyAlgorithm;
 use althing::values::slug::Slug;
+use althing_views::layout::{Column, Table, Text, bold, escaped, fields};
 
 /// Make and show keys.
 #[derive(Debug, Subcommand)]
@@ -167,6 +167,7 @@ impl CommandReport for KeyReport {
             protection,
             ("directory", escaped(&self.directory.to_string_lossy())),
         ])
+        .to_string()
     }
 }
 
@@ -179,27 +180,29 @@ impl CommandReport for KeyList {
     const SCHEMA: &'static str = "althing.keys/1";
 
     fn text(&self) -> String {
-        if self.keys.is_empty() {
-            return "no keys here; `althing key new NAME` makes one\n".to_owned();
-        }
-        let mut grid = TextGrid::new(&["name", "algorithm", "passphrase", "fingerprint", "id"]);
+        let mut table =
+            Table::new(["name", "algorithm", "passphrase", "fingerprint", "id"].map(Column::fixed));
         for key in &self.keys {
-            grid.row([
+            table.row([
                 key.name.clone(),
                 key.algorithm.to_string(),
                 yes_or_no(key.encrypted).to_owned(),
                 key.fingerprint.clone(),
-                key.node.to_string(),
+                key.node.short(),
             ]);
         }
 
-        let mut text = grid.text();
+        let mut text = Text::new();
+        if table.is_empty() {
+            text.line("There are no keys here. To make one: althing key new NAME");
+        }
+        text.table(table);
         for key in &self.keys {
             if let Some(program) = key.shown_signer() {
-                text += &format!("{} signs through {program}\n", key.name);
+                text.line(format!("{} signs through {program}", key.name));
             }
         }
-        text
+        text.to_string()
     }
 }
 

@@ -9,9 +9,10 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bad, bold, escaped, plural};
+use althing::{Context, Subject};
 use althing_hosting::Node;
 use althing_hosting::internal::{EnforcementPoints, OpenLease, OtherMachine};
+use althing_views::layout::{self, Column, Table, Text, dim, escaped, plural};
 
 #[derive(Debug, Args)]
 #[command(after_long_help = help!(
@@ -45,39 +46,81 @@ impl CommandReport for LeasesReport {
     const SCHEMA: &'static str = "althing.lease-list/1";
 
     fn text(&self) -> String {
-        let mut text = match self.cleared {
-            0 => String::new(),
-            count => format!(
-                "Cleared {count}. This member now signs, on your word, that nothing runs there.\n"
-            ),
-        };
+        let mut text = Text::new();
+        if self.cleared > 0 {
+            text.line(format!(
+                "Cleared {}. This member now signs, on your word, that nothing runs there.",
+                self.cleared
+            ));
+        }
         if self.leases.is_empty() {
-            text += "No enforcement point holds a lease here.\n";
+            text.line("No enforcement point holds a lease here.");
         }
-        text += leases_text(&self.leases, usize::MAX).trim_start();
-        text += &machines_text(&self.machines);
+        text.table(table(&self.leases));
+        text.append(advice_on_lost(&self.leases));
+        text.append(other_machines(&self.machines));
         if !self.confirms {
-            text += "Confirmations are off, so the group sees this member as not confirmed.\n";
+            text.gap()
+                .warning("Confirmations are off, so the group sees this member as not confirmed.");
         }
-        text
+        text.to_string()
     }
 }
 
-fn machines_text(machines: &[OtherMachine]) -> String {
-    if machines.is_empty() {
-        return String::new();
+fn table(leases: &[OpenLease]) -> Table {
+    let mut table = Table::new([
+        Column::fixed("lease"),
+        Column::fixed("running"),
+        Column::fixed("by"),
+        Column::fixed("machine"),
+        Column::fixed("grant"),
+        Column::wrapped("status"),
+        Column::wrapped("context"),
+    ]);
+    for lease in leases {
+        let mut context = Context::default();
+        for (key, value) in &lease.context {
+            // A pair that no check would take played no part in the decision.
+            let _ = context.set(key, value);
+        }
+        table.row([
+            dim(&lease.id),
+            layout::bare_name(&lease.subject),
+            format!("{:?}", lease.point).to_lowercase(),
+            escaped(&lease.machine),
+            lease.grant.map(|grant| grant.short()).unwrap_or_default(),
+            match lease.lost_since {
+                Some(at) => format!("lost contact at {}", layout::time(at)),
+                None => format!("since {}", layout::time(lease.started_at)),
+            },
+            layout::context(&context),
+        ]);
     }
-    let mut text = format!(
-        "\n{}\n",
-        bold("This member's other machines, which have to report on each stop")
-    );
+    table
+}
+
+fn advice_on_lost(leases: &[OpenLease]) -> Text {
+    let mut text = Text::new();
+    if leases.iter().any(|lease| lease.lost) {
+        text.warning("Once you know that a lost one has ended, run `althing leases --clear ID`.");
+    }
+    text
+}
+
+fn other_machines(machines: &[OtherMachine]) -> Text {
+    let mut text = Text::new();
+    if machines.is_empty() {
+        return text;
+    }
+
+    text.heading("This member's other machines, which have to report on each stop");
     for machine in machines {
         let kind = if machine.signs {
             "installation"
         } else {
             "replica"
         };
-        let mut line = format!("{} {kind}", machine.id);
+        let mut line = kind.to_owned();
         if let Some(name) = &machine.name {
             line += &format!(" on {}", escaped(name));
         }
@@ -85,52 +128,67 @@ fn machines_text(machines: &[OtherMachine]) -> String {
             line += &format!(", token {}", escaped(token));
         }
         if let Some(at) = machine.last_signed_at {
-            line += &format!(", last signed on {} UTC", althing_views::text::time(at));
+            line += &format!(", last signed on {}", layout::time(at));
         }
         if !machine.unreported.is_empty() {
-            line = bad(&format!(
-                "{line}: has not reported on {}",
+            line += &format!(
+                ": has not reported on {}",
                 plural(machine.unreported.len(), "stop")
-            ));
+            );
         }
-        text += &format!("  {line}\n");
+        let id = format!("{:.8}", machine.id.to_string());
+        text.hanging(format!("  {}  ", dim(&id)), Text::of(line));
     }
 
     if machines
         .iter()
         .any(|machine| !machine.unreported.is_empty())
     {
-        text += "  Run `althing status` on that machine. If its token was revoked or has expired, its models may still be\n  \
-                 running: give it a new one with `althing join URL --token-file FILE`.\n  \
-                 Only if it is gone, with everything that it ran, run `althing leases --clear ID` here.\n";
+        text.warning(
+            "Run `althing status` on that machine. If its token was revoked or has expired, its models may still be \
+             running: give it a new one with `althing join URL --token-file FILE`. Only if it is gone, with \
+             everything that it ran, run `althing leases --clear ID` here.",
+        );
     }
     text
 }
 
-/// The first `most` leases under a heading; nothing if there are none.
-pub fn leases_text(leases: &[OpenLease], most: usize) -> String {
+/// The first `most` leases as a section of a status. The status of one `subject` does not repeat its name.
+pub fn running_here(leases: &[OpenLease], most: usize, subject: Option<&Subject>) -> Text {
+    let mut text = Text::new();
     if leases.is_empty() {
-        return String::new();
+        return text;
     }
-    let heading = if leases.iter().any(|lease| lease.lost) {
-        "Running or out of contact here"
-    } else {
-        "Running here"
-    };
-    let mut text = format!("\n{}\n", bold(heading));
+
+    let mut items = Text::new();
     for lease in leases.iter().take(most) {
-        let line = escaped(&format!("{}: {lease}", lease.subject));
-        text += &format!("  {}\n", if lease.lost { bad(&line) } else { line });
-    }
-    if leases.len() > most {
-        text += &format!(
-            "  and {} more; `althing leases` lists all\n",
-            leases.len() - most
+        let mut line = String::new();
+        if subject != Some(&lease.subject) {
+            line += &format!("{} ", layout::bare_name(&lease.subject));
+        }
+        line += &format!(
+            "on {} since {}",
+            escaped(&lease.machine),
+            layout::time(lease.started_at)
         );
+        if let Some(grant) = lease.grant {
+            line += &format!(", under grant {}", grant.short());
+        }
+        if let Some(at) = lease.lost_since {
+            line += &format!(". Lease {} lost contact at {}", lease.id, layout::time(at));
+        }
+        items.line(line);
     }
-    if leases.iter().any(|lease| lease.lost) {
-        text += "  Once you know that a lost one has ended, run `althing leases --clear ID`.\n";
+    if let more @ 1.. = leases.len().saturating_sub(most) {
+        items.line(format!("and {more} more; `althing leases` lists all"));
     }
+    items.append(advice_on_lost(leases));
+
+    let heading = match leases.iter().any(|lease| lease.lost) {
+        true => "Running or out of contact here",
+        false => "Running here",
+    };
+    text.heading(heading).indented(items);
     text
 }
 

@@ -11,10 +11,10 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::read_text;
-use crate::style::{bold, escaped, fields};
 use althing::rules::action::Action;
 use althing::rules::policy::Policy;
 use althing::rules::{Constitution, State};
+use althing_views::layout::{Text, bold, escaped, fields};
 use althing_views::wording::warnings::evasions;
 
 /// Show the requirements for grants.
@@ -56,10 +56,11 @@ pub fn read_policy(path: &Path) -> Result<Policy, CliError> {
 }
 
 /// Each requirement in words, after an empty line.
-pub fn describe(policy: &Policy) -> String {
+fn describe(policy: &Policy) -> String {
     let lines = policy.requirements.iter().map(|requirement| {
         let terms = escaped(&requirement.to_string());
-        format!("\n  {} {terms}\n", bold(requirement.name.as_str()))
+        let requirement = Text::of(format!("{} {terms}", bold(requirement.name.as_str())));
+        format!("\n{}", Text::new().indented(requirement))
     });
     lines.collect()
 }
@@ -72,10 +73,13 @@ struct LintReport {
     remarks: Vec<String>,
     #[serde(skip)]
     changes: String,
+    /// The remarks that `changes` has already.
+    #[serde(skip)]
+    shown_warnings: Vec<String>,
 }
 
 impl LintReport {
-    fn new(state: &State, changes: String) -> Self {
+    fn new(state: &State, changes: String, shown_warnings: Vec<String>) -> Self {
         Self {
             members: state.members.iter().count(),
             total_weight: state.members.total_weight(),
@@ -88,6 +92,7 @@ impl LintReport {
                 }))
                 .collect(),
             changes,
+            shown_warnings,
         }
     }
 
@@ -111,6 +116,7 @@ impl LintReport {
             total_weight: 0,
             remarks,
             changes: describe(policy),
+            shown_warnings: Vec::new(),
         }
     }
 }
@@ -120,7 +126,7 @@ impl CommandReport for LintReport {
 
     fn text(&self) -> String {
         let rules = Constitution::default();
-        let mut text = fields(&[
+        let facts = fields(&[
             ("members", self.members.to_string()),
             ("total weight", self.total_weight.to_string()),
             ("to freeze", rules.brake.to_string()),
@@ -128,18 +134,22 @@ impl CommandReport for LintReport {
             ("to grant", rules.grants.to_string()),
             ("members and policy", rules.order.to_string()),
         ]);
-        text += &self.changes;
+
+        let mut remarks = Text::new();
         if self.remarks.is_empty() {
-            text += "\nNobody can decide alone, nobody can stop everything, and every lost key can be replaced.\n";
+            remarks.line("Nobody can decide alone, nobody can stop everything, and every lost key can be replaced.");
         }
         for remark in self
             .remarks
             .iter()
-            .filter(|remark| !self.changes.contains(*remark))
+            .filter(|it| !self.shown_warnings.contains(it))
         {
-            text += &format!("\n! {}\n", escaped(remark));
+            remarks.warning(escaped(remark));
         }
-        text
+        match self.changes.trim_end() {
+            "" => format!("{facts}\n{remarks}"),
+            changes => format!("{facts}{changes}\n\n{remarks}"),
+        }
     }
 }
 
@@ -168,15 +178,17 @@ pub fn run(
                 (found, _) => found?.state.as_ref().clone(),
             };
             let mut changes = String::new();
+            let mut shown_warnings = Vec::new();
             if let Some(file) = &lint.file {
                 let policy = read_policy(file)?;
                 let action = Action::UpdatePolicy {
                     policy: policy.clone(),
                 };
                 changes = preview::text("", &action, &state);
+                shown_warnings = state.preview(&action).warnings;
                 state.policy = policy;
             }
-            output.show(&LintReport::new(&state, changes))?;
+            output.show(&LintReport::new(&state, changes, shown_warnings))?;
         }
     }
     Ok(ExitReason::Ok)

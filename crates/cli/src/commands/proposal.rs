@@ -138,17 +138,17 @@ impl CommandReport for ShownProposal {
     }
 }
 
-/// A decision and its votes, to complete a line such as "Granted by".
-pub fn decided(view: &ProposalView) -> String {
+/// A decision and its votes, after words such as "Given by".
+pub fn decided(words: &str, view: &ProposalView) -> Text {
     let summary = &view.summary;
     let mut text = Text::new();
-    text.verbatim(format!("proposal {}", summary.proposal_id.short()));
+    text.verbatim(format!("{words} proposal {}", summary.proposal_id.short()));
     if let Some(title) = quotes::own_title(summary.subject.clone(), &summary.title) {
         text.quote(&format!("{} proposes", summary.proposer.name), title);
     }
     text.append(details::ending(view));
     text.gap().append(details::ballots(view));
-    text.to_string()
+    text
 }
 
 /// Runs `althing proposal`.

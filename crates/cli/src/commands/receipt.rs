@@ -22,7 +22,6 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
 use crate::statement_file::write_text;
-use crate::style::{escaped, fields};
 use althing::Checkpoint;
 use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, Receipt, ReceiptEntry};
 use althing::receipts::stop::StopReceiptError;
@@ -42,7 +41,7 @@ use althing::values::canonical::canonicalize;
 use althing::values::id::{GrantId, LedgerId};
 use althing::values::time::{Seconds, Timestamp};
 use althing_hosting::internal::{CompletedReceipt, CompletionError, Receipts};
-use althing_views::text;
+use althing_views::layout::{self, escaped, fields};
 
 /// A stop or a record stays true, so any state record after it will do.
 const ANY_AGE: Seconds = Seconds::days(u32::MAX);
@@ -144,25 +143,25 @@ impl CommandReport for ShownReceipt {
     const SCHEMA: &'static str = "althing.receipt-shown/1";
 
     fn text(&self) -> String {
-        let (subject, kind) = (self.terms.subject.as_str(), self.kind.name());
+        let subject = layout::bare_name(&self.terms.subject);
+        let kind = self.kind.name();
         let mut lines = vec![
             (
                 "grant",
                 format!("{} for the {kind} {subject}", self.grant.short()),
             ),
-            ("given", text::time(self.granted_at)),
+            ("given", layout::time(self.granted_at)),
             (
                 "status of the grant",
-                format!(
-                    "{}, as of {} UTC",
-                    self.status.name(),
-                    text::time(self.as_of)
-                ),
+                format!("{}, as of {}", self.status.name(), layout::time(self.as_of)),
             ),
         ];
+        if !self.terms.scope.is_unrestricted() {
+            lines.insert(1, ("limits", layout::scope(&self.terms.scope)));
+        }
         lines.extend(self.trust.fields());
         if let Some(it) = &self.record {
-            let anchored = format!("by {}, {} UTC", it.anchored_by, text::time(it.anchored_at));
+            let anchored = format!("by {}, {}", it.anchored_by, layout::time(it.anchored_at));
             let marks = it.data["context"]["althing.ext"]
                 .as_str()
                 .unwrap_or_default();
@@ -178,14 +177,14 @@ impl CommandReport for ShownReceipt {
             lines.extend([
                 (
                     "record",
-                    format!("{}, {} UTC", it.number, text::time(it.recorded_at)),
+                    format!("{}, {}", it.number, layout::time(it.recorded_at)),
                 ),
                 ("recorded as", verdict),
                 ("unchanged since signed", anchored),
                 ("says", escaped(&it.data.to_string())),
             ]);
         }
-        fields(&lines) + &self.trust.caveats()
+        fields(&lines).append(self.trust.caveats()).to_string()
     }
 }
 
@@ -248,7 +247,7 @@ fn create(
         lines.push(("confirmations", stop.sentence()));
     }
     if let Some(grant) = verified.grant() {
-        lines.push(("as of", format!("{} UTC", text::time(grant.as_of))));
+        lines.push(("as of", layout::time(grant.as_of)));
     }
     output.note(&format!(
         "{}{}An auditor verifies it with: althing receipt show FILE --group {}",

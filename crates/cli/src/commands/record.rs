@@ -18,11 +18,11 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{fields, plural};
 use althing::Ledger;
 use althing::records::{LogOptions, OlderLog, OlderLogError, RecordKind, RecordsError};
 use althing::storage::AppendError;
 use althing_logs::{ImportReport, Importer, LogError};
+use althing_views::layout::{fields, plural};
 use options::RowArgs;
 
 /// Records what models and agents did, from files or standard input.
@@ -140,7 +140,7 @@ impl CommandReport for ImportReport {
             lines.push(("previous import", format!("records {first}-{last}")));
         }
         lines.extend(self.mapping.clone().map(|id| ("mapping", id)));
-        fields(&lines)
+        fields(&lines).to_string()
     }
 }
 
@@ -280,6 +280,6 @@ impl CommandReport for OlderLogReport {
                 .iter()
                 .map(|it| ("inconsistent", it.clone())),
         );
-        fields(&lines)
+        fields(&lines).to_string()
     }
 }

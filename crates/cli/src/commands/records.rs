@@ -14,10 +14,9 @@ use serde::Serialize;
 use super::signing::{SigningArgs, sign};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
-use crate::output::{CliOutput, CommandReport};
+use crate::output::{CliOutput, CommandReport, warning};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
-use crate::style::{fields, good, plural};
 use althing::records::{
     Preset, RecordAudit, RecordCounts, RecordDeletion, RecordLog, RecordRestore, RecordsError,
     Retraction, VerifyLogError,
@@ -29,8 +28,8 @@ use althing::values::id::NodeId;
 use althing::values::key::PublicKey;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
+use althing_views::layout::{self, Text, dim, escaped, fields, green, plural};
 use althing_views::moment::MomentViews as _;
-use althing_views::text;
 use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;
 pub use logs::LogSettingsArgs;
@@ -181,14 +180,16 @@ impl CommandReport for VerifyReport {
         }
         let anchored = self.anchored_at.map_or_else(
             || "nothing yet; run `althing records anchor`".to_owned(),
-            |at| format!("up to record {}, on {} UTC", self.anchored, text::time(at)),
+            |at| format!("up to record {}, on {}", self.anchored, layout::time(at)),
         );
         lines.push(("signed into the ledger", anchored));
-        let mut text = format!("{}\n{}", good("the records are intact"), fields(&lines));
+
+        let mut text = Text::of(green("The records are intact."));
+        text.append(fields(&lines));
         for restore in &self.restores {
-            text += &format!("note: {}\n", restore.sentence);
+            text.hanging(dim("note:") + " ", Text::of(&restore.sentence));
         }
-        text
+        text.to_string()
     }
 }
 
@@ -266,7 +267,9 @@ fn check_keys(dir: &Path, session: &CliSession) -> Vec<String> {
         Err(error) => vec![error.to_string()],
     };
     for finding in &findings {
-        let _ = writeln!(io::stderr(), "warning: {}: {finding}", dir.display());
+        // Even under --quiet, since the records would otherwise pass for sound.
+        let finding = escaped(&format!("{}: {finding}", dir.display()));
+        let _ = write!(io::stderr(), "{}", warning(&finding));
     }
     findings
 }
@@ -348,8 +351,8 @@ fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result
     let (dir, now) = (session.dir()?, session.now());
     if prune.before > now {
         let message = format!(
-            "expected a time in the past, found {} UTC",
-            text::time(prune.before)
+            "expected a time in the past, found {}",
+            layout::time(prune.before)
         );
         return Err(CliError::usage("records.before", message));
     }
@@ -360,8 +363,8 @@ fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result
     };
     if let Some(until) = found.until {
         let records = plural(found.records as usize, "record");
-        let until = text::time(until);
-        session.confirm_loss(&format!("Permanently delete {records}, up to {until} UTC?"))?;
+        let until = layout::time(until);
+        session.confirm_loss(&format!("Permanently delete {records}, up to {until}?"))?;
         found.carry_out(now)?;
     }
     output.report(&report);
@@ -381,12 +384,9 @@ impl CommandReport for PruneReport {
         match self.until {
             Some(until) => {
                 let records = plural(self.deleted as usize, "record");
-                format!(
-                    "deleted: {records}, the last of {} UTC\n",
-                    text::time(until)
-                )
+                format!("Deleted {records}, up to {}.\n", layout::time(until))
             }
-            None => "nothing to delete: only whole months are pruned\n".to_owned(),
+            None => "Nothing to delete: only whole months are pruned.\n".to_owned(),
         }
     }
 }

@@ -10,13 +10,13 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::problem::VerifyFinding;
 use crate::session::CliSession;
-use crate::style::{bad, bold, escaped, fields, good};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::LedgerView;
 use althing::ledger::repair::{self, RepairError};
 use althing::replay::UncheckedSignatures;
 use althing::storage::OpenError;
 use althing::values::digest::Digest;
+use althing_views::layout::{Text, escaped, fields, green, red};
 
 /// Arguments of `repair`.
 #[derive(Debug, Args)]
@@ -67,9 +67,9 @@ impl CommandReport for RepairReport {
 
     fn text(&self) -> String {
         let verdict = match (&self.problem, self.lost.bytes) {
-            (None, _) => good("nothing is wrong with the ledger; all of it was copied"),
-            (_, 0) => good("all entries were copied"),
-            _ => bad("a part of the ledger could not be kept"),
+            (None, _) => green("Nothing is wrong with the ledger; all of it was copied."),
+            (_, 0) => green("All entries were copied."),
+            _ => red("A part of the ledger could not be kept."),
         };
         let mut lines = vec![
             ("copied to", escaped(&self.out)),
@@ -98,7 +98,7 @@ impl CommandReport for RepairReport {
         if let Some(problem) = &self.problem {
             lines.push(("problem", problem.to_string()));
         }
-        format!("{}\n{}", bold(&verdict), fields(&lines))
+        Text::of(verdict).append(fields(&lines)).to_string()
     }
 }
 

@@ -4,19 +4,18 @@ use clap::Args;
 use serde::Serialize;
 
 use super::authorization::{self, Times};
-use super::diff::states_table;
+use super::diff::{entries, states_table};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
-use crate::style::{bold, dim};
 use althing::analysis::counterfactual::{
     Counterfactual, CounterfactualError, OmittedCause, counterfactual,
 };
 use althing::keys::MlDsaVerifier;
 use althing_views::View;
-use althing_views::layout::{Text, escaped};
+use althing_views::layout::{Text, dim, escaped, fields};
 use althing_views::moment::MomentViews as _;
 use althing_views::overview::StateView;
 
@@ -91,20 +90,25 @@ impl CommandReport for WithoutReport {
             fallen_away,
             states,
         } = &self.differences;
-        let mut text = format!(
-            "Without {}: {} left out, {} no longer valid\n",
-            bold(&escaped(&self.without)),
+        let mut text = Text::of(format!(
+            "Without {}: {} left out, {} no longer valid",
+            escaped(&self.without),
             left_out.len(),
             fallen_away.len(),
-        );
+        ));
         for fallen in fallen_away {
-            let (seq, operation, code) = (fallen.seq, fallen.operation, fallen.code);
-            text += &dim(&format!("  entry {seq}, {operation}: {code}\n"));
+            let entry = format!(
+                "entry {}, {}: {}",
+                fallen.seq, fallen.operation, fallen.code
+            );
+            text.indented(Text::of(dim(&entry)));
         }
-        match states_table(states, "is", "would be") {
-            same if same.is_empty() => text + "no decision, grant or member would change\n",
-            table => text + &table,
+
+        let changes = states_table(states, "is", "would be");
+        if changes.is_empty() {
+            text.line("No decision, grant or member would change.");
         }
+        text.gap().table(changes).to_string()
     }
 }
 
@@ -122,11 +126,16 @@ impl CommandReport for ReplayReport {
     fn text(&self) -> String {
         let hash = self.view.state_hash.to_string();
         let (first, rest) = hash.split_at(8);
-        let entries = self.view.entries;
+        let entries = entries(self.view.entries);
         let members = CommandReport::text(&self.view.members);
         format!(
-            "Replayed {entries} entries to state {first} {rest:.8}.\n\n{members}\n{}",
-            self.grants
+            "Replayed {entries} to state {first} {rest:.8}.\n\n{members}\n{}\n{}",
+            self.grants,
+            fields(&[
+                ("group", escaped(&self.view.name)),
+                ("head", self.view.head.to_string()),
+                ("state hash", hash.clone()),
+            ])
         )
     }
 }

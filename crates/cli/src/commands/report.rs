@@ -7,13 +7,13 @@ use clap::Args;
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
-use crate::output::CliOutput;
+use crate::output::{self, CliOutput};
 use crate::session::CliSession;
 use crate::statement_file::write_text;
-use crate::style::escaped;
 use althing::Timestamp;
 use althing_app::{Access, report};
 use althing_views::input;
+use althing_views::layout::escaped;
 use althing_views::pages::report::Period;
 
 #[derive(Debug, Args)]
@@ -52,7 +52,7 @@ pub fn run(
     let integrity = report.integrity.unwrap_or_default();
     for warning in &integrity.warnings {
         // Even under --quiet, since the report would otherwise pass for complete.
-        let _ = writeln!(io::stderr(), "warning: {}", escaped(warning));
+        let _ = write!(io::stderr(), "{}", output::warning(&escaped(warning)));
     }
     integrity.failure.map_or(Ok(ExitReason::Ok), |failure| {
         Err(

@@ -15,7 +15,6 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{escaped, fields};
 use crate::upstream::local_data;
 use althing::authorization::{Fault, Installation, PinnedHead, Role};
 use althing::ledger::LedgerView;
@@ -26,7 +25,7 @@ use althing_hosting::internal::{
     Original, Restoration, SyncOptions, discard_history, link_node_keys, mark_restored,
     set_original,
 };
-use althing_views::text;
+use althing_views::layout::{self, escaped, fields};
 
 /// Asked before the operator ends the wait.
 pub(super) const GIVE_UP_QUESTION: &str =
@@ -106,42 +105,49 @@ impl CommandReport for RestoreReport {
             ("role", self.role.to_string()),
         ];
         if let Some(at) = self.backup_at {
-            lines.push(("backup of", format!("{} UTC", text::time(at))));
+            lines.push(("backup of", layout::time(at)));
         }
         lines.push(("entries", format!("{}, all verified", self.entries)));
         if let Some(records) = self.records {
             lines.push(("records", format!("{records}; any later ones are lost")));
         }
-        let mut text = fields(&lines) + "\n";
+
+        let mut text = fields(&lines);
+        text.gap();
         if !self.has_keys {
-            text += "The key directory has no key of a member. Unless this installation follows with a token, copy the \
-                     keys there first.\n";
+            text.line(
+        "The key directory has no key of a member. Unless this installation follows with a token, copy the \
+         keys there first.",
+    );
         }
         if let Some(missing) = &self.missing {
-            text += &format!("The backup lacks later entries: {}.\n", escaped(missing));
+            text.line(format!(
+                "The backup lacks later entries: {}.",
+                escaped(missing)
+            ));
         }
         if self.original == Original::Moved {
-            return text
-                + "Start `althing serve`. It takes the place of the disabled installation, and waits for nobody.\n";
+            text.line("Start `althing serve`. It takes the place of the disabled installation, and waits for nobody.");
+            return text.to_string();
         }
 
-        text += &self.next_step();
+        text.line(self.next_step());
         if self.is_final && self.missing.is_none() {
-            text += "This is a final backup. For a planned move, restore it with --moved instead, which skips the wait.\n";
+            text.line("This is a final backup. For a planned move, restore it with --moved instead, which skips the wait.");
         }
-        match self.original_id {
-            Some(_) if self.original == Original::Gone => {
-                text += "The old installation is retired as soon as this one can sign.\n"
-            }
-            Some(id) => {
-                text += &format!(
-                    "Stops stay unconfirmed until the old installation is retired. Once it is gone and this one no longer \
-                     waits, run `althing leases --clear {id}`.\n"
-                )
-            }
-            None => {}
+        if let Some(id) = self.original_id {
+            text.line(match self.original {
+        Original::Gone => "The old installation is retired as soon as this one can sign.".to_owned(),
+        _ => format!(
+            "Stops stay unconfirmed until the old installation is retired. Once it is gone and this one no \
+             longer waits, run `althing leases --clear {id}`."
+        ),
+    });
         }
-        text + "Repeat the blocks, token revocations, erasures and retractions since the backup.\n"
+        text.line(
+            "Repeat the blocks, token revocations, erasures and retractions since the backup.",
+        );
+        text.to_string()
     }
 }
 
@@ -170,21 +176,21 @@ impl RestoreReport {
         const WAY_OUT: &str =
             "`althing restore --discard-history` gives up the decisions that came after the backup";
         if self.has_discarded {
-            format!("{GIVEN_UP}\n")
+            GIVEN_UP.to_owned()
         } else if !self.waits_for.is_empty() {
             format!(
                 "Start `althing serve`. Nothing is allowed or signed here until it has heard from {}.\nIf that can't \
-                 happen, {WAY_OUT}.\n",
+                 happen, {WAY_OUT}.",
                 escaped(&self.waits_for.join(", "))
             )
         } else if self.is_database {
-            "Later entries are fetched from the database.\n".to_owned()
+            "Later entries are fetched from the database.".to_owned()
         } else if self.missing.is_some() {
             format!(
-                "Nothing is allowed here until a replica returns them. If nobody has them, {WAY_OUT}.\n"
+                "Nothing is allowed here until a replica returns them. If nobody has them, {WAY_OUT}."
             )
         } else {
-            "No replica is known that could return later entries, so repeat what the group has decided since.\n"
+            "No replica is known that could return later entries, so repeat what the group has decided since."
                 .to_owned()
         }
     }

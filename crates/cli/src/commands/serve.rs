@@ -15,12 +15,12 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::bold;
 use althing::log_writer;
 use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
     ServerConfig, ServerOptions, SmtpRelay, TlsFiles, serve_node,
 };
+use althing_views::layout::{Text, bold};
 
 /// Arguments of `serve`.
 #[derive(Debug, Args)]
@@ -148,12 +148,11 @@ impl CommandReport for ServeReport {
 
     fn text(&self) -> String {
         let url = bold(&self.url);
-        let token = if self.takes_tokens {
-            "Reading needs a token: `althing token create NAME --scope read`.\n"
-        } else {
-            ""
-        };
-        format!("Open {url} in a browser. Ctrl-C stops the server.\n{token}")
+        let mut text = Text::of(format!("Open {url} in a browser. Ctrl-C stops the server."));
+        if self.takes_tokens {
+            text.line("Reading needs a token: `althing token create NAME --scope read`.");
+        }
+        text.to_string()
     }
 }
 

@@ -16,7 +16,8 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::statement_file::{read_text, write_text};
-use crate::style::{bad, escaped_lines, good, plural};
+use althing_views::layout::{Text, green, plural, red};
+use althing_views::text::escaped_lines;
 
 /// Simulate consensus rounds, outages and dishonest members, and compare voting rules.
 #[derive(Debug, Subcommand)]
@@ -153,7 +154,18 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
 
 /// Text with names from outside, line by line.
 fn lines(text: &str) -> String {
-    escaped_lines(text).join("\n") + "\n"
+    let mut wrapped = Text::new();
+    for line in escaped_lines(text) {
+        let words = line.trim_start();
+        let indent = &line[..line.len() - words.len()];
+        // Two spaces separate the columns of a table, whose rows must stay whole.
+        if words.is_empty() || words.contains("  ") {
+            wrapped.verbatim(line.as_str());
+        } else {
+            wrapped.hanging(indent, Text::of(words));
+        }
+    }
+    wrapped.to_string()
 }
 
 const fn exit(is_broken: bool) -> ExitReason {
@@ -271,13 +283,13 @@ impl CommandReport for SearchReport {
             text += &lines(&vote.to_string());
         }
         if let Some(warning) = &self.warning {
-            text += &format!("{warning}\n");
+            text += &lines(warning);
         }
         match &self.counterexample {
-            None => format!("{text}{}\n", good("all invariants held")),
+            None => format!("{text}{}\n", green("all invariants held")),
             Some(Counterexample { scenario, report }) => format!(
                 "{text}{}\n\n{}\nThe scenario, for `althing simulate run FILE --seed {}`:\n\n{scenario}",
-                bad("an invariant was violated; this is the smallest scenario found"),
+                red("an invariant was violated; this is the smallest scenario found"),
                 report.text(),
                 report.seed,
             ),

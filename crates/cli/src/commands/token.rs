@@ -8,13 +8,13 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
-use crate::style::{TextGrid, bad, escaped, fields};
 use althing::NodeId;
 use althing::values::label::Label;
 use althing::values::time::Timestamp;
 use althing_app::status::ExpiringToken;
 use althing_server::TokenScope;
 use althing_server::tokens::{ApiToken, TokenBinding, TokenError, TokenFile};
+use althing_views::layout::{self, Column, Table, Text, escaped, fields};
 
 /// Let programs use the server.
 #[derive(Debug, Subcommand)]
@@ -98,7 +98,7 @@ impl TokenView {
 
     fn signs_for(&self) -> String {
         match self.member {
-            Some(member) => member.to_string(),
+            Some(member) => member.short(),
             None if self.scopes.contains(&TokenScope::Sign) => "not bound yet".to_owned(),
             None => String::new(),
         }
@@ -106,7 +106,7 @@ impl TokenView {
 
     fn expires(&self) -> String {
         self.expires_at
-            .map_or_else(|| "never".to_owned(), |at| at.to_string())
+            .map_or_else(|| "never".to_owned(), layout::time)
     }
 }
 
@@ -127,6 +127,7 @@ impl CommandReport for CreateReport {
             ("expires", self.token.expires()),
             ("token", self.secret.clone()),
         ])
+        .to_string()
     }
 }
 
@@ -140,25 +141,32 @@ impl CommandReport for ListReport {
     const SCHEMA: &'static str = "althing.tokens/1";
 
     fn text(&self) -> String {
-        if self.tokens.is_empty() {
-            return "no tokens\n".to_owned();
-        }
-        let mut grid = TextGrid::new(&["id", "name", "scopes", "expires", "signs for"]);
+        let mut table = Table::new([
+            Column::fixed("id"),
+            Column::wrapped("name"),
+            Column::wrapped("scopes"),
+            Column::fixed("expires"),
+            Column::fixed("signs for"),
+        ]);
         for token in &self.tokens {
-            grid.row([
+            table.row([
                 token.id.clone(),
-                token.name.to_string(),
+                escaped(token.name.as_str()),
                 token.scopes(),
                 token.expires(),
                 token.signs_for(),
             ]);
         }
 
-        let mut text = grid.text();
-        for token in &self.expiring_tokens {
-            text += &format!("\n{} {}\n", bad("WARNING:"), escaped(&token.warning()));
+        let mut text = Text::new();
+        if table.is_empty() {
+            text.line("There are no tokens. To make one: althing token create NAME --scope check");
         }
-        text
+        text.table(table).gap();
+        for token in &self.expiring_tokens {
+            text.warning(escaped(&token.warning()));
+        }
+        text.to_string()
     }
 }
 
@@ -172,7 +180,7 @@ impl CommandReport for RevokeReport {
     const SCHEMA: &'static str = "althing.token-revoke/1";
 
     fn text(&self) -> String {
-        format!("revoked {} ({})\n", self.id, self.name)
+        Text::of(format!("Revoked token {} ({}).", self.id, self.name)).to_string()
     }
 }
 

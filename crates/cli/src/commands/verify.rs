@@ -11,7 +11,6 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::problem::VerifyFinding;
 use crate::session::CliSession;
-use crate::style::{bad, bold, dim, escaped, fields, good};
 use althing::chain::line::Line;
 use althing::chain::lines::{LineEnding, LineReader};
 use althing::chain::verify::ChainVerifier;
@@ -19,6 +18,7 @@ use althing::ledger::{LedgerView, MAX_CLOCK_LEAD};
 use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
+use althing_views::layout::{Text, dim, escaped, fields, green, red};
 
 /// Arguments of `verify`.
 #[derive(Debug, Args)]
@@ -66,34 +66,63 @@ impl CommandReport for VerifyReport {
     const SCHEMA: &'static str = "althing.verify/1";
 
     fn text(&self) -> String {
-        let (verdict, entries, label) = if self.ok {
-            let verdict = good("the ledger is intact and every decision in it is legal");
-            (verdict, "entries", dim("note:"))
-        } else {
-            let is_newer = matches!(&self.problems[..], [only] if only.code == "event.unknown");
-            let verdict = bad(if is_newer {
-                "upgrade required: a newer version of Althing wrote this ledger"
-            } else {
-                "the ledger does not verify"
-            });
-            (verdict, "good entries", bad("problem:"))
-        };
-        let ledger = self.ledger.map(|ledger| ("ledger", ledger.to_string()));
-        let mut lines: Vec<_> = ledger.into_iter().collect();
+        let mut text = Text::of(self.headline());
+        let mut lines = Vec::from_iter(self.ledger.map(|ledger| ("ledger id", ledger.to_string())));
+        let entries = if self.ok { "entries" } else { "good entries" };
         lines.push((entries, self.entries.to_string()));
-        let hashes = [("head", self.head), ("Merkle root", self.merkle_root)];
-        let hashes = hashes.into_iter();
-        lines.extend(hashes.filter_map(|(name, hash)| Some((name, hash?.to_string()))));
-        let mut text = format!("{}\n{}", bold(&verdict), fields(&lines));
-        for problem in &self.problems {
-            text += &format!("{label} {problem}\n");
-            if let Some(hint) = &problem.hint {
-                text += &format!("hint: {hint}\n");
-            }
+        lines.extend(self.head.map(|head| ("head", head.to_string())));
+        lines.extend(
+            self.merkle_root
+                .map(|root| ("Merkle root", root.to_string())),
+        );
+        text.append(fields(&lines));
+
+        let label = if self.ok {
+            dim("note:")
+        } else {
+            red("problem:")
+        };
+        for problem in self.problems.iter().take(SHOWN_PROBLEMS) {
+            text.hanging(format!("{label} "), Text::of(problem.to_string()));
         }
-        text + &dim("Records have their own check: `althing records verify`.") + "\n"
+        if let more @ 1.. = self.problems.len().saturating_sub(SHOWN_PROBLEMS) {
+            text.line(format!("and {more} more, which --json lists"));
+        }
+        for hint in self
+            .problems
+            .iter()
+            .filter_map(|problem| problem.hint.as_ref())
+        {
+            text.hint(escaped(hint));
+        }
+        text.line(dim(
+            "Records have their own check: `althing records verify`.",
+        ));
+        text.to_string()
     }
 }
+
+impl VerifyReport {
+    fn headline(&self) -> String {
+        let Some(first) = self.problems.first().filter(|_| !self.ok) else {
+            return green("The ledger is intact, and every decision in it is legal.");
+        };
+        if self.problems.len() == 1 && first.code == "event.unknown" {
+            return red("Upgrade required") + ": a newer version of Althing wrote this ledger.";
+        }
+
+        let cause = match (first.seq, first.code.as_ref()) {
+            (0, _) => "it is not the history that was expected".to_owned(),
+            (entry, "chain.hash") => format!("entry {entry} does not match its hash"),
+            (entry, _) => format!("entry {entry} is not valid"),
+        };
+        let code = dim(&format!("[{}]", first.code));
+        format!("{}: {cause} {code}", red("The ledger does not verify"))
+    }
+}
+
+/// The most problems that a terminal shows.
+const SHOWN_PROBLEMS: usize = 10;
 
 /// The way out where a ledger is damaged.
 const REPAIR: &str = "nothing was changed; ask another member for their replica, or save the intact part with `althing repair \

@@ -1,5 +1,7 @@
 //! `althing vote`: sign a ballot and record it.
 
+use std::sync::Once;
+
 use clap::Args;
 
 use super::planning::PlanArgs;
@@ -11,6 +13,7 @@ use crate::session::CliSession;
 use althing::plan::Intent;
 use althing::rules::kind::Decision;
 use althing::values::label::Prose;
+use althing_views::layout::{self, escaped};
 
 /// Arguments of `vote`.
 #[derive(Debug, Args)]
@@ -53,8 +56,25 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    // The plan is made again if the ledger changes during the question.
+    let said_none_is_open = Once::new();
     vote.signing.run(session, output, |state| {
         let proposal = resolve::proposal(state, &vote.proposal)?;
+        if proposal.ended.is_some()
+            && state
+                .proposals
+                .with_id_prefix(&vote.proposal)
+                .next()
+                .is_none()
+        {
+            let name = escaped(&vote.proposal);
+            let id = layout::id(state, proposal.id);
+            said_none_is_open.call_once(|| {
+                output.note(&format!(
+                    "No vote on {name} is open. The last one was {id}."
+                ));
+            });
+        }
         Ok(Intent::vote(
             proposal.id,
             vote.decision,

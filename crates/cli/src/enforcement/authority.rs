@@ -16,12 +16,14 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
 use althing::artifact::Artifact;
-use althing::authorization::Question;
+use althing::authorization::{Authorizer, Question};
 use althing::ledger::clock::system_time;
 use althing::model_files::ApprovedFiles;
 use althing::records::{EventKind, LogForm, RecordEvent, RecordKind};
 use althing::rules::grants::CheckReason;
-use althing::{Context, DenialLog, Digest, GrantId, GrantKind, Records, Subject, Timestamp};
+use althing::{
+    Context, DenialLog, Digest, GrantId, GrantKind, Records, Seconds, Subject, Timestamp,
+};
 use althing_hosting::Node;
 use althing_hosting::internal::BackgroundWorker;
 use althing_views::answer::AnswerView;
@@ -34,7 +36,7 @@ pub struct TokenArgs {
     pub token_file: Option<PathBuf>,
 }
 
-/// The fields of a check's JSON form that wrappers need.
+/// The fields of a check's JSON form that the command line needs.
 #[derive(Clone, Deserialize)]
 pub struct Decision {
     pub allowed: bool,
@@ -43,15 +45,19 @@ pub struct Decision {
     pub obligations: BTreeMap<String, u64>,
     pub outside: BTreeSet<String>,
     pub as_of_seq: u64,
-    kind: GrantKind,
+    pub kind: GrantKind,
     pub subject: Subject,
-    reason: CheckReason,
-    local_denial: Option<String>,
-    at: Timestamp,
+    pub reason: CheckReason,
+    pub local_denial: Option<String>,
+    pub at: Timestamp,
+    pub fresh_within: Option<Seconds>,
+    pub host_age_seconds: Option<Seconds>,
+    #[serde(default)]
+    pub overridden: bool,
 }
 
 impl Decision {
-    fn read(answer: Value) -> Result<Self, CliError> {
+    pub fn read(answer: Value) -> Result<Self, CliError> {
         serde_json::from_value(answer).map_err(|error| {
             let message = format!("the server returned an invalid decision: {error}");
             CliError::new(ExitReason::Failure, "host.malformed", message)
@@ -61,6 +67,14 @@ impl Decision {
     /// The reason in a word, such as `revoked` or `blocked`.
     pub fn cause(&self) -> &str {
         self.local_denial.as_deref().unwrap_or(self.reason.name())
+    }
+
+    pub fn is_blocked(&self) -> bool {
+        self.cause() == "blocked"
+    }
+
+    pub fn is_out_of_scope(&self) -> bool {
+        self.cause() == CheckReason::OutOfScope.name()
     }
 }
 
@@ -173,6 +187,14 @@ impl Authority {
             Ok(delegated) if delegated.allowed || delegated.reason > own.reason => Ok(delegated),
             Err(error) if own.reason == CheckReason::NoGrant => Err(error),
             _ => Ok(own),
+        }
+    }
+
+    /// The local ledger as it is now, to explain a decision with.
+    pub fn authorizer(&self) -> Option<Authorizer> {
+        match self {
+            Self::Local { node, .. } => node.authorizer().ok(),
+            Self::Remote(_) => None,
         }
     }
 

@@ -96,6 +96,11 @@ impl<'a> Supervised<'a> {
         })
     }
 
+    /// The command's process id.
+    pub fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Returns true once after the watchdog has given up on this process and signaled the command.
     pub fn was_abandoned(&self) -> bool {
         self.watchdog.has_fired()

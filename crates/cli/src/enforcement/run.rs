@@ -1,5 +1,8 @@
 //! `althing run`: run a command only while its model or agent is allowed.
 
+mod log;
+mod obstacle;
+
 use std::ffi::OsString;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -15,13 +18,19 @@ use super::process::{Launch, Leftovers, Supervised, not_started};
 use super::signals::{Interrupts, Signals, Waker};
 use super::warnings::warn;
 use super::watchdog::Limits;
+use crate::artifact::FilesDenial;
 use crate::commands::check::context_and_files;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::session::CliSession;
+use crate::verdict::Verdict;
 use althing::artifact::Artifact;
 use althing::{Context, GrantKind, SubjectName};
 use althing_hosting::internal::{Point, RENEWAL};
+use althing_views::SettledState;
+use althing_views::layout::shell_word;
+use log::ResumeLog;
+use obstacle::Obstacle;
 
 /// The time after which a check that has not returned counts as unavailable.
 const HUNG: Duration = Duration::from_secs(5);
@@ -93,39 +102,26 @@ enum Ending {
 }
 
 impl Ending {
-    /// The cause for the records, and the wrapper's result.
-    fn report(self, tolerance: Duration) -> (String, Result<ExitReason, CliError>) {
+    /// The cause for the records.
+    fn cause(&self) -> String {
         match self {
-            Self::Exited(code) => (format!("exit code {code}"), Ok(ExitReason::Command(code))),
-            Self::Daemonized => {
-                let message = "the command ended and left a detached process, as a daemon does; that was stopped";
-                let error = CliError::new(ExitReason::Failure, "run.daemonized", message)
-                    .hint("keep a server in the foreground, with an option such as --foreground or nginx's -g 'daemon off;'");
-                ("daemonized".to_owned(), Err(error))
-            }
-            Self::Denied(decision) => {
-                let message = format!("stopped the command. {}", decision.sentence);
-                let error = CliError::new(ExitReason::Refused, "run.stopped", message);
-                (decision.cause().to_owned(), Err(error))
-            }
-            Self::Unavailable(mut error) => {
-                error.message = format!(
-                    "stopped the command, because no decision was available for {tolerance:?}: {}",
-                    error.message
-                );
-                ("unavailable".to_owned(), Err(error))
-            }
-            Self::Paused => {
-                let message = format!(
-                    "the watchdog stopped the command, because this wrapper was paused or hung for over {tolerance:?}"
-                );
-                let error = CliError::new(ExitReason::Failure, "run.paused", message).hint(
-                    "to suspend both, send SIGTSTP; a longer --tolerance allows longer pauses",
-                );
-                ("paused".to_owned(), Err(error))
-            }
+            Self::Exited(code) => format!("exit code {code}"),
+            Self::Daemonized => "daemonized".to_owned(),
+            Self::Denied(decision) => decision.cause().to_owned(),
+            Self::Unavailable(_) => "unavailable".to_owned(),
+            Self::Paused => "paused".to_owned(),
         }
     }
+}
+
+/// What became of one attempt to run the command.
+enum Attempt {
+    /// The wrapper ends with this code.
+    Finished(u8),
+    /// The command did not start.
+    Prevented(Obstacle),
+    /// The wrapper stopped the command, and may start it again.
+    Stopped(Obstacle),
 }
 
 /// Runs `althing run`.
@@ -146,6 +142,7 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
             context,
             artifact,
             compared: None,
+            log: ResumeLog::new(&args.subject, args.resume),
         };
         wrapper.run()
     })
@@ -159,25 +156,33 @@ struct Wrapper<'a> {
     interrupts: &'a Interrupts,
     context: Context,
     artifact: Option<Artifact>,
-    /// The context and the ledger entry for which denied files were last compared with the approved ones.
-    compared: Option<(Context, u64)>,
+    /// The last comparison of denied files with the approved ones.
+    compared: Option<Comparison>,
+    log: ResumeLog,
+}
+
+/// How files differ from those that were approved as of a ledger entry.
+struct Comparison {
+    context: Context,
+    entry: u64,
+    denial: FilesDenial,
 }
 
 impl Wrapper<'_> {
     fn run(&mut self) -> Result<ExitReason, CliError> {
-        // While the wrapper waits to resume: whether for a denial or for an outage.
-        let (mut obstacle, mut next_hash) = (None, Instant::now());
-        let mut last_hint = None;
+        let mut is_waiting = false;
+        let mut next_hash = Instant::now();
         loop {
             let checking = self.interrupts.allow();
             if let Some(code) = self.signals.termination() {
+                self.log.gave_up();
                 return Ok(ExitReason::Command(code));
             }
             let mut asked = self.ask();
             let is_other_artifact =
-                (asked.as_ref()).is_ok_and(|(_, decision)| decision.cause() == "out-of-scope");
+                (asked.as_ref()).is_ok_and(|(_, decision)| decision.is_out_of_scope());
             let needs_hash = is_allowed(&asked) || is_other_artifact && Instant::now() >= next_hash;
-            if obstacle.is_some() && self.args.artifact.is_some() && needs_hash {
+            if is_waiting && self.args.artifact.is_some() && needs_hash {
                 // The files may have been replaced meanwhile. Hashing them must not take over the machine.
                 let started = Instant::now();
                 match context_and_files(&self.args.context, self.args.artifact.as_deref()) {
@@ -194,33 +199,22 @@ impl Wrapper<'_> {
             }
             drop(checking);
 
-            let error = match asked {
-                Ok((kind, decision)) if decision.allowed => {
-                    obstacle = None;
-                    last_hint = None;
-                    self.compared = None;
-                    match self.run_once(kind, &decision)? {
-                        (Err(error), true) => error,
-                        (outcome, _) => return outcome,
-                    }
-                }
-                Ok((_, decision)) => self.refuse(decision, obstacle.is_none()),
+            let attempt = match asked {
+                Ok((kind, decision)) if decision.allowed => self.run_once(kind, &decision)?,
+                Ok((_, decision)) => Attempt::Prevented(self.refuse(&decision, !is_waiting)),
                 Err(error) if error.exit == ExitReason::Usage => return Err(error),
-                Err(error) => error,
+                Err(error) => Attempt::Prevented(Obstacle::outage(error)),
             };
-            if !self.args.resume {
-                return Err(error);
+            match attempt {
+                Attempt::Finished(code) => return Ok(ExitReason::Command(code)),
+                Attempt::Prevented(obstacle) | Attempt::Stopped(obstacle) if !self.args.resume => {
+                    return Err(obstacle.error);
+                }
+                Attempt::Prevented(obstacle) => self.log.waiting(&obstacle),
+                Attempt::Stopped(obstacle) => self.log.stopped(&obstacle),
             }
-            if obstacle.replace(error.exit) != Some(error.exit) {
-                warn("waiting until the command may run", &error.message);
-            }
-            if error.exit == ExitReason::Refused
-                && let Some(hint) = &error.hint
-                && last_hint.as_ref() != Some(hint)
-            {
-                warn("these files are not approved", hint);
-                last_hint = Some(hint.clone());
-            }
+
+            is_waiting = true;
             self.authority.tick();
             self.signals.wait(lease::TICK);
         }
@@ -235,38 +229,79 @@ impl Wrapper<'_> {
         Ok((kind, decision))
     }
 
-    fn refuse(&mut self, decision: Decision, is_attempt: bool) -> CliError {
+    fn refuse(&mut self, decision: &Decision, is_attempt: bool) -> Obstacle {
         self.authority.deliver_spool();
-        let mut error = CliError::new(ExitReason::Refused, "run.denied", decision.sentence.clone());
         if is_attempt {
             let dir = self.session.ledger_dir();
             self.authority
-                .count_denied_start(dir, &decision, &self.context);
+                .count_denied_start(dir, decision, &self.context);
         }
-        error.hint = self.compare_files(&decision);
-        error
+
+        let files = self.compare_files(decision);
+        self.explain(decision, &files, |verdict| {
+            let RunArgs {
+                subject,
+                context,
+                artifact,
+                command,
+                ..
+            } = self.args;
+            let restated = verdict.restated(subject, context, artifact.as_deref());
+            let command = command
+                .iter()
+                .map(|word| shell_word(&word.to_string_lossy()));
+            let command = Vec::from_iter(command).join(" ");
+            let restated =
+                restated.map(|arguments| format!("althing run {arguments} -- {command}"));
+            Obstacle::refusal(decision, verdict, &files, restated)
+        })
+    }
+
+    fn explain(
+        &self,
+        decision: &Decision,
+        files: &FilesDenial,
+        word: impl FnOnce(&Verdict<'_>) -> Obstacle,
+    ) -> Obstacle {
+        let authorizer = self.authority.authorizer();
+        let state = authorizer.as_ref().map(SettledState::of);
+        word(&Verdict::new(
+            decision,
+            &self.context,
+            state.as_ref(),
+            files,
+        ))
     }
 
     /// Says how denied files differ from the approved ones. A waiting wrapper is denied again and again, so it
     /// compares only when the files or the ledger have changed.
-    fn compare_files(&mut self, decision: &Decision) -> Option<String> {
-        let artifact = self.artifact.as_ref()?;
-        let question = Some((self.context.clone(), decision.as_of_seq));
-        if !decision.outside.contains("artifact") || self.compared == question {
-            return None;
+    fn compare_files(&mut self, decision: &Decision) -> FilesDenial {
+        let Some(artifact) = &self.artifact else {
+            return FilesDenial::default();
+        };
+        if !decision.outside.contains("artifact") {
+            return FilesDenial::default();
         }
-        self.compared = question;
-        self.authority
-            .compare_files(artifact, decision, &self.context)
-            .hint
+        if let Some(last) = &self.compared
+            && last.context == self.context
+            && last.entry == decision.as_of_seq
+        {
+            return last.denial.clone();
+        }
+
+        let denial = self
+            .authority
+            .compare_files(artifact, decision, &self.context);
+        self.compared = Some(Comparison {
+            context: self.context.clone(),
+            entry: decision.as_of_seq,
+            denial: denial.clone(),
+        });
+        denial
     }
 
-    /// Runs the command under a lease. Returns the wrapper's result, and whether `--resume` applies to it.
-    fn run_once(
-        &self,
-        kind: GrantKind,
-        decision: &Decision,
-    ) -> Result<(Result<ExitReason, CliError>, bool), CliError> {
+    /// Runs the command under a lease. An error ends the wrapper even with `--resume`.
+    fn run_once(&mut self, kind: GrantKind, decision: &Decision) -> Result<Attempt, CliError> {
         let args = self.args;
         let mut holder = Holder::take(self.authority, (Point::Run, kind), &self.context, decision);
         let lease = holder.lease().clone();
@@ -280,37 +315,68 @@ impl Wrapper<'_> {
                 grace: args.grace,
             }),
         };
+
         // A stop that was confirmed before the lease was there has not counted it, so the command must not start.
         let decision = holder.decide();
         if let Some(code) = self.signals.termination() {
             lease::end(self.authority, lease, "not started", false);
-            return Ok((Ok(ExitReason::Command(code)), false));
+            self.log.gave_up();
+            return Ok(Attempt::Finished(code));
         }
-        let (ending, is_terminated) = match decision {
-            Ok(decision) if !decision.allowed => (Ending::Denied(decision), false),
+        let decision = match decision {
+            Ok(decision) if decision.allowed => decision,
+            Ok(denial) => {
+                lease::end(self.authority, lease, denial.cause(), true);
+                return Ok(Attempt::Prevented(self.stop(&denial)));
+            }
             Err(error) => {
                 lease::end(self.authority, lease, "not started", false);
-                return Ok((Err(error), true));
-            }
-            Ok(_) => {
-                let mut process = Supervised::start(&launch, self.signals).map_err(|error| {
-                    lease::end(self.authority, lease.clone(), "not started", false);
-                    not_started(error)
-                })?;
-                // The lease is renewed for as long as this receiver lives.
-                let decisions = follow(holder, args.beat(), self.signals.waker());
-                let ending = self.supervise(&mut process, &decisions);
-                let is_terminated = process.is_terminated();
-                // If this fails, the lease stays open: the command is still there.
-                process.stop(args.grace)?;
-                (ending, is_terminated)
+                return Ok(Attempt::Prevented(Obstacle::outage(error)));
             }
         };
+
+        let mut process = Supervised::start(&launch, self.signals).map_err(|error| {
+            lease::end(self.authority, lease.clone(), "not started", false);
+            not_started(error)
+        })?;
+        self.log
+            .started(process.id(), &decision, self.artifact.as_ref());
+        // The lease is renewed for as long as this receiver lives.
+        let decisions = follow(holder, args.beat(), self.signals.waker());
+        let ending = self.supervise(&mut process, &decisions);
+        let is_terminated = process.is_terminated();
+        // If this fails, the lease stays open: the command is still there.
+        process.stop(args.grace)?;
+        drop(decisions);
         let is_denied = matches!(ending, Ending::Denied(_));
-        let resumes = !is_terminated && !matches!(ending, Ending::Exited(_) | Ending::Daemonized);
-        let (cause, outcome) = ending.report(args.tolerance);
-        lease::end(self.authority, lease, &cause, is_denied);
-        Ok((outcome, resumes))
+        lease::end(self.authority, lease, &ending.cause(), is_denied);
+
+        self.conclude(ending, is_terminated)
+    }
+
+    /// `is_terminated` says that the wrapper itself was told to end, so it must not resume.
+    fn conclude(&self, ending: Ending, is_terminated: bool) -> Result<Attempt, CliError> {
+        let obstacle = match ending {
+            Ending::Exited(code) => {
+                self.log.exited(code);
+                return Ok(Attempt::Finished(code));
+            }
+            Ending::Daemonized => return Err(daemonized()),
+            Ending::Denied(decision) => self.stop(&decision),
+            Ending::Unavailable(error) => Obstacle::long_outage(error, self.args.tolerance),
+            Ending::Paused => Obstacle::pause(self.args.tolerance),
+        };
+        if is_terminated {
+            return Err(obstacle.error);
+        }
+        Ok(Attempt::Stopped(obstacle))
+    }
+
+    fn stop(&self, decision: &Decision) -> Obstacle {
+        let files = FilesDenial::default();
+        self.explain(decision, &files, |verdict| {
+            Obstacle::stop(decision, verdict)
+        })
     }
 
     fn supervise(&self, process: &mut Supervised<'_>, decisions: &Receiver<News>) -> Ending {
@@ -355,6 +421,14 @@ impl Wrapper<'_> {
             silence += slept.elapsed().min(beat);
         }
     }
+}
+
+fn daemonized() -> CliError {
+    let message =
+        "the command ended and left a detached process, as a daemon does; that was stopped";
+    CliError::new(ExitReason::Failure, "run.daemonized", message).hint(
+        "keep a server in the foreground, with an option such as --foreground or nginx's -g 'daemon off;'",
+    )
 }
 
 fn has_python_code(artifact: &Artifact) -> bool {

@@ -8,8 +8,10 @@ use clap::{Args, Parser, Subcommand};
 use serde_json::json;
 
 use super::{cell, intercept, json_report, predict};
+use crate::artifact::FilesDenial;
 use crate::commands::founding::FoundingFile;
 use crate::commands::{check, receipt};
+use crate::enforcement::authority::Decision;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::options::{GlobalArgs, parse_ledger};
@@ -17,7 +19,7 @@ use crate::output::{CliOutput, CommandReport as _};
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::read_text;
-use crate::style::fields;
+use crate::verdict::Verdict;
 use althing::authorization::Question;
 use althing::chain::note::SignedNote;
 use althing::receipts::{ReceiptError, ReceiptFile, ReceiptQuestion, ReceiptTrust};
@@ -26,6 +28,7 @@ use althing::values::scope::ScopeDimension;
 use althing::values::time::Seconds;
 use althing::{Context, Digest, GrantKind, LedgerId, MlDsaVerifier, Receipt, Subject};
 use althing_legacy::{check_answer, proposal_outcome, status_name, why_answer};
+use althing_views::layout::{Text, fields};
 use althing_views::moment::MomentViews as _;
 
 json_report!(Checked, "althing.authorization-check/1");
@@ -148,11 +151,21 @@ fn authorize(
     let found = check::moment(args.past, None, session)?;
     let answer = check::ask(question, &found, session)?;
     let (state, exit) = (found.settled(), check::exit(answer.allowed));
+    let decision = Decision::read(json!(answer))?;
+    let files = FilesDenial::default();
+    let mut text = Verdict::new(&decision, &context, Some(&state), &files).text(Text::new());
     if args.verb == "why" {
         let answer = answer.why(&state);
-        output.report(&Explained(why_answer(json!(answer), &state), answer.text()));
+        text.append(check::origins(&answer, &state));
+        output.report(&Explained(
+            why_answer(json!(answer), &state),
+            text.to_string(),
+        ));
     } else {
-        output.report(&Checked(check_answer(json!(answer), &state), answer.text()));
+        output.report(&Checked(
+            check_answer(json!(answer), &state),
+            text.to_string(),
+        ));
     }
     Ok(exit)
 }
@@ -194,7 +207,8 @@ fn apply_deadlines(
     let text = fields(&[
         ("proposal", proposal.id.to_string()),
         ("status", status.to_owned()),
-    ]);
+    ])
+    .to_string();
     output.report(&Status(
         json!({"proposal_id": proposal.id, "status": status, "entries": entries}),
         text,
@@ -235,7 +249,7 @@ fn show_checkpoint(file: &Path, output: &CliOutput) -> Result<(), CliError> {
     });
     let text =
         fields(&["origin", "size", "root", "signatures"].map(|name| (name, cell(&report[name]))));
-    output.show(&ShownCheckpoint(report, text))
+    output.show(&ShownCheckpoint(report, text.to_string()))
 }
 
 fn verify_receipt(

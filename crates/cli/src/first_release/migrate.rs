@@ -16,7 +16,6 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{TextGrid, escaped, fields};
 use althing::chain::line::Line;
 use althing::ledger::{LedgerView, LedgerWriter};
 use althing::rules::Constitution;
@@ -27,6 +26,7 @@ use althing::{Digest, Event, Founding, LedgerId, MlDsaVerifier, State, Statement
 use althing_legacy::History;
 use althing_server::TokenScope;
 use althing_server::tokens::TokenFile;
+use althing_views::layout::{Column, Table, Text, escaped, fields};
 
 use grants::GrantRow;
 
@@ -97,13 +97,17 @@ impl CommandReport for MigrationReport {
                     .map_or_else(elsewhere, |count| format!("{count}, now records")),
             ),
         ]);
-        text += "\nChanged or not carried over:\n";
+        text.gap().line("Changed or not carried over:");
         for difference in &self.differences {
-            text += &format!("- {}\n", escaped(difference));
+            text.hanging("- ", Text::of(escaped(difference)));
         }
-        let mut grid = TextGrid::new(&["old grant", "subject", "status", ""]);
-        self.grants.iter().for_each(|grant| grid.row(grant.cells()));
-        format!("{text}\n{}\n{}\n", grid.text(), escaped(&self.next))
+
+        let mut table = Table::new(["old grant", "subject", "status", ""].map(Column::wrapped));
+        for grant in &self.grants {
+            table.row(grant.cells());
+        }
+        text.gap().table(table).gap().line(escaped(&self.next));
+        text.to_string()
     }
 }
 

@@ -24,10 +24,10 @@ use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::overview;
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::Founding;
 use althing::rules::policy::Policy;
 use althing_legacy::{LegacyError, describe_receipt, holds_first_release, is_migration};
+use althing_views::layout::escaped;
 
 use aliases::AliasArgs;
 use reading::ReadArgs;

@@ -11,9 +11,9 @@ use super::archive::BATCH;
 use crate::error::CliError;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::fields;
 use althing::records::{Prediction, PredictionLog};
 use althing_legacy::reported_prediction;
+use althing_views::layout::fields;
 
 const MAX_LINE_BYTES: u64 = 16 << 20;
 
@@ -36,6 +36,7 @@ impl CommandReport for PredictReport {
             ("under a grant", self.authorized.to_string()),
             ("unauthorized", self.unauthorized.to_string()),
         ])
+        .to_string()
     }
 }
 

@@ -14,11 +14,11 @@ use crate::exit::ExitReason;
 use crate::options::GlobalArgs;
 use crate::output::CliOutput;
 use crate::session::{CliSession, PastArgs};
-use crate::style::{TextGrid, escaped, fields};
 use althing::Timestamp;
 use althing::chain::line::Line;
 use althing::ledger::past::{AsOf, HistoryPoint};
 use althing_legacy::History;
+use althing_views::layout::{Column, Table, escaped, fields};
 
 json_report!(Nodes, "althing.nodes/1");
 json_report!(Proposals, "althing.proposals/1");
@@ -173,14 +173,14 @@ impl List {
             name.parse()
                 .map_or(name, |status| althing_legacy::status_name(status))
         });
-        let mut grid = TextGrid::new(&columns);
+        let mut table = Table::new(columns.map(Column::wrapped));
         if let Some(rows) = rows.as_array_mut() {
             rows.retain(|row| wanted.is_none_or(|wanted| row["status"] == wanted));
             for row in rows {
-                grid.row(columns.map(|column| cell(&row[column])));
+                table.row(columns.map(|column| cell(&row[column])));
             }
         }
-        grid.text()
+        table.to_string()
     }
 }
 

@@ -8,12 +8,12 @@ use super::CliSession;
 use super::ledger::ledger_of;
 use crate::error::CliError;
 use crate::output::CliOutput;
-use crate::style::escaped;
 use crate::upstream;
 use althing::chain::line::Head;
 use althing::storage::upstream::compare;
 use althing::storage::{EntryStore as _, FileStore, LedgerReader, OpenError, OpenOptions};
 use althing_hosting::internal::{SyncOptions, fetch_database, open_copy};
+use althing_views::layout::escaped;
 
 impl CliSession {
     /// If the ledger is in a database, compares it with the cache byte by byte, and returns the name of the database.

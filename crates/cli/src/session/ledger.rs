@@ -6,7 +6,6 @@ use super::CliSession;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::state_directory::gone;
-use crate::style::escaped;
 use althing::authorization::{HeadError, PinnedHead};
 use althing::chain::line::Line;
 use althing::chain::lines::{LineEnding, LineReader};
@@ -15,6 +14,7 @@ use althing::ledger::clock::system_time;
 use althing::rules::Event;
 use althing::storage::{LedgerFiles, LedgerReader, OpenError, check_exists};
 use althing::values::id::LedgerId;
+use althing_views::layout::escaped;
 
 fn head_of(view: &LedgerView) -> PinnedHead {
     PinnedHead::new(view.state.ledger, view.head, view.state.term, system_time())

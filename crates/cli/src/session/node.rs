@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use super::{Answer, CliSession, ask_terminal};
 use crate::error::CliError;
-use crate::style::escaped;
 use althing::authorization::Authorizer;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
@@ -13,6 +12,7 @@ use althing::replay::UncheckedSignatures;
 use althing::{Command, Entry, LedgerError, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, Plans, Replication, SyncOptions};
 use althing_hosting::{Committed, Node, NodeBuilder, NodeError, SyncReport};
+use althing_views::layout::{self, escaped};
 
 impl CliSession {
     /// A node with the global options.
@@ -249,7 +249,9 @@ impl CliSession {
 
 fn is_time(head: Timestamp, now: Timestamp) -> bool {
     let question = format!(
-        "The last entry is dated {head}.\nThis machine's clock says {now}.\nIs this clock correct?"
+        "The last entry is dated {}.\nThis machine's clock says {}.\nIs this clock correct?",
+        layout::time(head),
+        layout::time(now)
     );
     ask_terminal(&question, Answer::No)
 }

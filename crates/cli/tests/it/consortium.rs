@@ -516,6 +516,8 @@ fn keys_get_lost_and_stolen(year: &Year) {
 fn members_come_and_go(year: &Year) {
     let four = ["aurora", "borealis", "clinic", "delta"];
     year.ok("fjord", "key new fjord");
+    let early = year.run("fjord", &format!("join {}", year.url("aurora")));
+    assert!(early.stderr.contains("key claim NAME --group"), "{early:?}");
     let claim = year.dir.path().join("fjord.json");
     let claim = claim.display();
     let ledger = year.json("aurora", "verify")["ledger"]

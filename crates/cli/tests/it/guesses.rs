@@ -156,3 +156,21 @@ fn each_help_opens_with_examples_and_only_one_has_the_global_options() {
     let complete = help("help");
     assert!(complete.contains("--passphrase-file") && complete.contains("Exit codes:"));
 }
+
+#[test]
+fn a_vote_by_name_says_if_several_votes_are_open_or_none() {
+    let place = Place::founded();
+    let passed = place.pass("authorize-model triage");
+    let late = place.ok("vote triage approve --as cid").stderr;
+    let expected = format!("No vote on triage is open. The last one was {passed:.8}.");
+    assert_eq!(late.lines().next(), Some(expected.as_str()));
+
+    let one = place.propose("authorize-model triage --scope ward=1");
+    let other = place.propose("authorize-model triage --scope ward=2");
+    let choices = place.run("vote triage approve --as cid").exits(3).stderr;
+    for (id, ward) in [(one, 1), (other, 2)] {
+        let effect = format!("{id:.8}  Allow triage, ward={ward},");
+        assert!(choices.contains(&effect), "{choices}");
+    }
+    assert_eq!(choices.matches(r#"> ada proposes: "Test""#).count(), 2);
+}

@@ -184,8 +184,26 @@ pub fn ran(line: &str, output: Output) -> Ran {
         line: line.to_owned(),
         code: output.status.code().expect("a signal ended it"),
         stdout: text(output.stdout),
-        stderr: text(output.stderr),
+        stderr: unwrapped(&text(output.stderr)),
     }
+}
+
+/// Joins the lines of each error, hint and warning, whose breaks depend on the lengths of paths and ids.
+fn unwrapped(messages: &str) -> String {
+    let mut text = String::new();
+    let mut is_in_message = false;
+    for line in messages.split_inclusive('\n') {
+        if is_in_message && line.starts_with("      ") {
+            text.pop();
+            text += &format!(" {}", line.trim_start());
+        } else {
+            is_in_message = ["error: ", "hint: ", "warning: "]
+                .iter()
+                .any(|label| line.starts_with(label));
+            text += line;
+        }
+    }
+    text
 }
 
 /// Splits a command line at spaces; single quotes keep them.

@@ -34,10 +34,8 @@ fn write_shards(place: &Place, folder: &str, count: usize) {
 }
 
 fn hint(place: &Place, options: &str) -> String {
-    place
-        .run(&format!("check triage {options}"))
-        .exits(3)
-        .stderr
+    let denied = place.run(&format!("check triage {options}")).exits(3);
+    Vec::from_iter(denied.stdout.split_whitespace()).join(" ")
 }
 
 fn mismatch(place: &Place, options: &str) -> Value {
@@ -114,7 +112,7 @@ fn file_names_stay_text_in_the_terminal_and_on_the_ballot_page() {
     }
     write_folder(&place, "model", &[(name, "other")]);
     let denied = run_now(&place, "check triage --artifact model").exits(3);
-    assert!(denied.stderr.contains(escaped), "{denied:?}");
+    assert!(denied.stdout.contains(escaped), "{denied:?}");
 }
 
 #[test]
@@ -289,6 +287,40 @@ fn a_denial_compares_with_the_closest_version_that_fits_the_context() {
     place.pass("authorize-model triage --artifact third --no-file-list --scope environment=prod");
     let hint = hint(&place, &options("new"));
     assert!(hint.contains("without a file list"), "{hint}");
+}
+
+#[test]
+fn a_denial_lists_what_each_grant_needs_closest_first() {
+    let place = with_model();
+    write_folder(
+        &place,
+        "second",
+        &[MODEL[0], MODEL[1], ("onnx/model.onnx", "retrained")],
+    );
+    let staging = place.pass("authorize-model triage --artifact model --scope environment=staging");
+    let prod = place.pass("authorize-model triage --artifact model --scope environment=prod");
+    let files = format!("files {:.8}", place.ok("artifact model").stdout);
+
+    let denied = place.run("check triage --artifact second --context environment=prod");
+    let lines = Vec::from_iter(denied.stdout.lines());
+    assert!(
+        lines[0].ends_with("Neither grant covers that."),
+        "{denied:?}"
+    );
+    assert_eq!(
+        lines[1..3],
+        [
+            format!(r#"  {prod:.8}  needs {files}; changed: "onnx/model.onnx""#),
+            format!("  {staging:.8}  needs environment=staging, {files}"),
+        ]
+    );
+
+    // The hint for limits that were left out is a command that works.
+    let unstated = place.run("check triage --artifact model").exits(3).stdout;
+    let command = unstated
+        .lines()
+        .find_map(|line| line.strip_prefix("  althing "));
+    place.ok(command.unwrap());
 }
 
 #[test]

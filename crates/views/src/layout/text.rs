@@ -72,6 +72,11 @@ impl Text {
         self.hanging(format!("{} ", yellow("!")), Self::of(prose))
     }
 
+    /// Adds advice after `hint:`.
+    pub fn hint(&mut self, prose: impl Into<String>) -> &mut Self {
+        self.hanging("hint: ", Self::of(prose))
+    }
+
     /// Adds a title or reason: `> mira proposes: "Fraud v2"`. Every line of it begins with `>`.
     ///
     /// Without words, only the speaker is named: `> priya rejects`.

@@ -51,10 +51,3 @@ pub fn duration(length: Seconds) -> String {
     }
     parts.join(" ")
 }
-
-/// A measured length of time, rounded down to a unit that it holds at least twice: `45 seconds`, `9 days`.
-pub fn elapsed(seconds: u64) -> String {
-    let fitting = UNITS.into_iter().find(|(size, _)| seconds >= 2 * size);
-    let (size, unit) = fitting.unwrap_or((1, "second"));
-    counted(seconds / size, unit)
-}

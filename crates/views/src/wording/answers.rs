@@ -6,7 +6,6 @@ use super::vocabulary::Vocabulary;
 use super::words::listed;
 use crate::SettledState;
 use crate::authorizations::{FreezeView, open_grant_votes};
-use crate::text::time;
 use althing::authorization::{Answer, LocalDenial, Question};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
@@ -39,7 +38,7 @@ pub(crate) fn answer(
 }
 
 /// The group's verdict. A freeze is mentioned even if the verdict has another reason.
-pub(crate) fn with_advice(
+pub fn with_advice(
     state: &SettledState<'_>,
     vocabulary: Vocabulary<'_>,
     question: Question<'_>,
@@ -63,7 +62,7 @@ pub(crate) fn frozen_until(
         FreezeTarget::Everything => "Everything".to_owned(),
         FreezeTarget::Subject(subject) => vocabulary.system(subject.as_str()),
     };
-    format!("{name} is frozen until {} UTC.", time(until))
+    format!("{name} is frozen until {}.", vocabulary.time(until))
 }
 
 pub(crate) fn verdict(
@@ -139,8 +138,8 @@ fn advice(
     let grant = || state.grants.get(found.grant?);
     let renew = |end| {
         format!(
-            "That was at {} UTC. A new {} needs a vote.",
-            time(end),
+            "That was at {}. A new {} needs a vote.",
+            vocabulary.time(end),
             vocabulary.grant()
         )
     };
@@ -152,7 +151,7 @@ fn advice(
         CheckReason::Expired => renew(grant()?.expires_at?),
         CheckReason::NotYetValid => {
             let start = grant()?.terms.not_before?;
-            format!("It begins {} UTC.", time(start))
+            format!("It begins {}.", vocabulary.time(start))
         }
         CheckReason::OutOfScope => {
             let keys = found.outside.iter();
@@ -164,7 +163,7 @@ fn advice(
 }
 
 /// The circumstances that played no part in a yes: perhaps a key is misspelt.
-fn unnamed(
+pub fn unnamed(
     state: &SettledState<'_>,
     vocabulary: Vocabulary<'_>,
     grant: GrantId,
@@ -241,7 +240,7 @@ fn mismatch(
 }
 
 /// Explains the mismatches that a comparison of the digests would not.
-fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
+pub fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
     let is_checksum_of = |checksum: &str, digest: &str| {
         let checksum = checksum.parse::<Digest>();
         checksum.is_ok_and(|checksum| Digest::of(checksum.as_bytes()).to_string() == digest)

@@ -106,30 +106,46 @@ pub fn not_told() -> String {
 }
 
 fn differences(found: &Differences) -> String {
-    let mut text = format!(
-        "compared with the approved folder {} (grant {})",
+    let comparison = format!(
+        "compared with the approved folder {} (grant {}); {}",
         found.digest.short(),
-        found.grant.short()
+        found.grant.short(),
+        changed_files(found)
     );
+    Vec::from_iter([comparison].into_iter().chain(remarks(found))).join(". ")
+}
+
+/// `missing: "README.md"; changed: "config.json"`.
+pub fn changed_files(found: &Differences) -> String {
+    let mut lists = Vec::new();
     for (label, files) in [
         ("missing", &found.missing),
         ("added", &found.added),
         ("changed", &found.changed),
     ] {
         if !files.is_empty() {
-            text += &format!("; {label}: {}", names(files.iter().map(String::as_str)));
+            lists.push(format!(
+                "{label}: {}",
+                names(files.iter().map(String::as_str))
+            ));
         }
     }
+    lists.join("; ")
+}
 
+/// What else someone with a denied folder should know, as sentences without their full stops.
+pub fn remarks(found: &Differences) -> Vec<String> {
+    let mut remarks = Vec::new();
     if found.added.is_empty() && found.changed.is_empty() {
-        text += ". A part of a folder is not approved, so fetch the missing files too";
+        remarks
+            .push("A part of a folder is not approved, so fetch the missing files too".to_owned());
     }
     if !found.not_compared.is_empty() {
         let digests = Vec::from_iter(found.not_compared.iter().map(Digest::short));
-        text += &format!(
-            ". The group also approved {} without a file list, and this may be a copy of that instead",
+        remarks.push(format!(
+            "The group also approved {} without a file list, and this may be a copy of that instead",
             digests.join(" and ")
-        );
+        ));
     }
-    text
+    remarks
 }

@@ -1,6 +1,8 @@
 //! The two sets of terms for sentences that both programs and board members read.
 
 use super::names::Names;
+use crate::layout;
+use althing::Timestamp;
 
 #[derive(Clone, Copy)]
 pub enum Vocabulary<'a> {
@@ -15,6 +17,13 @@ impl Vocabulary<'_> {
         match self {
             Self::Ledger => id.to_owned(),
             Self::Board(names) => names.system(id),
+        }
+    }
+
+    pub(crate) fn time(self, at: Timestamp) -> String {
+        match self {
+            Self::Board(names) if names.is_for_terminal() => layout::time(at),
+            _ => layout::log_time(at),
         }
     }
 

@@ -1,19 +1,21 @@
 //! A check that the server in `ALTHING_URL` answers.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::Value;
 
-use super::{CheckArgs, exit, report, verdict_text};
+use super::{CheckArgs, exit, report};
 use crate::artifact::FilesDenial;
-use crate::enforcement::authority::query;
+use crate::enforcement::authority::{Decision, query};
 use crate::enforcement::server::{Server, is_given};
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use crate::output::{CliOutput, CommandReport};
+use crate::output::CliOutput;
+use crate::verdict::Verdict;
+use althing::Context;
 use althing::artifact::Artifact;
-use althing::{Context, Timestamp};
 use althing_views::View;
 use althing_views::authorizations::CheckView;
+use althing_views::layout::Text;
 
 const LOCAL_OPTIONS: [&str; 7] = [
     "--why",
@@ -30,30 +32,13 @@ pub(super) fn local_option() -> Option<&'static str> {
     LOCAL_OPTIONS.into_iter().find(|option| is_given(option))
 }
 
-#[derive(Deserialize)]
-struct Verdict {
-    allowed: bool,
-    sentence: String,
-    at: Timestamp,
-    as_of_seq: u64,
-    outside: Vec<String>,
-}
-
 /// The server's JSON is passed on whole, since a newer server may have more fields.
 #[derive(Serialize)]
 #[serde(transparent)]
-struct ServerAnswer {
-    json: Value,
-    #[serde(skip)]
-    text: String,
-}
+struct ServerAnswer(Value);
 
-impl CommandReport for ServerAnswer {
-    const SCHEMA: &'static str = <CheckView as View>::SCHEMA;
-
-    fn text(&self) -> String {
-        self.text.clone()
-    }
+impl View for ServerAnswer {
+    const SCHEMA: &'static str = CheckView::SCHEMA;
 }
 
 pub(super) fn check(
@@ -68,23 +53,15 @@ pub(super) fn check(
     let json = server.send("/v1/check", &question, None).map_err(|error| {
         error.hint("check ALTHING_URL, the token (scope check) and the server's /readyz")
     })?;
-    let verdict = Verdict::deserialize(&json).map_err(|error| {
-        let message = format!("the server returned an invalid decision: {error}");
-        CliError::new(ExitReason::Failure, "host.malformed", message)
-    })?;
+    let decision = Decision::read(json.clone())?;
 
     let mut denial = FilesDenial::default();
     if let Some(artifact) = artifact
-        && verdict.outside.iter().any(|key| key == "artifact")
+        && decision.outside.contains("artifact")
     {
         denial = FilesDenial::from_server(artifact, &server, &question);
     }
-    let text = verdict_text(
-        verdict.allowed,
-        &verdict.sentence,
-        verdict.at,
-        verdict.as_of_seq,
-    );
-    report(ServerAnswer { json, text }, denial, output);
-    Ok(exit(verdict.allowed))
+    let text = Verdict::new(&decision, context, None, &denial).text(Text::new());
+    report(ServerAnswer(json), &denial, text, output);
+    Ok(exit(decision.allowed))
 }

@@ -10,11 +10,11 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, PastArgs};
 use crate::statement_file::write_text;
-use crate::style::fields;
 use althing::ledger::past::HistoryPoint;
 use althing::ledger::proofs::consistency;
 use althing::rules::tree_head::{LedgerOrigin, verifier_key};
 use althing_hosting::{CopyError, HttpHost};
+use althing_views::layout::fields;
 
 #[derive(Serialize)]
 struct VkeyReport {
@@ -30,6 +30,7 @@ impl CommandReport for VkeyReport {
             ("origin", self.origin.to_string()),
             ("vkey", self.vkey.clone()),
         ])
+        .to_string()
     }
 }
 

@@ -10,13 +10,13 @@ use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::session::{CliSession, each_line};
 use crate::statement_file;
-use crate::style::escaped;
 use althing::Context;
 use althing::authorization::Question;
 use althing::storage::files;
 use althing_views::SettledState;
 use althing_views::answer::AnswerView;
 use althing_views::filter::EntryFilter;
+use althing_views::layout::escaped;
 use althing_views::pages::{self, LedgerDocument};
 use althing_views::timeline::TimelineReader;
 

@@ -10,7 +10,6 @@ use crate::error::CliError;
 use crate::options::each_pair;
 use crate::resolve;
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::artifact::Artifact;
 use althing::model_files::MAX_LIST_BYTES;
 use althing::names::NameError;
@@ -20,6 +19,7 @@ use althing::values::scope::{Scope, ScopeDimension};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantKind, SubjectName};
 use althing_views::input;
+use althing_views::layout::escaped;
 
 /// The terms of a grant.
 #[derive(Debug, Args)]

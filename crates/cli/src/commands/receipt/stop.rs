@@ -7,13 +7,12 @@ use crate::error::CliError;
 use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
-use crate::style::fields;
 use althing::receipts::ReceiptFile;
 use althing::receipts::stop::{StopReceipt, VerifiedStop};
 use althing::replay::UncheckedSignatures;
 use althing::{Checkpoint, Seconds};
 use althing_hosting::internal::Receipts;
-use althing_views::text;
+use althing_views::layout::{self, fields};
 
 const CAVEAT: &str = "This proves what the members signed, not that they told the truth.";
 
@@ -33,7 +32,9 @@ impl CommandReport for ShownStop<'_> {
 
     fn text(&self) -> String {
         let VerifiedStop { subject, cause, .. } = self.stop;
-        let (at, id) = (text::time(self.stop.decided_at), self.stop.proposal.short());
+        let subject = layout::bare_name(subject);
+        let at = layout::time(self.stop.decided_at);
+        let id = self.stop.proposal.short();
         let decision = match &self.stop.only_grants {
             None => format!("{subject} was {cause} on {at} UTC ({id})"),
             Some(grants) => format!(
@@ -43,18 +44,20 @@ impl CommandReport for ShownStop<'_> {
         };
         let mut lines = vec![("decision", decision)];
         for (subject, digests) in &self.stop.artifacts {
-            let weights = digests.iter().map(|digest| format!("{digest} ({subject})"));
+            let weights = digests
+                .iter()
+                .map(|digest| format!("{digest} ({})", layout::bare_name(subject)));
             lines.extend(weights.map(|line| ("model files", line)));
         }
         lines.extend([
             ("confirmations", self.sentence.clone()),
-            (
-                "members as of",
-                format!("{} UTC", text::time(self.stop.as_of)),
-            ),
+            ("members as of", layout::time(self.stop.as_of)),
         ]);
         lines.extend(self.trust.fields());
-        format!("{}{CAVEAT}\n{}", fields(&lines), self.trust.caveats())
+        fields(&lines)
+            .line(CAVEAT)
+            .append(self.trust.caveats())
+            .to_string()
     }
 }
 

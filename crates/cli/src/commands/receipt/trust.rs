@@ -9,7 +9,6 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
 use crate::statement_file::read_text;
-use crate::style::{bad, dim, escaped};
 use althing::ledger::LedgerView;
 use althing::receipts::stop::StopReceiptError;
 use althing::receipts::{
@@ -18,6 +17,7 @@ use althing::receipts::{
 };
 use althing::storage::files;
 use althing::{LedgerId, MlDsaVerifier};
+use althing_views::layout::{Text, dim, escaped};
 
 /// Room for the keys of the largest group.
 const MAX_GROUP_BYTES: u64 = 128 << 20;
@@ -54,15 +54,17 @@ impl TrustView {
     }
 
     /// One line for each thing that the receipt does not prove.
-    pub fn caveats(&self) -> String {
-        let lines = self.trust.caveats().iter().map(|caveat| {
-            let label = match caveat {
-                Caveat::LedgerIdOnly => dim("note:"),
-                _ => bad("warning:"),
+    pub fn caveats(&self) -> Text {
+        let mut text = Text::new();
+        for caveat in self.trust.caveats() {
+            match caveat {
+                Caveat::LedgerIdOnly => {
+                    text.hanging(dim("note:") + " ", Text::of(caveat.sentence()))
+                }
+                _ => text.warning(caveat.sentence()),
             };
-            format!("{label} {}\n", caveat.sentence())
-        });
-        lines.collect()
+        }
+        text
     }
 }
 

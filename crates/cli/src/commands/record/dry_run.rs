@@ -12,9 +12,9 @@ use super::RecordedLogArgs;
 use crate::error::CliError;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::{bold, escaped, fields};
 use althing::records::{CallGroup, LogOptions, LogReport, RecordKind, RecordsError};
 use althing_logs::{Rows, Unmapped};
+use althing_views::layout::{Column, Table, Text, bold, escaped, fields};
 
 const SHOWN_CALLS: usize = 5;
 const SHOWN_PATHS: usize = 40;
@@ -53,55 +53,67 @@ impl CommandReport for CallPreview {
             .fields
             .iter()
             .map(|(name, value)| (*name, shown(value.as_deref().unwrap_or("(not found)"))));
-        let mut text = fields(&lines.collect::<Vec<_>>()) + "\n";
-        if let Some(Unmapped { paths, hints, .. }) = self
-            .unmapped
-            .as_ref()
-            .filter(|it| it.paths.len() + it.hints.len() > 0)
-        {
+        let mut text = fields(&Vec::from_iter(lines));
+
+        if let Some(unmapped) = &self.unmapped {
+            text.append(unmapped_paths(unmapped));
+        }
+
+        fn unmapped_paths(Unmapped { paths, hints, .. }: &Unmapped) -> Text {
+            let mut text = Text::new();
+            if paths.is_empty() && hints.is_empty() {
+                return text;
+            }
+
             let (listed, rest) = paths.split_at(paths.len().min(SHOWN_PATHS));
-            let more = if rest.is_empty() {
-                String::new()
-            } else {
-                format!(", and {} more (see --json)", rest.len())
-            };
-            let listed = match listed {
+            let mut line = match listed {
                 [] => "(none)".to_owned(),
                 paths => escaped(&paths.join(", ")),
             };
-            text += &format!("{}\n  {listed}{more}\n", bold("Unmapped paths"));
-            text.extend(
-                hints
-                    .iter()
-                    .map(|hint| format!("  note: {}\n", escaped(hint))),
-            );
-            text += "\n";
+            if !rest.is_empty() {
+                line += &format!(", and {} more (see --json)", rest.len());
+            }
+            text.heading("Unmapped paths").indented(Text::of(line));
+            for hint in hints {
+                text.hanging("  note: ", Text::of(escaped(hint)));
+            }
+            text
         }
-        if !self.verdicts.is_empty() {
-            text += &format!(
-                "{} of all input, including calls that are already recorded or in several files\n",
-                bold("Verdicts")
-            );
+
+        fn verdicts(totals: &[Total]) -> Table {
+            let mut table = Table::new([
+                Column::number("calls"),
+                Column::fixed("verdict"),
+                Column::fixed("kind"),
+                Column::wrapped("subject"),
+            ]);
+            for Total { group, calls } in totals {
+                let mut subject = match group.subject.as_str() {
+                    "" => "(not found)".to_owned(),
+                    // The whole name shows what the mapping has made of the log's name.
+                    subject => escaped(subject),
+                };
+                if !group.why.is_empty() {
+                    subject += &format!(": {}", escaped(&group.why));
+                }
+                table.row([
+                    calls.to_string(),
+                    group.reason.to_string(),
+                    group.kind.name().to_owned(),
+                    subject,
+                ]);
+            }
+            table
         }
-        for Total { group, calls } in &self.verdicts {
-            let subject = if group.subject.is_empty() {
-                "(not found)"
-            } else {
-                &group.subject
-            };
-            let why = if group.why.is_empty() {
-                String::new()
-            } else {
-                format!(": {}", group.why)
-            };
-            text += &format!(
-                "{calls:>9}  {:<15}  {:<10}  {}\n",
-                group.reason,
-                group.kind.name(),
-                escaped(&format!("{subject}{why}"))
-            );
+        if self.verdicts.is_empty() {
+            // The next call follows.
+            return format!("{text}\n");
         }
-        text
+        text.gap().line(format!(
+            "{} of all input, including calls that are already recorded or in several files",
+            bold("Verdicts")
+        ));
+        text.table(verdicts(&self.verdicts)).to_string()
     }
 }
 

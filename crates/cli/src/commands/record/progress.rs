@@ -4,8 +4,9 @@ use std::io::{IsTerminal as _, Write as _, stderr};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::style::escaped;
+use crate::output::warning;
 use althing_logs::Importer;
+use althing_views::layout::escaped;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 
@@ -27,7 +28,7 @@ pub fn shown(importer: Importer) -> Importer {
     }));
     let (erase, last) = (eraser.0, Mutex::new(Instant::now()));
     let importer = importer
-        .on_warning(move |text| drop(writeln!(stderr(), "{}warning: {}", eraser.0, escaped(text))));
+        .on_warning(move |text| drop(write!(stderr(), "{}{}", eraser.0, warning(&escaped(text)))));
     importer.on_progress(move |text| {
         if !erase.is_empty()
             && let Ok(mut last) = last.lock()

@@ -11,8 +11,8 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::plural;
 use althing::records::{RecordLog, RecordMark, RecordQuery, RecordsError};
+use althing_views::layout::{Text, plural};
 
 /// Arguments of `records forget`.
 #[derive(Debug, Args)]
@@ -37,29 +37,37 @@ impl CommandReport for ForgetReport {
 
     fn text(&self) -> String {
         let records = |count| plural(count, "record");
-        let mut text = format!(
-            "forgotten: the key that linked {} to this person is destroyed\n",
+        let mut text = Text::of(format!(
+            "Forgotten: the key that linked {} to this person is destroyed.",
             records(self.unlinked)
-        );
+        ));
         if self.erased > 0 {
-            text += &format!("The content of {} is erased.\n", records(self.erased));
+            text.line(format!(
+                "The content of {} is erased.",
+                records(self.erased)
+            ));
         }
         if self.unlinked > self.erased {
-            text += &format!(
-                "The output of {} stays readable: it was recorded without --erasable, or is a follow-up that came before its call.\n",
-                records(self.unlinked - self.erased)
-            );
+            text.line(format!(
+        "The output of {} stays readable: it was recorded without --erasable, or is a follow-up that came \
+         before its call.",
+        records(self.unlinked - self.erased)
+    ));
         }
         if self.in_clear > 0 {
-            text += &format!(
-                "The name is still readable in {}; see `althing records find --text NAME`.\n",
+            text.line(format!(
+                "The name is still readable in {}; see `althing records find --text NAME`.",
                 records(self.in_clear)
-            );
+            ));
         }
-        text + "What remains: times, model, version, tool, verdict, context that grants name, request ids,\n\
-            sizes, and a pseudonym that the records share. Your source logs, key backups, exports and\n\
-            receipts are not affected. Rows dated before now are erased if they arrive again. An undated row that is sent \
-            again over HTTP counts as new.\n"
+
+        text.line(
+    "What remains: times, model, version, tool, verdict, context that grants name, request ids, sizes, and a \
+     pseudonym that the records share. Your source logs, key backups, exports and receipts are not affected. \
+     Rows dated before now are erased if they arrive again. An undated row that is sent again over HTTP counts \
+     as new.",
+);
+        text.to_string()
     }
 }
 

@@ -8,8 +8,8 @@ use serde::Serialize;
 use crate::error::CliError;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use crate::style::plural;
 use althing::records::{RecordLog, Retraction, RetractionError};
+use althing_views::layout::{Text, plural};
 
 /// Arguments of `records retract`.
 #[derive(Debug, Args)]
@@ -46,15 +46,20 @@ impl CommandReport for RetractReport {
 
     fn text(&self) -> String {
         let records = plural(self.0.count() as usize, "record");
-        let mut text = format!("retracted: {records}\n");
+        let mut text = Text::of(format!("Retracted {records}."));
+
         let (first, last) = self.0.records().into_inner();
         let others = last + 1 - first - self.0.count();
         if others > 0 {
             let others = plural(others as usize, "record");
-            text +=
-                &format!("spared: {others} of another mapping or program, or retracted before\n");
+            text.line(format!(
+                "Spared {others} of another mapping or program, or retracted before."
+            ));
         }
-        text + "The next import of the log records these rows again, so correct its mapping first.\n"
+        text.line(
+            "The next import of the log records these rows again, so correct its mapping first.",
+        );
+        text.to_string()
     }
 }
 

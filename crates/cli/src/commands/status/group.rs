@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::items::{self, SHOWN_ITEMS, Stops};
-use crate::commands::leases::leases_text;
+use crate::commands::leases::running_here;
 use crate::output::CommandReport;
 use althing::ProposalId;
 use althing::keys::MlDsaVerifier;
@@ -89,10 +89,8 @@ impl CommandReport for StatusReport<'_> {
             text.gap().append(self.section(&section, &mut stops));
         }
         text.gap().append(stops.rest());
-        text.gap().append(items::preformatted(&leases_text(
-            &self.document.leases,
-            SHOWN_ITEMS,
-        )));
+        text.gap()
+            .append(running_here(&self.document.leases, SHOWN_ITEMS, None));
         text.gap().append(self.enforcement());
 
         text.gap().append(warnings);

@@ -20,15 +20,6 @@ use althing_views::wording::words::capitalized;
 /// The most items that are printed under one heading.
 pub(super) const SHOWN_ITEMS: usize = 20;
 
-/// Text that another command has already laid out.
-pub(super) fn preformatted(lines: &str) -> Text {
-    let mut text = Text::new();
-    for line in lines.trim_matches('\n').lines() {
-        text.verbatim(line);
-    }
-    text
-}
-
 /// An id at the start of an item.
 pub(super) fn id_label(state: &State, id: ProposalId) -> String {
     dim(&layout::id(state, id)) + "  "

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::items::{self, SHOWN_ITEMS, Stops};
 use crate::commands::authorization::{Times, delegator, status as grant_status};
-use crate::commands::leases::leases_text;
+use crate::commands::leases::running_here;
 use crate::commands::outcome::verb;
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -127,8 +127,11 @@ impl CommandReport for SubjectReport<'_> {
         if !freezes.is_empty() {
             text.heading("Frozen").indented(freezes);
         }
-        text.gap()
-            .append(items::preformatted(&leases_text(leases, SHOWN_ITEMS)));
+        text.gap().append(running_here(
+            leases,
+            SHOWN_ITEMS,
+            Some(&status.standing.subject),
+        ));
 
         let mut votes = Text::new();
         for brief in &status.standing.open_votes {

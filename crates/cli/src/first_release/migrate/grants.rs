@@ -10,11 +10,11 @@ use crate::commands::preview;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::CliSession;
-use crate::style::escaped;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::Intent;
 use althing::{Action, Decision, GrantId, ProposalId, Refusal, State, Subject};
 use althing_legacy::{GrantStep, History};
+use althing_views::layout::escaped;
 
 /// One old grant in the report.
 #[derive(Serialize)]

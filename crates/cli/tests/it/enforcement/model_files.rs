@@ -21,7 +21,7 @@ fn approved(files: &[(&str, &str)]) -> Group {
 fn next_hint(wrapper: &Running) -> String {
     loop {
         let line = wrapper.stderr.recv_timeout(TIMEOUT).unwrap();
-        if line.contains("compared with") {
+        if line.contains("missing: ") {
             return line;
         }
     }
@@ -54,8 +54,15 @@ fn a_denial_names_what_is_missing_added_and_changed() {
             "run triage --artifact copy -- true",
         ] {
             let denied = run(line).exits(3);
+            let said = denied
+                .stdout
+                .split_whitespace()
+                .chain(denied.stderr.split_whitespace());
             let expected = r#"; missing: "README.md"; added: "extra"; changed: "weights""#;
-            assert!(denied.stderr.trim_end().ends_with(expected), "{denied:?}");
+            assert!(
+                Vec::from_iter(said).join(" ").contains(expected),
+                "{denied:?}"
+            );
         }
         let answer = run("check triage --artifact copy --json").exits(3).json();
         assert_eq!(answer["file_mismatch"]["added"], json!(["extra"]));
@@ -81,15 +88,46 @@ fn a_waiting_wrapper_names_the_missing_files_as_they_arrive() {
 
         let hint = next_hint(&wrapper);
         assert!(
-            hint.contains(r#"missing: "README.md", "weights"."#),
+            hint.ends_with(r#"missing: "README.md", "weights""#),
             "{hint}"
         );
         fetch("weights");
         let hint = next_hint(&wrapper);
-        assert!(hint.contains(r#"missing: "README.md"."#), "{hint}");
+        assert!(hint.ends_with(r#"missing: "README.md""#), "{hint}");
         fetch("README.md");
         assert_eq!(wrapper.line(), "up");
     }
+}
+
+#[test]
+fn a_resuming_wrapper_logs_each_start_stop_and_new_reason_to_wait() {
+    let group = approved(&MODEL);
+    let wrapper = group.start("run triage --resume --artifact model -- sleep 600");
+    let next_event = || loop {
+        let line = wrapper.stderr.recv_timeout(TIMEOUT).unwrap();
+        if let Some((_, event)) = line.split_once(" UTC althing: ") {
+            return event.to_owned();
+        }
+    };
+    let is_start = |event: String| event.starts_with("started triage (pid ");
+
+    for _ in 0..2 {
+        assert!(is_start(next_event()));
+        group.run("block triage").exits(0);
+        assert_eq!(
+            next_event(),
+            "stopped triage: blocked on this installation. Waiting."
+        );
+        group.run("unblock triage").exits(0);
+    }
+    assert!(is_start(next_event()));
+
+    group.decide("revoke-model triage");
+    assert!(next_event().ends_with("was revoked or replaced. Waiting."));
+    write_folder(&group.0, "next", &[MODEL[0], MODEL[1], ("weights", "2")]);
+    group.decide("authorize-model triage --artifact next");
+    assert!(next_event().contains("needs files"));
+    assert_eq!(next_event(), r#"waiting for triage: changed: "weights""#);
 }
 
 #[test]

@@ -43,7 +43,7 @@ fn sigterm_ends_the_hashing_before_a_resume() {
     let group = Group::granting("authorize-model other");
     group.0.file("weights", "small");
     let wrapper = group.start("run triage --artifact weights --resume -- echo ran");
-    while !(wrapper.stderr.recv_timeout(TIMEOUT).unwrap()).contains("waiting until") {}
+    while !(wrapper.stderr.recv_timeout(TIMEOUT).unwrap()).contains("waiting for") {}
     enlarge_model(&group);
     group.decide("authorize-model triage");
     eventually(|| is_hashing_large_model(&wrapper));

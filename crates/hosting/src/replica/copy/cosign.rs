@@ -258,8 +258,8 @@ pub(crate) fn check_offset(offset: Option<i64>) -> Result<(), CopyError> {
     };
     let side = if offset < 0 { "ahead of" } else { "behind" };
     let detail = format!(
-        "this machine is {} s {side} the host: one clock is wrong, so nothing but `althing stop` signs",
-        offset.unsigned_abs()
+        "this machine is {} {side} the host: one clock is wrong, so nothing but `althing stop` signs",
+        althing::values::time::elapsed(offset.unsigned_abs())
     );
     Err(CopyError::coded(
         SKEWED,

@@ -1,0 +1,120 @@
+//! What keeps a wrapped command from running.
+
+use std::time::Duration;
+
+use crate::artifact::FilesDenial;
+use crate::enforcement::authority::Decision;
+use crate::error::{CliError, ErrorLayout};
+use crate::exit::ExitReason;
+use crate::verdict::{Verdict, hint_to_state};
+use althing::Seconds;
+use althing::model_files::Mismatch;
+use althing_views::layout::{self, escaped};
+use althing_views::wording::model_files::changed_files;
+
+/// A denial or an outage, both as the wrapper's error and as words for the log of `--resume`.
+pub(super) struct Obstacle {
+    pub error: CliError,
+    /// In a few words, and escaped.
+    pub reason: String,
+    /// How denied files differ from the approved ones.
+    pub files: Option<String>,
+}
+
+impl Obstacle {
+    /// A denied start. `restated` is the command that would state the grant's limits.
+    pub fn refusal(
+        decision: &Decision,
+        verdict: &Verdict<'_>,
+        files: &FilesDenial,
+        restated: Option<String>,
+    ) -> Self {
+        let mut details = verdict.details();
+        if let Some(command) = restated {
+            details.append(hint_to_state(&command));
+        }
+        let mut error = CliError::new(ExitReason::Refused, "run.denied", &decision.sentence);
+        error.hint.clone_from(&files.hint);
+        error.layout = Some(ErrorLayout {
+            headline: verdict.headline().trim_end_matches('.').to_owned(),
+            details,
+        });
+
+        let files = match &files.mismatch {
+            Some(Mismatch::Differs(found)) => Some(escaped(&changed_files(found))),
+            _ => files.hint.clone(),
+        };
+        let reason = verdict.reason();
+        Self {
+            error,
+            reason,
+            files,
+        }
+    }
+
+    /// A denial of a command that was allowed before.
+    pub fn stop(decision: &Decision, verdict: &Verdict<'_>) -> Self {
+        let message = format!("stopped the command. {}", decision.sentence);
+        let mut error = CliError::new(ExitReason::Refused, "run.stopped", message);
+        error.layout = Some(ErrorLayout {
+            headline: format!(
+                "stopped the command. {}",
+                verdict.headline().trim_end_matches('.')
+            ),
+            details: verdict.details(),
+        });
+        Self::new(error, verdict.reason())
+    }
+
+    /// No decision is available.
+    pub fn outage(error: CliError) -> Self {
+        let reason = escaped(&error.message);
+        Self::new(error, reason)
+    }
+
+    /// No decision was available for longer than the tolerance.
+    pub fn long_outage(mut error: CliError, tolerance: Duration) -> Self {
+        let reason = format!(
+            "no decision was available for {}: {}",
+            in_words(tolerance),
+            error.message
+        );
+        error.message = format!("stopped the command, because {reason}");
+        Self::new(error, escaped(&reason))
+    }
+
+    /// The watchdog has stopped the command.
+    pub fn pause(tolerance: Duration) -> Self {
+        let reason = format!(
+            "this wrapper was paused or hung for over {}",
+            in_words(tolerance)
+        );
+        let message = format!("the watchdog stopped the command, because {reason}");
+        let error = CliError::new(ExitReason::Failure, "run.paused", message)
+            .hint("to suspend both, send SIGTSTP; a longer --tolerance allows longer pauses");
+        Self::new(error, reason)
+    }
+
+    const fn new(error: CliError, reason: String) -> Self {
+        Self {
+            error,
+            reason,
+            files: None,
+        }
+    }
+
+    /// What tells one obstacle from another. The message of an outage may count its seconds, so its code is used.
+    pub fn identity(&self) -> &str {
+        match self.error.exit {
+            ExitReason::Refused => &self.reason,
+            _ => &self.error.code,
+        }
+    }
+}
+
+fn in_words(length: Duration) -> String {
+    match Seconds::new(length.as_secs()) {
+        Some(seconds) if length.subsec_nanos() == 0 => layout::duration(seconds),
+        _ => format!("{} seconds", length.as_secs_f64()),
+    }
+}

@@ -1,0 +1,341 @@
+//! The answer to a check in a terminal's words, for `check` and `run`.
+
+mod shortfall;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::artifact::FilesDenial;
+use crate::commands::outcome::verb;
+use crate::enforcement::authority::Decision;
+use althing::authorization::Question;
+use althing::model_files::Mismatch;
+use althing::rules::grants::CheckReason;
+use althing::{Context, GrantId, SubjectName};
+use althing_views::SettledState;
+use althing_views::layout::{self, Text, dim, escaped, green, red, shell_word};
+use althing_views::model::standing::end_of;
+use althing_views::wording::names::Names;
+use althing_views::wording::vocabulary::Vocabulary;
+use althing_views::wording::{answers, model_files};
+use shortfall::Shortfall;
+
+/// The most grants that a denial lists.
+const SHOWN_GRANTS: usize = 10;
+
+/// A decision, with what is at hand to explain it.
+pub struct Verdict<'a> {
+    decision: &'a Decision,
+    context: &'a Context,
+    /// `None` if a server or a receipt has answered.
+    state: Option<&'a SettledState<'a>>,
+    files: &'a FilesDenial,
+    /// If the context is outside every grant, what each of them needs, closest first.
+    shortfalls: Vec<Shortfall>,
+}
+
+impl<'a> Verdict<'a> {
+    pub fn new(
+        decision: &'a Decision,
+        context: &'a Context,
+        state: Option<&'a SettledState<'a>>,
+        files: &'a FilesDenial,
+    ) -> Self {
+        let shortfalls = match state {
+            Some(state) if decision.is_out_of_scope() => Shortfall::all(state, decision, context),
+            _ => Vec::new(),
+        };
+        Self {
+            decision,
+            context,
+            state,
+            files,
+            shortfalls,
+        }
+    }
+
+    /// The answer as `check` prints it. `hint` follows the details.
+    pub fn text(&self, hint: Text) -> Text {
+        let label = match self.decision.allowed {
+            true => green("allowed"),
+            false => red("denied"),
+        };
+        let mut text = Text::new();
+        text.hanging(format!("{label}: "), Text::of(self.headline()));
+        text.append(self.details()).append(hint);
+
+        let Decision { as_of_seq, at, .. } = self.decision;
+        let mut footer = format!("As of entry {as_of_seq}, {}.", layout::time(*at));
+        if let Some(age) = self.decision.host_age_seconds {
+            let age = layout::elapsed(age.get());
+            footer += &format!(" Last confirmed as current {age} ago.");
+        }
+        text.line(dim(&footer));
+        text
+    }
+
+    /// The answer in a sentence or two.
+    pub fn headline(&self) -> String {
+        let decision = self.decision;
+        let may_not = format!("{} may not {}", self.name(), verb(decision.kind));
+        if decision.is_blocked() {
+            return format!("{may_not}: it is blocked on this installation.");
+        }
+        if !self.shortfalls.is_empty() {
+            return self.outside_all_grants(&may_not);
+        }
+
+        match self.state {
+            Some(state) if decision.allowed => self.permission(state),
+            Some(state) if decision.local_denial.is_none() && !decision.is_out_of_scope() => {
+                self.group_denial(state)
+            }
+            // A server's sentence would give the files as digests and layouts, in full.
+            None if decision.outside.contains("artifact") && self.files.hint.is_some() => {
+                let stated = layout::context(self.context);
+                format!("{may_not} with {stated}: {}.", self.reason())
+            }
+            _ => self.given_sentence(),
+        }
+    }
+
+    /// What each grant needs, and the warnings.
+    pub fn details(&self) -> Text {
+        let mut text = Text::new();
+        for shortfall in self.shortfalls.iter().take(SHOWN_GRANTS) {
+            let label = format!("  {}  ", dim(&self.id(shortfall.grant)));
+            text.hanging(label, self.describe(shortfall));
+        }
+        if let more @ 1.. = self.shortfalls.len().saturating_sub(SHOWN_GRANTS) {
+            text.indented(Text::of(format!(
+                "and {more} more, which `althing grants` lists"
+            )));
+        }
+
+        let is_compared = matches!(self.files.mismatch, Some(Mismatch::Differs(_)));
+        if let Some(hint) = &self.files.hint
+            && (self.shortfalls.is_empty() || !is_compared)
+        {
+            text.hint(hint);
+        }
+        for warning in self.warnings() {
+            text.warning(escaped(&warning));
+        }
+        text
+    }
+
+    /// Why it is denied, in a few words for a log.
+    pub fn reason(&self) -> String {
+        let decision = self.decision;
+        if decision.is_blocked() {
+            return "blocked on this installation".to_owned();
+        }
+        if decision.local_denial.is_some() {
+            return self.given_sentence().trim_end_matches('.').to_owned();
+        }
+        if let Some(closest) = self.shortfalls.first() {
+            return format!("grant {} {}", self.id(closest.grant), closest.needs());
+        }
+
+        let problem = match decision.reason {
+            CheckReason::Frozen => return self.freeze(),
+            CheckReason::Granted | CheckReason::NoGrant => return "it has no grant".to_owned(),
+            CheckReason::Revoked => "was revoked or replaced".to_owned(),
+            CheckReason::Expired => "has expired".to_owned(),
+            CheckReason::NotYetValid => "has not started yet".to_owned(),
+            CheckReason::ParentNotLive => "is delegated from one that is not valid".to_owned(),
+            CheckReason::OutOfScope => {
+                let keys = decision.outside.iter().map(|key| match key.as_str() {
+                    "artifact" => "other files".to_owned(),
+                    key => format!("another {}", escaped(key)),
+                });
+                format!("is for {}", Vec::from_iter(keys).join(" and "))
+            }
+        };
+        let grant = decision.grant.map(|id| self.id(id)).unwrap_or_default();
+        format!("grant {grant} {problem}")
+    }
+
+    /// If the closest grant only has limits that were not stated: the typed arguments, completed with those limits.
+    pub fn restated(
+        &self,
+        name: &SubjectName,
+        context: &[String],
+        artifact: Option<&str>,
+    ) -> Option<String> {
+        let missing = self.shortfalls.first()?.unstated_options()?;
+        let mut words = vec![shell_word(&name.to_string())];
+        words.extend(artifact.map(|path| format!("--artifact {}", shell_word(path))));
+        words.extend(
+            context
+                .iter()
+                .map(|pair| format!("--context {}", shell_word(pair))),
+        );
+        words.extend(missing);
+        Some(words.join(" "))
+    }
+
+    fn name(&self) -> String {
+        match self.state {
+            Some(state) => layout::name(state, &self.decision.subject),
+            None => layout::bare_name(&self.decision.subject),
+        }
+    }
+
+    fn id(&self, grant: GrantId) -> String {
+        match self.state {
+            Some(state) => layout::id(state, grant),
+            None => grant.short(),
+        }
+    }
+
+    /// The answer's own sentence, which has facts that no other field of a server's answer has.
+    fn given_sentence(&self) -> String {
+        let Decision {
+            sentence, subject, ..
+        } = self.decision;
+        let mut sentence =
+            escaped(sentence).replace(&format!("{subject} "), &format!("{} ", self.name()));
+        if let Some(grant) = self.decision.grant
+            && self.decision.allowed
+        {
+            sentence += &format!(" The grant is {}.", self.id(grant));
+        }
+        sentence
+    }
+
+    fn permission(&self, state: &SettledState<'_>) -> String {
+        let decision = self.decision;
+        let mut parts = vec![format!("{} may {}", self.name(), verb(decision.kind))];
+        if let Some(id) = decision.grant {
+            parts.push(format!("under grant {}", self.id(id)));
+            let end = state.grants.get(id).and_then(|grant| end_of(state, grant));
+            parts.extend(end.map(|end| format!("until {}", layout::time(end))));
+        }
+        for (key, limit) in &decision.obligations {
+            parts.push(format!("with {key} at most {limit}"));
+        }
+        if let Some(age) = decision.fresh_within {
+            parts.push(format!(
+                "if this answer is at most {} old",
+                layout::duration(age)
+            ));
+        }
+        parts.join(", ") + "."
+    }
+
+    fn group_denial(&self, state: &SettledState<'_>) -> String {
+        let Decision {
+            kind,
+            subject,
+            reason,
+            grant,
+            ..
+        } = self.decision;
+        let verdict = althing::Verdict {
+            reason: *reason,
+            grant: *grant,
+            outside: BTreeSet::new(),
+            obligations: BTreeMap::new(),
+            fresh_within: None,
+        };
+        let names = Names::of(state).for_terminal();
+        let question = Question::new(*kind, subject, self.context);
+        escaped(&answers::with_advice(
+            state,
+            Vocabulary::Board(&names),
+            question,
+            &verdict,
+        ))
+    }
+
+    fn outside_all_grants(&self, may_not: &str) -> String {
+        let count = self.shortfalls.len();
+        if self
+            .shortfalls
+            .first()
+            .and_then(Shortfall::unstated_options)
+            .is_some()
+        {
+            let grant = if count == 1 {
+                "its grant"
+            } else {
+                "its closest grant"
+            };
+            return format!("{may_not}: {grant} has limits that you did not state.");
+        }
+
+        let stated = layout::context(self.context);
+        match count {
+            1 => format!("{may_not} with {stated}. Its grant does not cover that."),
+            2 => format!("{may_not} with {stated}. Neither grant covers that."),
+            _ => format!("{may_not} with {stated}. None of its {count} grants covers that."),
+        }
+    }
+
+    fn describe(&self, shortfall: &Shortfall) -> Text {
+        let mut needs = shortfall.needs();
+        let mut remarks = Vec::from_iter(shortfall.remark.map(str::to_owned));
+        if let Some(Mismatch::Differs(found)) = &self.files.mismatch
+            && found.grant == shortfall.grant
+        {
+            needs += &format!("; {}", escaped(&model_files::changed_files(found)));
+            remarks.extend(model_files::remarks(found).into_iter().map(|it| it + "."));
+        }
+
+        let mut text = Text::of(needs);
+        for remark in remarks {
+            text.line(remark);
+        }
+        text
+    }
+
+    /// What the answer's own sentence says beyond the reason.
+    fn warnings(&self) -> Vec<String> {
+        let decision = self.decision;
+        let Some(state) = self.state else {
+            return Vec::new();
+        };
+
+        let mut warnings = Vec::new();
+        if let Some(grant) = decision.grant
+            && decision.allowed
+        {
+            warnings.extend(answers::unnamed(
+                state,
+                Vocabulary::Ledger,
+                grant,
+                self.context,
+            ));
+        }
+        if !self.shortfalls.is_empty() && state.grants.is_frozen(&decision.subject, state.at) {
+            warnings.push(format!("It is also {}.", self.freeze()));
+        }
+        if decision.overridden {
+            warnings.push(
+                "This rests on an operator's override, so recent decisions may be missing."
+                    .to_owned(),
+            );
+        }
+        warnings
+    }
+
+    fn freeze(&self) -> String {
+        let freezes = self
+            .state
+            .into_iter()
+            .flat_map(|state| state.grants.freezes(state.at));
+        let own = freezes.filter(|(target, _)| target.covers(&self.decision.subject));
+        match own.map(|(_, freeze)| freeze.until).max() {
+            Some(end) => format!("frozen until {}", layout::time(end)),
+            None => "frozen".to_owned(),
+        }
+    }
+}
+
+/// Offers the command that states the limits of the closest grant.
+pub fn hint_to_state(command: &str) -> Text {
+    let mut text = Text::new();
+    text.hint("if they hold here, state them:");
+    text.verbatim(format!("  {command}"));
+    text
+}

@@ -1,0 +1,106 @@
+//! What one grant needs that a check did not supply.
+
+use std::collections::BTreeMap;
+
+use crate::enforcement::authority::Decision;
+use althing::authorization::Standings;
+use althing::values::scope::{ScopeDimension, ScopeKey};
+use althing::{Context, GrantId, Scope, State};
+use althing_views::layout::{self, shell_word};
+use althing_views::wording::answers::artifact_mismatch;
+
+const ARTIFACT: &str = "artifact";
+
+/// The parts of a live grant that a context is outside of.
+pub(super) struct Shortfall {
+    pub grant: GrantId,
+    /// Explains files that were denied although their digests don't show why.
+    pub remark: Option<&'static str>,
+    /// What the grant allows for each key. `None` is for files where the grant names none.
+    allowed: BTreeMap<ScopeKey, Option<ScopeDimension>>,
+    /// True if the context has none of these keys.
+    is_unstated: bool,
+}
+
+impl Shortfall {
+    /// One for each live grant that does not cover the context, closest first.
+    pub fn all(state: &State, decision: &Decision, context: &Context) -> Vec<Self> {
+        let standings = Standings::of(state);
+        let live = standings.live_grants(decision.kind, &decision.subject, decision.at);
+        let mut all = Vec::from_iter(live.map(|grant| Self::of(state, grant.id, context)));
+        all.retain(|shortfall| !shortfall.allowed.is_empty());
+        all.sort_by_key(|it| (it.allowed.len(), Some(it.grant) != decision.grant));
+        all
+    }
+
+    fn of(state: &State, grant: GrantId, context: &Context) -> Self {
+        // A delegation is also bound by the grants that it is delegated from.
+        let mut allowed = BTreeMap::new();
+        for scope in state.grants.lineage(grant).map(|it| &it.terms.scope) {
+            for key in scope.keys_outside(context) {
+                let dimension = scope.dimensions().find(|(own, _)| *own == key);
+                let dimension = dimension.map(|(_, dimension)| dimension.clone());
+                allowed.entry(key.clone()).or_insert(dimension);
+            }
+        }
+
+        let remark = allowed.iter().find_map(|(key, dimension)| match dimension {
+            Some(ScopeDimension::Values(approved)) if key.as_str() == ARTIFACT => {
+                artifact_mismatch(approved, context.get(key)?)
+            }
+            _ => None,
+        });
+        Self {
+            grant,
+            remark,
+            is_unstated: allowed.keys().all(|key| context.about(key).is_none()),
+            allowed,
+        }
+    }
+
+    /// `needs environment=staging, files a1b4a235`.
+    pub fn needs(&self) -> String {
+        let mut scope = Scope::unrestricted();
+        let mut limits = Vec::new();
+        let mut problems = Vec::new();
+        for (key, dimension) in &self.allowed {
+            match dimension {
+                Some(ScopeDimension::Values(values)) => {
+                    for value in values {
+                        // These come from a valid scope, so they are not refused.
+                        let _ = scope.allow(key.as_str(), value);
+                    }
+                }
+                Some(ScopeDimension::Limit(most)) => limits.push(format!("{key}={most}")),
+                None => problems.push("names no files, so it approves none of these".to_owned()),
+            }
+        }
+
+        if !limits.is_empty() {
+            problems.insert(0, format!("is limited to {}", limits.join(", ")));
+        }
+        if !scope.is_unrestricted() {
+            problems.insert(0, format!("needs {}", layout::scope(&scope)));
+        }
+        problems.join("; ")
+    }
+
+    /// The options that state what the grant needs, unless the context contradicts it.
+    pub fn unstated_options(&self) -> Option<Vec<String>> {
+        if !self.is_unstated {
+            return None;
+        }
+        let options = self.allowed.iter().map(|(key, dimension)| {
+            if key.as_str() == ARTIFACT {
+                return "--artifact PATH".to_owned();
+            }
+            let only = match dimension {
+                Some(ScopeDimension::Values(values)) if values.len() == 1 => values.first(),
+                _ => None,
+            };
+            let pair = format!("{key}={}", only.map_or("VALUE", String::as_str));
+            format!("--context {}", shell_word(&pair))
+        });
+        Some(options.collect())
+    }
+}
