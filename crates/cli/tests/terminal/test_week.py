@@ -39,13 +39,13 @@ WEEK = """
     0 key new wen
     0 init --name '放射線科 Radiology board' --founder noor --founder ivo --founder wen
     0 artifact chest-1
-    0 staging=propose authorize-model chest --artifact chest-1 --scope environment=staging --scope site=東京本院 \
+    0 staging=propose authorize-model chest --artifact chest-1 --scope environment=staging --scope 'site=main campus' \
         --duration 14d --title '胸部エックス線モデルの第一版を検証環境で二週間試験する、夜間当直の読影も含む' --approve --as noor
     0 status --as ivo
     0 vote chest approve --as ivo
     3 run chest -- true
     3 check chest
-    0 check chest --artifact chest-1 --context environment=staging --context site=東京本院
+    0 check chest --artifact chest-1 --context environment=staging --context 'site=main campus'
 
     0 prod=propose authorize-model chest --artifact chest-1 --scope environment=prod --duration 90d \
         --title 'Chest 1 in production' --approve --as noor
