@@ -1,6 +1,6 @@
 //! Proposals and plans in the command line's words. Not a stable interface.
 //!
-//! A proposal is always shown as its [`effect`], which is made from the signed terms. What its proposer and the voters
+//! A proposal is always shown as its [`effect()`], which is made from the signed terms. What its proposer and the voters
 //! wrote follows as [`quotes`], so that it can't pass for an effect. The functions that take
 //! [`Names`](crate::wording::names::Names) expect those [for a terminal](crate::wording::names::Names::for_terminal).
 

@@ -45,7 +45,7 @@ fn a_list_and_a_bare_end_date_are_explained_before_signing() {
     let shown =
         propose("--scope 'environment=prod, environment=test' --expires '2021-03-31 23:59'");
     assert!(
-        shown.contains("environment prod or test") && !shown.contains("\n! "),
+        shown.contains("environment=prod or test") && !shown.contains("\n! "),
         "{shown}"
     );
 }
