@@ -66,7 +66,7 @@ def error_codes(source):
 def code_literals(source):
     """Most codes take a rare fault to provoke, so they are read from the string literals of non-test code."""
     no_code = re.compile(
-        r"^(althing|cgroup|outages|votes|transport)\.|-$"
+        r"^(althing|cgroup|outages|votes|transport)\.|^artifact\.(layout|with-cache)$|-$"
         r"|\.(jsonl?|md|lock|txt|toml|pem|html|css|js|svg|csv|sock|tmp|sig|example|py|log)$"
     )
     for path in sorted(source.glob("src/**/*.rs")) + sorted(source.glob("crates/*/src/**/*.rs")):

@@ -41,7 +41,7 @@ VARYING = [
     r"\d{4}-\d\d-\d\d(?:[ T]\d\d:\d\d(?::\d\d(?:\.\d+)?)?Z?)?",
     r"\d\d:\d\d:\d\d",
     r"\b\d+(?:\.\d+)? m?s\b",
-    r"\b\d+ seconds? ago",
+    r"(?:\b\d+ seconds? ago|just now)",
     r"\bpid \d+",
 ]
 

@@ -66,8 +66,11 @@ impl<'a> Verdict<'a> {
         let Decision { as_of_seq, at, .. } = self.decision;
         let mut footer = format!("As of entry {as_of_seq}, {}.", layout::time(*at));
         if let Some(age) = self.decision.host_age_seconds {
-            let age = layout::elapsed(age.get());
-            footer += &format!(" Last confirmed as current {age} ago.");
+            let when = match age.get() {
+                0 => "just now".to_owned(),
+                seconds => layout::elapsed(seconds) + " ago",
+            };
+            footer += &format!(" Last confirmed as current {when}.");
         }
         text.line(dim(&footer));
         text
@@ -86,6 +89,9 @@ impl<'a> Verdict<'a> {
 
         match self.state {
             Some(state) if decision.allowed => self.permission(state),
+            Some(_) if decision.cause() == CheckReason::Frozen.name() => {
+                format!("{may_not}: it is {}.", self.freeze())
+            }
             Some(state) if decision.local_denial.is_none() && !decision.is_out_of_scope() => {
                 self.group_denial(state)
             }
@@ -129,8 +135,16 @@ impl<'a> Verdict<'a> {
         if decision.is_blocked() {
             return "blocked on this installation".to_owned();
         }
-        if decision.local_denial.is_some() {
-            return self.given_sentence().trim_end_matches('.').to_owned();
+        if let Some(denial) = &decision.local_denial {
+            let stop = match decision.reason {
+                CheckReason::Frozen => "frozen",
+                _ => "revoked",
+            };
+            return match denial.as_str() {
+                "pending" => format!("{stop}, but not in the ledger yet"),
+                "dropped" => format!("{stop} before a failover"),
+                _ => self.given_sentence().trim_end_matches('.').to_owned(),
+            };
         }
         if let Some(closest) = self.shortfalls.first() {
             return format!("grant {} {}", self.id(closest.grant), closest.needs());

@@ -73,7 +73,7 @@ struct LintReport {
     remarks: Vec<String>,
     #[serde(skip)]
     changes: String,
-    /// The remarks that `changes` has already.
+    /// The warnings in `changes`, which repeat some remarks.
     #[serde(skip)]
     shown_warnings: Vec<String>,
 }
@@ -135,15 +135,12 @@ impl CommandReport for LintReport {
             ("members and policy", rules.order.to_string()),
         ]);
 
+        let is_shown = |remark: &str| self.shown_warnings.iter().any(|it| it.contains(remark));
         let mut remarks = Text::new();
         if self.remarks.is_empty() {
             remarks.line("Nobody can decide alone, nobody can stop everything, and every lost key can be replaced.");
         }
-        for remark in self
-            .remarks
-            .iter()
-            .filter(|it| !self.shown_warnings.contains(it))
-        {
+        for remark in self.remarks.iter().filter(|it| !is_shown(it)) {
             remarks.warning(escaped(remark));
         }
         match self.changes.trim_end() {

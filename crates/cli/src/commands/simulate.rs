@@ -156,14 +156,13 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
 fn lines(text: &str) -> String {
     let mut wrapped = Text::new();
     for line in escaped_lines(text) {
-        let words = line.trim_start();
-        let indent = &line[..line.len() - words.len()];
-        // Two spaces separate the columns of a table, whose rows must stay whole.
-        if words.is_empty() || words.contains("  ") {
-            wrapped.verbatim(line.as_str());
-        } else {
-            wrapped.hanging(indent, Text::of(words));
-        }
+        // What follows the indentation or the last column's gap is prose.
+        match line.rfind("  ").map(|gap| line.split_at(gap + 2)) {
+            Some((columns, prose)) if !prose.is_empty() => {
+                wrapped.hanging(columns, Text::of(prose))
+            }
+            _ => wrapped.line(line),
+        };
     }
     wrapped.to_string()
 }

@@ -29,7 +29,15 @@ impl Shortfall {
         let live = standings.live_grants(decision.kind, &decision.subject, decision.at);
         let mut all = Vec::from_iter(live.map(|grant| Self::of(state, grant.id, context)));
         all.retain(|shortfall| !shortfall.allowed.is_empty());
-        all.sort_by_key(|it| (it.allowed.len(), Some(it.grant) != decision.grant));
+        // Other files for this environment are closer than these files for another environment.
+        all.sort_by_key(|it| {
+            let keys = it.allowed.keys().filter(|key| key.as_str() != ARTIFACT);
+            (
+                keys.count(),
+                it.allowed.len(),
+                Some(it.grant) != decision.grant,
+            )
+        });
         all
     }
 

@@ -217,7 +217,7 @@ fn founders_see_the_whole_policy_and_who_gets_a_veto() {
         by 1 with the role chair, 90 days for voting, no decision before the deadline";
     let early = place.ok("policy lint policy.json").stdout;
     assert!(
-        early.contains(terms) && early.contains("each has a veto"),
+        early.says(terms) && early.says("each has a veto"),
         "{early}"
     );
 

@@ -205,7 +205,7 @@ fn bare_names_become_urns_and_typos_get_a_suggestion() {
     ] {
         let expected = format!("you mean {meant}?");
         let denied = place
-            .run(&format!("check urn:model:{typed} --kind model"))
+            .run(&format!("check urn:model:{typed} --kind model --json"))
             .exits(3);
         assert!(denied.stdout.contains(&expected), "{denied:?}");
         for stop in ["revoke-model", "emergency-freeze"] {

@@ -96,7 +96,7 @@ fn a_grant_is_renewed_by_its_id() {
     let renewal = place.json(&format!("propose renew {} --as ada", &prod[..8]));
     assert_eq!(renewal["action"]["replaces"], json!([prod]));
     let unknown = place.run("propose renew nothing --as ada --json").exits(2);
-    assert_eq!(unknown.json()["error"]["code"], "subject.unknown");
+    assert!(unknown.stdout.contains("no model or agent named nothing"));
 }
 
 #[test]

@@ -23,7 +23,7 @@ DAILY_COMMANDS = ["status", "propose", "vote", "proposal", "grants", "members", 
 COLOUR = re.compile(r"\x1b\[[0-9;]*[A-Za-z]")
 IDENTIFIER = re.compile(r"[0-9a-f]{64}|\b(?:urn|did):[a-z]")
 # The job of these commands is to show whole ids or hashes.
-SHOWS_IDENTIFIERS = re.compile(r"(key new|init|artifact|verify|replay|proposal show|members show)\b")
+SHOWS_IDENTIFIERS = re.compile(r"(key new|token create|init|artifact|verify|replay|proposal show|members show)\b")
 # A signer sees the whole digest and layout of a folder, each on a line of its own.
 DIGEST = re.compile(r" *(layout:\w{8}:)?[0-9a-f]{64}")
 # A command or a hash may overflow, because nobody could copy it if it were broken.

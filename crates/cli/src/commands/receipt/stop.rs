@@ -36,9 +36,9 @@ impl CommandReport for ShownStop<'_> {
         let at = layout::time(self.stop.decided_at);
         let id = self.stop.proposal.short();
         let decision = match &self.stop.only_grants {
-            None => format!("{subject} was {cause} on {at} UTC ({id})"),
+            None => format!("{subject} was {cause} on {at} ({id})"),
             Some(grants) => format!(
-                "grant {} of {subject} was revoked on {at} UTC ({id}); under any other grant it may still run",
+                "grant {} of {subject} was revoked on {at} ({id}); under any other grant it may still run",
                 Vec::from_iter(grants.iter().map(|grant| grant.short())).join(", ")
             ),
         };

@@ -174,7 +174,7 @@ pub(super) fn run(
             unmapped: unmapped.take_if(|_| is_last),
         })?;
     }
-    draft.inspect(|summary| output.note(summary));
+    draft.inspect(|summary| output.note(summary.trim_end()));
     refusal.and(judged)
 }
 
@@ -208,16 +208,17 @@ fn write_draft(
         .lines()
         .enumerate()
         .filter(|(_, line)| line.contains("# guess") || line.contains("# decide"));
-    let open = String::from_iter(
-        open.map(|(index, line)| format!("\n{:>5}  {}", index + 1, escaped(line))),
-    );
-    let advice = if open.is_empty() {
+    let mut lines = Text::new();
+    for (index, line) in open {
+        lines.hanging(format!("{:>5}  ", index + 1), Text::of(escaped(line)));
+    }
+    let advice = if lines.is_empty() {
         "."
     } else {
         ". Check these lines:"
     };
     Ok(format!(
-        "\nWrote the draft {}, and read the log with it{advice}{open}",
+        "\nWrote the draft {}, and read the log with it{advice}\n{lines}",
         path.display()
     ))
 }

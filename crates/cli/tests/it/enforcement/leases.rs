@@ -238,12 +238,12 @@ fn resume_starts_the_command_again_after_a_freeze_and_ends_on_sigterm() {
     let model = group.start(&format!("run triage --resume -- {SERVER}"));
     assert_eq!(model.line(), "up");
     group.decide("emergency-freeze triage");
-    model.says("waiting until");
+    model.says("stopped triage: ");
     group.decide("lift-freeze triage");
     assert_eq!(model.line(), "up");
     assert_eq!(group.outcome(), json!(["stopped", 1, 1]));
     group.decide("revoke-model triage");
-    model.says("waiting until");
+    model.says("stopped triage: ");
     model.signal(Signal::TERM);
     assert_eq!(model.exit_code(), Some(143));
 }
@@ -257,7 +257,7 @@ fn resume_starts_the_command_once_its_files_are_the_approved_ones() {
     let model = group.start(&format!(
         "run triage --resume --artifact weights -- {SERVER}"
     ));
-    model.says("waiting until");
+    model.says("waiting for triage");
     group.0.file("weights", "whole");
     assert_eq!(model.line(), "up");
 }
@@ -577,7 +577,7 @@ fn resume_starts_the_command_after_an_upgrade_has_removed_the_program() {
 
     fs::remove_file(program).unwrap();
     group.decide("emergency-freeze triage");
-    model.says("waiting until");
+    model.says("stopped triage: ");
     group.decide("lift-freeze triage");
     assert_eq!(model.line(), "up");
 }

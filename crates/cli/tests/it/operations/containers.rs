@@ -122,10 +122,10 @@ fn a_copy_of_the_program_runs_and_checks_without_a_home() {
     let question = format!("{TRIAGE} --context environment=prod");
     let line = format!("run {question} --token-file token --resume -- /bin/echo up");
     let started = in_pod(&line).exits(0);
-    assert_eq!(
-        (started.stdout.as_str(), started.stderr.as_str()),
-        ("up\n", "")
-    );
+    assert_eq!(started.stdout, "up\n");
+    // Its log has the start and the exit, and no warning about the missing home.
+    let is_event = |line: &str| line.contains(" UTC althing: ");
+    assert!(started.stderr.lines().all(is_event), "{started:?}");
 
     let mut remote = in_pod(&format!("check {question} --token-file token --json"))
         .exits(0)

@@ -112,7 +112,7 @@ fn a_name_means_the_only_open_vote_or_else_the_latest_decision() {
     place.propose("revoke-model fraud");
     let refused = place.run("vote fraud approve --as bea").exits(3).stderr;
     assert!(
-        refused.contains("Allow triage") && refused.contains("Revoke all grants of triage"),
+        refused.contains("Allow fraud") && refused.contains("Revoke all grants of fraud"),
         "{refused}"
     );
     assert!(
