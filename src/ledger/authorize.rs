@@ -97,6 +97,17 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         })
     }
 
+    /// As [`refresh_with`](Self::refresh_with), for a cache that was last known to be complete at `as_of`.
+    #[doc(hidden)]
+    pub fn refresh_since(
+        &self,
+        as_of: Timestamp,
+        refresh: impl FnMut() -> bool + Send + 'static,
+    ) -> Result<(), LedgerError> {
+        self.record_refresh(as_of, Refresh::Done);
+        self.refresh_with(refresh)
+    }
+
     /// As [`refresh_with`](Self::refresh_with), for a caller that can say why a refresh failed.
     #[doc(hidden)]
     pub fn refresh_in_background(
