@@ -10,7 +10,6 @@ use std::sync::Arc;
 use crate::keys::KeyStoreError;
 use crate::ledger::signing::{JournaledKey, SignError};
 use crate::rules::statements::{hash_of, id_of};
-use crate::rules::tally::Shortfall;
 use crate::{
     Command, Decision, KeyAlgorithm, KeyStore, Ledger, LedgerError, ProposalId, ProposalStatus,
     Refusal, State, Timestamp,
@@ -41,18 +40,13 @@ pub enum StatementFailure {
     #[error(transparent)]
     Ledger(#[from] Arc<LedgerError>),
     /// The approvals given to [`Group::pass`](crate::Group::pass) did not pass the proposal at once.
-    #[error(
-        "the proposal has not passed; its status is {status}{}",
-        unmet(shortfalls)
-    )]
+    #[error("these approvals did not pass the proposal at once; its status is {status}")]
     #[non_exhaustive]
     NotPassed {
         /// The proposal, which stays in the ledger.
         proposal: ProposalId,
         /// Its status after the approvals.
         status: ProposalStatus,
-        /// The conditions that it would miss if all other members rejected it.
-        shortfalls: Vec<Shortfall>,
     },
 }
 
@@ -68,14 +62,6 @@ impl StatementFailure {
             Self::NotPassed { .. } => "proposal.not-passed",
         }
     }
-}
-
-fn unmet(shortfalls: &[Shortfall]) -> String {
-    if shortfalls.is_empty() {
-        return String::new();
-    }
-    let conditions: Vec<String> = shortfalls.iter().map(ToString::to_string).collect();
-    format!(". If the others reject it: {}", conditions.join("; "))
 }
 
 pub(crate) fn invalid(field: &'static str, reason: impl Display) -> StatementFailure {

@@ -56,7 +56,8 @@ impl Proposal {
         ProposalBuilder::new(terms.map(|terms| Action::revocation(kind, terms)))
     }
 
-    /// Proposes to freeze a DID or URN, or `*` for everything, for at most three days.
+    /// Proposes to freeze a DID or URN, such as `urn:model:triage`, or `*` for everything, for at most three days.
+    /// Members without a majority can pass a freeze only once in 30 days.
     pub fn freeze(target: &str, duration_seconds: Seconds) -> ProposalBuilder {
         ProposalBuilder::new(
             parse("target", target).map(|target| Action::EmergencyFreeze {
@@ -138,7 +139,8 @@ impl ProposalBuilder {
         self.term("freshness", |terms| terms.fresh_within = Some(age))
     }
 
-    /// Ends an earlier grant when this one passes. Use it for renewals.
+    /// Ends an earlier grant when this one passes, as in a renewal. A grant has the id of the proposal that passed it:
+    /// `.replaces(proposal.into())`. If that grant has already been replaced, its successor stays in force.
     pub fn replaces(self, grant: GrantId) -> Self {
         self.term("replacement", |terms| terms.replaces.extend([grant]))
     }

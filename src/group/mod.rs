@@ -5,20 +5,21 @@ pub(crate) mod statements;
 use std::sync::Arc;
 
 use crate::audit::{AuditEntry, AuditLog};
+use crate::authorization::Question;
 use crate::builders::{invalid, parse};
 use crate::chain::line::Line;
 use crate::ledger::signing::{SignError, claim};
 use crate::ledger::{LedgerWriter, WriteTime};
+use crate::rules::lint::stopped_by;
 use crate::rules::state::ProposalState;
 use crate::rules::statement::StatementContent;
 use crate::rules::statements::{hash_of, id_of};
-use crate::rules::tally::OtherVotes;
 use crate::storage::MemoryStore;
 use crate::{
-    Action, Ballot, Command, Context, Decision, Entry, Genesis, GrantKind, Head, KeyAlgorithm,
-    LedgerError, MlDsaVerifier, NodeId, Policy, Proposal, ProposalBuilder, ProposalId,
-    ProposalStatus, Refusal, Seconds, Signed, SigningKey, State, Statement, StatementFailure,
-    SubjectName, Timestamp, Weight,
+    Action, Ballot, Command, Context, Decision, Entry, Genesis, Head, KeyAlgorithm, LedgerError,
+    MlDsaVerifier, NodeId, Policy, Proposal, ProposalBuilder, ProposalId, ProposalStatus, Refusal,
+    Seconds, Signed, SigningKey, State, Statement, StatementFailure, SubjectName, Timestamp,
+    Verdict, Weight,
 };
 
 /// A group in memory that holds every member's key. Use it to learn the rules, and in simulations and tests.
@@ -103,14 +104,27 @@ impl Group {
     /// Opens a vote. Proposing does not count as approving.
     ///
     /// # Errors
-    /// If `member` is not a member, or the proposal is invalid or refused by the rules.
+    /// If `member` is not a member, or the proposal is invalid or refused by the rules. A revocation or freeze of a
+    /// subject that was never proposed is refused too, because with a mistyped name it would pass and stop nothing.
     pub fn propose(
         &mut self,
         member: &str,
         proposal: ProposalBuilder,
     ) -> Result<ProposalId, StatementFailure> {
         let proposer = self.member_id(member)?;
+        if self.state().members.present(proposer).is_none() {
+            return Err(invalid("member", format!("{member} has been removed")));
+        }
+
         let draft = proposal.build()?;
+        if let Some(subject) = stopped_by(&draft.action)
+            && !self.state().proposals.has_grant_proposal(subject.as_str())
+        {
+            return Err(invalid(
+                "subject",
+                format!("no grant for {subject} was ever proposed"),
+            ));
+        }
 
         let now = self.tick();
         let proposal = draft.into_proposal(proposer, self.state().ledger, now);
@@ -122,11 +136,15 @@ impl Group {
 
     /// Casts or changes a member's vote, and returns the proposal's status afterwards.
     ///
-    /// Only approvals can decide a vote early. Otherwise it stays open until you [`advance`](Self::advance) the clock
-    /// past its deadline.
+    /// Only approvals can decide a vote early. Otherwise it stays open, even if everyone rejects it, until you
+    /// [`advance`](Self::advance) the clock past its deadline: 7 days for a grant, 1 day for a revocation or freeze, and
+    /// 30 days for a change of members.
+    ///
+    /// A ballot after an early decision is recorded, but changes nothing. A member that was removed during the vote can
+    /// still reject, but its approval no longer counts.
     ///
     /// # Errors
-    /// If the proposal is unknown or its vote is over, or `member` was not a member when it was opened.
+    /// If the proposal is unknown or its deadline has passed, or `member` was not a member when it was opened.
     pub fn vote(
         &mut self,
         member: &str,
@@ -140,8 +158,8 @@ impl Group {
 
     /// Casts a Byzantine vote: an approval and a rejection with the same timestamp.
     ///
-    /// The ledger keeps both ballots as evidence, in a `byzantine_detected` event, and counts them as a rejection. The
-    /// member stays in the group unless the others [remove](Self::remove_node) it.
+    /// The ledger keeps both ballots as evidence, in a `byzantine_detected` event, and counts them as a rejection until
+    /// the member votes again. The member stays in the group unless the others [remove](Self::remove_node) it.
     ///
     /// # Errors
     /// As [`vote`](Self::vote).
@@ -160,8 +178,8 @@ impl Group {
     /// Has the first of `members` open a vote, and all of them approve it.
     ///
     /// # Errors
-    /// [`StatementFailure::NotPassed`] if their approvals don't pass it at once. The proposal and the ballots then stay
-    /// in the ledger. Otherwise as [`propose`](Self::propose) and [`vote`](Self::vote).
+    /// [`StatementFailure::NotPassed`] if their approvals don't pass it at once. The vote then stays open, and may
+    /// still pass at its deadline. Otherwise as [`propose`](Self::propose) and [`vote`](Self::vote).
     pub fn pass(
         &mut self,
         members: &[&str],
@@ -179,12 +197,11 @@ impl Group {
             self.vote(member, id, Decision::Approve)?;
         }
 
-        let vote = self.proposal(id)?;
-        if vote.status != ProposalStatus::Passed {
+        let status = self.status(id)?;
+        if status != ProposalStatus::Passed {
             return Err(StatementFailure::NotPassed {
                 proposal: id,
-                status: vote.status,
-                shortfalls: self.state().shortfalls(vote, OtherVotes::Reject),
+                status,
             });
         }
         Ok(id)
@@ -230,27 +247,27 @@ impl Group {
         self.read_entries_from(offset)
     }
 
-    /// Returns whether a model may run, or an agent may act, now. A grant with a scope needs
-    /// [`allows_in`](Self::allows_in).
+    /// Returns whether a model may run, or an agent may act, now. For a grant with a scope, or to learn the reason, use
+    /// [`check`](Self::check).
+    ///
+    /// # Errors
+    /// As [`check`](Self::check).
+    pub fn allows(&self, subject: &str) -> Result<bool, StatementFailure> {
+        Ok(self.check(subject, &Context::default())?.is_allowed())
+    }
+
+    /// Returns the group's verdict on a model or agent in a context, such as `environment=prod`.
     ///
     /// # Errors
     /// If the name is invalid, or belongs to both a model and an agent.
-    pub fn allows(&self, subject: &str) -> Result<bool, StatementFailure> {
-        self.allows_in(subject, &Context::default())
-    }
-
-    /// Like [`allows`](Self::allows), in a context such as `environment=prod`.
-    ///
-    /// # Errors
-    /// As [`allows`](Self::allows).
-    pub fn allows_in(&self, subject: &str, context: &Context) -> Result<bool, StatementFailure> {
+    pub fn check(&self, subject: &str, context: &Context) -> Result<Verdict, StatementFailure> {
         let name: SubjectName = parse("subject", subject)?;
         let actor = name.actor(self.state());
         let (kind, subject) = actor.map_err(|error| invalid("subject", error))?;
 
-        let grants = &self.state().grants;
-        let is_granted = |kind| grants.check(kind, &subject, context, self.now).is_allowed();
-        Ok(is_granted(kind) || (kind == GrantKind::Agent && is_granted(GrantKind::Delegation)))
+        let question = Question::new(kind, &subject, context).with_delegations();
+        let (_, verdict) = question.in_history(self.state(), self.now);
+        Ok(verdict)
     }
 
     /// Returns a proposal's status.
@@ -337,6 +354,12 @@ impl Group {
         let voter = self.member_id(member)?;
         let now = self.tick();
         let proposal = self.proposal(proposal)?;
+        if !proposal.electorate.contains_key(&voter) {
+            return Err(invalid(
+                "member",
+                format!("{member} was not a member when the vote opened"),
+            ));
+        }
         Ok(statements::ballot(
             self.state(),
             proposal,

@@ -70,6 +70,7 @@ impl Default for Constitution {
         Self {
             brake: rule(more_than(1, 3), 1),
             recall: rule(more_than(1, 2), 1),
+            // Changes to the group need the same support as grants, so a change to `grants` applies to them too.
             order: Rule {
                 voting: Seconds::days(30),
                 ..grants.clone()

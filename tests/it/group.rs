@@ -6,6 +6,7 @@ use althing::Decision::{Approve, Reject};
 use althing::ProposalStatus::{Open, Passed, Rejected};
 use althing::audit::{AuditFilter, AuditOperation};
 use althing::replay::replay;
+use althing::rules::grants::CheckReason;
 use althing::{
     Context, GrantKind, Group, Head, MlDsaVerifier, Proposal, Seconds, StatementFailure,
 };
@@ -77,15 +78,12 @@ fn pass_fails_if_the_vote_stays_open_and_the_deadline_decides_it() {
         .unwrap_err();
     assert_eq!(error.code(), "proposal.not-passed");
     let StatementFailure::NotPassed {
-        proposal,
-        status,
-        shortfalls,
-        ..
+        proposal, status, ..
     } = error
     else {
         panic!("{error}");
     };
-    assert_eq!((status, shortfalls.len()), (Open, 1));
+    assert_eq!(status, Open);
     assert!(!group.allows("triage").unwrap());
 
     let other = group
@@ -142,19 +140,50 @@ fn a_wrong_name_is_an_error_that_records_nothing() {
 }
 
 #[test]
-fn a_removed_member_can_not_propose() {
+fn a_removed_member_can_neither_propose_nor_vote() {
     let mut group = clinics();
     group
         .pass(&HONEST, group.remove_node("dee").unwrap())
         .unwrap();
 
+    let vote = group
+        .propose("ada", Proposal::authorize_model("triage"))
+        .unwrap();
+
     let before = head(&group);
-    assert!(
+    let errors = [
         group
-            .propose("dee", Proposal::authorize_model("triage"))
-            .is_err()
-    );
+            .propose("dee", Proposal::authorize_model("other"))
+            .unwrap_err(),
+        group.vote("dee", vote, Approve).unwrap_err(),
+    ];
+    for error in errors {
+        assert!(error.to_string().contains("dee "), "{error}");
+    }
     assert_eq!(head(&group), before);
+}
+
+#[test]
+fn a_stop_with_a_mistyped_name_or_kind_is_refused() {
+    let mut group = clinics();
+    group
+        .pass(&HONEST, Proposal::authorize_model("triage"))
+        .unwrap();
+
+    let before = head(&group);
+    for mistake in [
+        Proposal::revoke(GrantKind::Model, "traige"),
+        Proposal::revoke(GrantKind::Agent, "triage"),
+        Proposal::freeze("urn:model:traige", Seconds::DAY),
+    ] {
+        assert!(group.pass(&HONEST, mistake).is_err());
+    }
+    assert_eq!(head(&group), before);
+
+    group
+        .pass(&HONEST, Proposal::freeze("urn:model:triage", Seconds::DAY))
+        .unwrap();
+    assert!(!group.allows("triage").unwrap());
 }
 
 #[test]
@@ -190,8 +219,19 @@ fn a_check_honours_scopes_and_delegations() {
     let mut prod = Context::default();
     prod.set("environment", "prod").unwrap();
     for agent in ["planner", "booker"] {
-        assert!(group.allows_in(agent, &prod).unwrap());
+        assert!(group.check(agent, &prod).unwrap().is_allowed());
         assert!(!group.allows(agent).unwrap());
     }
-    assert!(!group.allows_in("stranger", &prod).unwrap());
+    assert_eq!(
+        group.check("stranger", &prod).unwrap().reason,
+        CheckReason::NoGrant
+    );
+
+    group
+        .pass(&HONEST, Proposal::revoke(GrantKind::Agent, "booker"))
+        .unwrap();
+    assert_eq!(
+        group.check("booker", &prod).unwrap().reason,
+        CheckReason::Revoked
+    );
 }

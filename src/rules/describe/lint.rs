@@ -275,7 +275,7 @@ fn midnight_expiry(end: Timestamp) -> Option<String> {
 }
 
 /// The subject whose grants an action ends or suspends.
-const fn stopped_by(action: &Action) -> Option<&Subject> {
+pub(crate) const fn stopped_by(action: &Action) -> Option<&Subject> {
     match action {
         Action::RevokeModel(terms)
         | Action::RevokeAgent(terms)
