@@ -130,7 +130,7 @@ fn commands(text: &str) -> Vec<String> {
     let lines = text.lines().map(str::trim);
     // What is cut short with an ellipsis is for readers alone, and what has variables for the shell.
     let commands = lines.filter(|line| line.starts_with("althing ") && !line.contains(['…', '$']));
-    let ends = [" | ", " < ", " > ", " # ", " (", "; "];
+    let ends = [" | ", " || ", " < ", " > ", " # ", " (", "; "];
     let cut = |line: &str| {
         ends.iter()
             .fold(line.to_owned(), |line, end| cut_at(&line, end))
