@@ -97,5 +97,5 @@ def test_on_an_ordinary_volume_another_user_may_not_create_a_private_file(image,
 
     create = ["token", "create", "models", "--scope", "record"]
     other = althing(image, volume, "--state=/var/lib/althing/other", *create, user=(1000, 1000)).finish()
-    assert "this ledger belongs to the user with id 65532" in other.stderr
+    assert "this ledger belongs to the user with id 65532" in " ".join(other.stderr.split())
     assert [path for path in (volume / "ledger").rglob("*.tmp") if path.stat().st_uid == 1000] == []

@@ -152,7 +152,9 @@ impl<'a> Verdict<'a> {
 
         let problem = match decision.reason {
             CheckReason::Frozen => return self.freeze(),
-            CheckReason::Granted | CheckReason::NoGrant => return "it has no grant".to_owned(),
+            CheckReason::Granted | CheckReason::NoGrant => {
+                return "the group never allowed it".to_owned();
+            }
             CheckReason::Revoked => "was revoked or replaced".to_owned(),
             CheckReason::Expired => "has expired".to_owned(),
             CheckReason::NotYetValid => "has not started yet".to_owned(),

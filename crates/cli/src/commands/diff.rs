@@ -21,7 +21,7 @@ use althing::keys::MlDsaVerifier;
 use althing::rules::State;
 use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
-use althing::values::id::LedgerId;
+use althing::values::id::{GrantId, LedgerId};
 use althing_views::layout::{self, Column, Table, Text, dim, escaped, fields, green, red};
 
 /// Arguments of `diff`.
@@ -265,14 +265,36 @@ pub fn states_table(states: &StateDifferences, a: &str, b: &str) -> Table {
         nodes,
     } = states;
     let mut table = Table::new(["what", "which", a, b].map(Column::wrapped));
-    add_rows(&mut table, "proposal", proposals, ToString::to_string);
-    add_rows(&mut table, "grant", authorizations, ToString::to_string);
-    add_rows(&mut table, "member", nodes, |facts| {
-        let key = facts
-            .key
-            .map_or_else(String::new, |key| format!(", key {}", key.short()));
-        format!("weight {}{key}", facts.weight)
-    });
+    // A proposal's name is its title, which proves nothing about its effect.
+    add_rows(
+        &mut table,
+        "proposal",
+        proposals,
+        |it| it.id.short(),
+        ToString::to_string,
+    );
+    let grant = |it: &Difference<GrantId, _>| {
+        format!("{} of {}", it.id.short(), layout::bare_name(&it.name))
+    };
+    add_rows(
+        &mut table,
+        "grant",
+        authorizations,
+        grant,
+        ToString::to_string,
+    );
+    add_rows(
+        &mut table,
+        "member",
+        nodes,
+        |it| escaped(&it.name),
+        |facts| {
+            let key = facts
+                .key
+                .map_or_else(String::new, |key| format!(", key {}", key.short()));
+            format!("weight {}{key}", facts.weight)
+        },
+    );
     table
 }
 
@@ -280,13 +302,14 @@ fn add_rows<I, T>(
     table: &mut Table,
     what: &str,
     differences: &[Difference<I, T>],
+    which: impl Fn(&Difference<I, T>) -> String,
     said: impl Fn(&T) -> String,
 ) {
     for difference in differences {
         let side = |side: &Option<T>| side.as_ref().map_or_else(|| "-".to_owned(), &said);
         table.row([
             what.to_owned(),
-            escaped(&difference.name),
+            which(difference),
             side(&difference.a),
             side(&difference.b),
         ]);

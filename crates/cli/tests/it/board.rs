@@ -180,7 +180,7 @@ fn an_import_names_the_columns_that_it_ignores() {
         .ok("inventory import systems.csv --as ada --dry-run")
         .stdout;
     assert!(
-        shown.contains("These columns are ignored: Type, Review by."),
+        shown.says("These columns are ignored: Type, Review by."),
         "{shown}"
     );
 }

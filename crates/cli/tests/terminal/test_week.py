@@ -40,7 +40,8 @@ WEEK = """
     0 init --name '放射線科 Radiology board' --founder noor --founder ivo --founder wen
     0 artifact chest-1
     0 staging=propose authorize-model chest --artifact chest-1 --scope environment=staging --scope 'site=main campus' \
-        --duration 14d --title '胸部エックス線モデルの第一版を検証環境で二週間試験する、夜間当直の読影も含む' --approve --as noor
+        --duration 14d --title '胸部エックス線モデルの第一版を検証環境で二週間試験する、夜間当直の読影も含む' \
+        --approve --as noor
     0 status --as ivo
     0 vote chest approve --as ivo
     3 run chest -- true
@@ -62,7 +63,8 @@ WEEK = """
 
     0 next=propose authorize-model chest --artifact chest-2 --scope environment=prod --duration 90d \
         --replaces {prod} --title 'Chest 2 in production' --approve --as noor
-    0 vote chest reject --reason '小児の画像では評価されていません。まず検証環境で試してから、結果を委員会に報告してください。' --as wen
+    0 vote chest reject --as wen \
+        --reason '小児の画像では評価されていません。まず検証環境で試してから、結果を委員会に報告してください。'
     0 proposal show {next}
     0 renewal=propose renew {staging} --duration 30d --approve --as noor
     3 vote chest approve --as ivo

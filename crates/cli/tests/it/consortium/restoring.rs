@@ -63,7 +63,7 @@ fn assert_refused(group: &Year, name: &str, line: &str) {
         "restore.waiting",
         "{name}: {refused:#?}"
     );
-    assert!(refused.stdout.contains(GIVE_UP), "{name}: {refused:#?}");
+    assert!(refused.stdout.says(GIVE_UP), "{name}: {refused:#?}");
 }
 
 /// Checks that an installation is still waiting after a sync, and returns its status.
@@ -222,10 +222,10 @@ fn resuming_ends_the_wait_only_on_request_and_says_what_is_given_up() {
 
     let warning = "It allows what was revoked after the backup";
     let resumed = group.ok("a", "host resume").stdout;
-    assert!(resumed.contains(warning), "{resumed}");
+    assert!(resumed.says(warning), "{resumed}");
     group.ok("a", CHECK);
     let again = group.ok("a", "host resume").stdout;
-    assert!(!again.contains(warning), "{again}");
+    assert!(!again.says(warning), "{again}");
 }
 
 #[test]

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::formats::RECORD;
 use super::*;
+use crate::harness::Says as _;
 
 const LOG: &[u8] = br#"{"user":"P-17","request":"r1","prompt":"Am I ill?","answer":"test positive"}
 {"user":"P-18","request":"r2","prompt":"Am I ill?","answer":"test negative"}"#;
@@ -143,7 +144,7 @@ fn a_receipt_discloses_one_record() {
         place
             .ok("receipt show receipt")
             .stdout
-            .contains("test positive")
+            .says("test positive")
     );
     let [own, other] = [&first, &third].map(|receipt| receipt.json()["key"].to_string());
     place.file("receipt", first.stdout.replace(&own, &other));
