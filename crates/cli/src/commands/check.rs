@@ -254,9 +254,10 @@ pub fn run(
     )?;
     let exit = exit(answer.allowed);
 
+    // The grant that is listed first may differ in its files, even if the answer's own grant does not.
     let mut denial = FilesDenial::default();
     if let Some(artifact) = &artifact
-        && answer.outside.iter().any(|key| key.as_str() == "artifact")
+        && !answer.outside.is_empty()
     {
         let approved =
             ApprovedFiles::instead_of(&found.current, answer.kind, &subject, &context, answer.at);
@@ -269,6 +270,11 @@ pub fn run(
     let restated = verdict.restated(&asked.subject, &asked.context, asked.artifact.as_deref());
     let hint = restated.map(|arguments| hint_to_state(&format!("althing check {arguments}")));
     let mut text = verdict.text(hint.unwrap_or_default());
+
+    // In JSON, a mismatch is always about the answer's own grant.
+    if !decision.outside.contains("artifact") {
+        denial = FilesDenial::default();
+    }
     if asked.why {
         let why = answer.why(&state);
         text.append(origins(&why, &state));

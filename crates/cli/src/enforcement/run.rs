@@ -279,7 +279,10 @@ impl Wrapper<'_> {
         let Some(artifact) = &self.artifact else {
             return FilesDenial::default();
         };
-        if !decision.outside.contains("artifact") {
+        // A local ledger also explains the other grants, but a server only the one in its answer.
+        let is_local = matches!(**self.authority, Authority::Local { .. });
+        let has_other_grants = is_local && decision.is_out_of_scope();
+        if !has_other_grants && !decision.outside.contains("artifact") {
             return FilesDenial::default();
         }
         if let Some(last) = &self.compared

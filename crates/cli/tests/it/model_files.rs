@@ -315,6 +315,11 @@ fn a_denial_lists_what_each_grant_needs_closest_first() {
         ]
     );
 
+    // These files are approved, but for another environment.
+    place.pass("authorize-model triage --artifact second --scope environment=test");
+    let denied = place.run("check triage --artifact second --context environment=prod");
+    assert_eq!(denied.stdout.lines().nth(1), Some(lines[1]));
+
     // The hint for limits that were left out is a command that works.
     let unstated = place.run("check triage --artifact model").exits(3).stdout;
     let command = unstated
