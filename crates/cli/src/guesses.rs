@@ -1,11 +1,14 @@
 //! Natural guesses that the parser rejects, and the commands that they lead to.
 //!
 //! A guess that is only another spelling is an alias in the parser. The guesses here would sign or mean something else,
-//! so they get a hint and exit code 2.
+//! so they get a hint and exit code 2. The table has those whose meaning we know, and [`nearby`] answers the rest.
+
+mod nearby;
 
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 use crate::command_line::CommandLine;
+use crate::overview;
 
 /// Stands for any rejected word that is not an option.
 const ANY: &str = "*";
@@ -16,6 +19,11 @@ const ANY: &str = "*";
 const GUESSES: &[(&str, &[&str], &str)] = &[
     ("", &["approve"], "`althing vote <NAME> approve`"),
     ("", &["reject"], "`althing vote <NAME> reject`"),
+    (
+        "vote",
+        &["--approve", "--reject"],
+        "the decision is a word: `althing vote NAME approve`",
+    ),
     ("vote approve", &[ANY], "`althing vote <NAME> approve`"),
     ("vote reject", &[ANY], "`althing vote <NAME> reject`"),
     (
@@ -34,7 +42,7 @@ const GUESSES: &[(&str, &[&str], &str)] = &[
         "",
         &["revoke"],
         "to revoke a model or agent: `althing stop <NAME> --revoke --reason TEXT`; \
-         for one of its grants: `althing propose revoke-model <NAME> --grant ID --title TEXT`",
+         for only one of its grants, `althing propose revoke-model` and `revoke-agent` take --grant",
     ),
     (
         "stop",
@@ -43,6 +51,18 @@ const GUESSES: &[(&str, &[&str], &str)] = &[
          `althing propose revoke-model NAME --grant <ID> --title TEXT --approve`",
     ),
     ("", &["renew"], "`althing propose renew <NAME> --approve`"),
+    (
+        "",
+        &["rename"],
+        "to rename a member: `althing propose change-node <NAME> --name NEW --title TEXT`",
+    ),
+    ("proposal", &["withdraw"], "`althing withdraw <ID>`"),
+    ("proposal", &["vote"], "`althing vote <ID> approve`"),
+    (
+        "grants",
+        &["--all"],
+        "`althing grants NAME` includes the ended grants of one model or agent",
+    ),
     ("key", &["rotate"], "`althing rotate-key`"),
     ("check", &["--version"], VERSION),
     ("run", &["--version"], VERSION),
@@ -66,9 +86,24 @@ const GUESSES: &[(&str, &[&str], &str)] = &[
 const VERSION: &str = "a version is part of the context: --context version=<VERSION>";
 const QUOTE_THE_TIME: &str = "a time with spaces needs quotes, as in '2027-03-10 11:00 UTC'";
 
-/// The hint for a rejected command line, if it is one of the guesses.
+/// The hint for a rejected command line, unless the parser's own advice is better.
 pub fn hint(line: &CommandLine, rejection: &clap::Error) -> Option<String> {
     let rejected = rejected_word(rejection)?;
+    if let Some(hint) = listed(line, rejected) {
+        return Some(hint);
+    }
+
+    let is_misspelt = rejection.get(ContextKind::SuggestedArg).is_some();
+    match rejection.kind() {
+        ErrorKind::InvalidSubcommand => nearby::commands(&overview::daily(), line, rejected),
+        ErrorKind::UnknownArgument if rejected.starts_with('-') && !is_misspelt => {
+            nearby::options(&overview::daily(), line, rejected)
+        }
+        _ => None,
+    }
+}
+
+fn listed(line: &CommandLine, rejected: &str) -> Option<String> {
     let mut guesses = GUESSES.iter().filter(|(start, ..)| line.matches(start));
 
     guesses.find_map(|(_, words, hint)| {

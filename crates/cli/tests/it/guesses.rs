@@ -71,6 +71,20 @@ fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() 
         ("status ID", "althing proposal show ID"),
         ("check triage --at 2020-05-04 08:00 UTC", "needs quotes"),
         ("vote triage approve --yes", "--no-input"),
+        ("proposal withdraw ID", "althing withdraw ID"),
+        ("propose rename dan daniel", "change-node dan --name"),
+        ("grants --all", "althing grants NAME"),
+        // These are in no table.
+        ("check triage --env prod", "--context env=VALUE"),
+        (
+            "propose authorize-agent a --max-amount 5",
+            "--scope max_amount=VALUE",
+        ),
+        ("propose delegation a --from b", "--parent"),
+        ("log --tail", "--limit"),
+        ("delegate a b", "althing propose delegation"),
+        ("members add eve", "althing propose add-node"),
+        ("token new", "create"),
     ] {
         let (guess, hint) = (guess.replace("ID", id), hint.replace("ID", id));
         let refused = place.run(&format!("{guess} --json")).exits(2).json();

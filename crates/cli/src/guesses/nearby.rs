@@ -1,0 +1,84 @@
+//! Hints for the guesses that no table could list. They come from the parser's own commands and options.
+
+use clap::Command;
+
+use crate::command_line::CommandLine;
+
+/// Two words that share this many first letters are forms of one, like `delegate` and `delegation`.
+const STEM: usize = 6;
+
+/// A longer list of commands is no help.
+const MOST_COMMANDS: usize = 3;
+
+/// Lists the options of the command that the line names. If that takes keys and values, the guess was probably one.
+pub(super) fn options(root: &Command, line: &CommandLine, guess: &str) -> Option<String> {
+    let (path, command) = named_command(root, line);
+    let options = command.get_arguments().filter(|it| !it.is_hide_set());
+    let names = Vec::from_iter(options.filter_map(clap::Arg::get_long));
+    if names.is_empty() {
+        return None;
+    }
+
+    let list = format!("`{path}` takes --{}", names.join(", --"));
+    let key = guess.strip_prefix("--").map(|key| key.replace('-', "_"));
+    let key = key.filter(|key| key.chars().all(|it| it.is_ascii_lowercase() || it == '_'));
+    let pairs = ["context", "scope"].into_iter().find(|name| {
+        let mut options = command.get_arguments();
+        let option = options.find(|option| option.get_long() == Some(name));
+        option.is_some_and(takes_pairs)
+    });
+    Some(match (pairs, key) {
+        (Some(option), Some(key)) => {
+            format!("for a key of your own, write --{option} {key}=VALUE. {list}")
+        }
+        _ => list,
+    })
+}
+
+/// Names the commands and proposals that have the guessed word in their name. Failing that, it lists the subcommands
+/// of the command that the line names.
+pub(super) fn commands(root: &Command, line: &CommandLine, guess: &str) -> Option<String> {
+    let is_alike =
+        |word: &str| word == guess || word.get(..STEM).is_some_and(|stem| guess.starts_with(stem));
+    let mut found = Vec::new();
+    for (path, parent) in [
+        ("althing", root),
+        ("althing propose", root.find_subcommand("propose")?),
+    ] {
+        let names = subcommands(parent);
+        let alike =
+            names.filter(|name| *name == guess || name.split('-').next().is_some_and(is_alike));
+        found.extend(alike.map(|name| format!("`{path} {name}`")));
+    }
+    if (1..=MOST_COMMANDS).contains(&found.len()) {
+        return Some(format!("did you mean {}?", found.join(" or ")));
+    }
+
+    // At the top, the list would be long, and the parser's own tip catches typing errors.
+    let (path, command) = named_command(root, line);
+    let names = Vec::from_iter(subcommands(command)).join(", ");
+    (path != root.get_name()).then(|| format!("`{path}` has these commands: {names}"))
+}
+
+fn subcommands(parent: &Command) -> impl Iterator<Item = &str> {
+    let visible = parent.get_subcommands().filter(|it| !it.is_hide_set());
+    visible.map(Command::get_name)
+}
+
+/// The innermost command that the line names, and the words that call it.
+fn named_command<'a>(root: &'a Command, line: &CommandLine) -> (String, &'a Command) {
+    let (mut path, mut command) = (root.get_name().to_owned(), root);
+    for word in line.operands() {
+        let Some(inner) = command.find_subcommand(word) else {
+            break;
+        };
+        path = format!("{path} {}", inner.get_name());
+        command = inner;
+    }
+    (path, command)
+}
+
+fn takes_pairs(option: &clap::Arg) -> bool {
+    let values = option.get_value_names().unwrap_or_default();
+    values.iter().any(|name| name == "KEY=VALUE")
+}
