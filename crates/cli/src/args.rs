@@ -108,7 +108,7 @@ pub enum CliCommand {
     Unblock(commands::operator::UnblockArgs),
     /// List what runs under this installation, and clear what is lost.
     Leases(commands::leases::LeasesArgs),
-    /// Keep existing grants usable for a limited time while this installation can't follow the host.
+    /// Keep grants usable for a while if this installation can't follow the host.
     Override(commands::operator::OverrideArgs),
     /// Print the digest of a model's files, for use in a grant.
     Artifact(artifact::ArtifactArgs),
@@ -160,7 +160,7 @@ pub enum CliCommand {
     #[command(subcommand, after_long_help = help!("  althing token create triage-service --scope check\n  althing token list"))]
     Token(commands::token::TokenCommand),
     /// Simulate groups with dishonest members, and compare rules.
-    #[command(subcommand, after_long_help = help!("  althing simulate run examples/scenarios/one-liar.toml\n  althing simulate search --runs 10000\n  althing simulate sweep --svg rules.svg"))]
+    #[command(subcommand, after_long_help = help!("  althing simulate sweep --svg rules.svg\n  althing simulate search --runs 10000\n  althing simulate run group.toml\n\n`althing simulate run --help` shows what such a file holds."))]
     Simulate(commands::simulate::SimulateCommand),
     /// Run a Byzantine fault-tolerant cluster.
     #[command(after_long_help = help!("  althing cluster setup --listen 0.0.0.0:26000 --peer node.borealis.example:26000\n  althing cluster status\n  althing cluster init --nodes 4 demo\n  althing cluster run demo/node1\n\nFor more: althing-cluster --help"))]

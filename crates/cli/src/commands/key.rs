@@ -383,10 +383,14 @@ pub fn claimed(
     }
     let text = read_text(path)?;
     serde_json::from_str(&text).map_err(|error| {
-        let message = format!("{}: expected a claimed key: {error}", path.display());
+        let problem = match PublicKeyExport::read(text.as_bytes()) {
+            Ok(_) => "this is only a public key, which its owner has not claimed for this group".to_owned(),
+            Err(_) => format!("expected a claimed key: {error}"),
+        };
+        let message = format!("{}: {problem}", path.display());
         let whom = node.map_or_else(String::new, |node| format!(" --for {node}"));
         let hint = format!(
-            "ask its owner to run `althing key claim NAME --group {}{whom}`",
+            "ask its owner for the file that this writes: `althing key claim NAME --group {}{whom} --out claim.json`",
             state.ledger
         );
         CliError::usage("key.claim", message).hint(hint)

@@ -151,11 +151,21 @@ pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief)
         "*" => "everything".to_owned(),
         _ => names.grant(vote.proposal),
     };
-    format!(
-        "The group {verb} {system} on {} ({})",
-        names.day(vote.ends_at),
-        vote.proposal.short()
-    )
+    let (day, id) = (names.day(vote.ends_at), vote.proposal.short());
+    if is_ended_freeze(names.state(), vote) {
+        return format!("An earlier freeze of {system}, from {day} ({id}), has ended");
+    }
+    format!("The group {verb} {system} on {day} ({id})")
+}
+
+/// Whether a vote froze something that is no longer frozen, by that vote or by a later one.
+fn is_ended_freeze(state: &State, vote: &VoteBrief) -> bool {
+    let proposal = state.proposals.get(vote.proposal);
+    let Some(Action::EmergencyFreeze { target, .. }) = proposal.map(|it| &it.content.action) else {
+        return false;
+    };
+    let mut in_force = state.grants.freezes(state.now);
+    vote.status == ProposalStatus::Passed && !in_force.any(|(frozen, _)| frozen == target)
 }
 
 /// A [`past_heading`], with the reason of those who prevailed.

@@ -61,6 +61,9 @@ pub(super) fn change(
         _ => format!("Update the details of {person}."),
     };
 
+    if let Some(name) = change.name.as_ref().filter(|_| !is_over) {
+        text += &format!(" The new name is {name}.");
+    }
     if let Some(name) = shown_as {
         text += &format!(" {person} is shown as “{name}”.");
         text += &namesake_warning(state, names, name.as_str(), change.node);

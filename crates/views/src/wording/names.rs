@@ -217,6 +217,10 @@ pub(crate) fn appearance(name: &str) -> Cow<'_, str> {
 }
 
 impl<'a> Names<'a> {
+    pub(super) const fn state(&self) -> &'a State {
+        self.state
+    }
+
     /// Names from signed proposals.
     pub fn of(state: &'a State) -> Self {
         let kinds = [ProposalKind::AddNode, ProposalKind::ChangeNode];

@@ -218,8 +218,8 @@ pub(crate) fn prospect(prospect: &Prospect, margin: &Margin, names: &Names<'_>) 
             missing_approvals(*approvals, from, margin, names)
         }
         Prospect::CannotPass { is_opposed: true } => {
-            // A member who approved such a revocation can't approve this vote, and may have abstained.
-            "Too many members have voted against it, or for a revocation that it would undo, so it can't pass as things stand.".to_owned()
+            // Not all of them have rejected it: approving a revocation that it would undo counts too.
+            "Too many members oppose it, so it can't pass as things stand.".to_owned()
         }
         Prospect::CannotPass { is_opposed: false } => {
             "It can no longer pass, even if everyone approves.".to_owned()

@@ -15,7 +15,7 @@ use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
 use althing_views::authorizations::GrantView;
-use althing_views::{SettledState, input};
+use althing_views::{SettledState, input, layout};
 
 /// Arguments of `propose renew`.
 #[derive(Debug, Args)]
@@ -101,6 +101,7 @@ impl RenewalArgs {
             .filter(|(id, grant)| GrantView::of(&settled, *id, grant).ended_by.is_none())
             .partition(|(_, grant)| grant.state(state.now) == CheckReason::Expired);
         let candidates = if current.is_empty() { expired } else { current };
+        let subject = layout::name(state, &subject);
         let (code, message, hint) = match candidates[..] {
             [only] => return Ok(only),
             [] => (

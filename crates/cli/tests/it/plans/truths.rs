@@ -111,6 +111,36 @@ fn a_delegation_shows_the_end_of_its_parent() {
 }
 
 #[test]
+fn a_delegation_that_ended_with_its_parent_is_not_about_to_expire() {
+    let place = Place::founded();
+    let parent = place.pass("authorize-agent planner");
+    place.pass(&format!(
+        "delegation helper --parent {parent} --duration 7d"
+    ));
+    let ending = || place.json("status")["ending"].as_array().unwrap().len();
+    assert_eq!(ending(), 1);
+
+    place.pass("revoke-agent planner");
+    assert_eq!(ending(), 0);
+}
+
+#[test]
+fn a_plan_says_whether_an_earlier_freeze_has_ended() {
+    let place = Place::founded();
+    place.pass("authorize-model triage");
+    place.pass("emergency-freeze triage");
+    let plan = || {
+        place
+            .ok("propose renew triage --duration 9d --dry-run --as ada")
+            .stdout
+    };
+    assert!(plan().contains("The group froze triage"), "{}", plan());
+
+    place.pass("lift-freeze triage");
+    assert!(plan().contains("has ended."), "{}", plan());
+}
+
+#[test]
 fn a_name_selects_its_grants_and_entries_and_brings_back_those_that_ended() {
     let place = Place::founded();
     let old = place.pass("authorize-model fraud --version 1");

@@ -105,6 +105,12 @@ impl Notifier<'_> {
             return None;
         }
 
+        // A delegation that has already ended with its parent has nothing left to lose.
+        let mut parents = self.state.grants.lineage(id).skip(1);
+        if parents.any(|parent| parent.ended.is_some_and(|(_, at)| at < event.at)) {
+            return None;
+        }
+
         // Another use's grant is no renewal of this one, even with the same limits.
         let is_same_use = |other: &GrantId| {
             self.state
@@ -168,11 +174,16 @@ impl Notifier<'_> {
     }
 
     fn renewal_advice(&self, expiry: &Event<'_>) -> String {
-        if self.successors.contains_key(&expiry.proposal.id) {
-            return format!(
-                "As it stands, the vote to replace that {} will not pass in time.",
-                self.names.grant_noun()
-            );
+        let successor = self.successors.get(&expiry.proposal.id);
+        if let Some(vote) = successor.and_then(|id| self.state.proposals.get(*id)) {
+            let noun = self.names.grant_noun();
+            return if vote.deadline > expiry.at {
+                format!("As it stands, the vote to replace that {noun} will not pass in time.")
+            } else {
+                format!(
+                    "The vote to replace that {noun} is open, and has not won enough support yet."
+                )
+            };
         }
         match last_renewal(self.state, expiry.proposal, expiry.at, self.now) {
             Some(latest) => format!("To leave time for the vote, propose a renewal by {}.", self.names.moment(latest)),
