@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use althing::ProposalStatus;
 use althing_simulator::{
     Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, SearchTimes, Simulation, Sweep,
-    VoteTimes,
+    SweepRow, VoteTimes,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -16,7 +16,7 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::statement_file::{read_text, write_text};
-use althing_views::layout::{Text, green, plural, red};
+use althing_views::layout::{Column, Table, Text, escaped, green, plural, red};
 use althing_views::text::escaped_lines;
 
 /// Simulate consensus rounds, outages and dishonest members, and compare voting rules.
@@ -308,6 +308,42 @@ impl CommandReport for Sweep {
     const SCHEMA: &'static str = "althing.simulate-sweep/1";
 
     fn text(&self) -> String {
-        lines(&self.to_string())
+        let mut text = Text::new();
+        for rows in self.rows.chunk_by(|one, next| one.group == next.group) {
+            let heading = format!("{}, weight {}", escaped(&rows[0].group), rows[0].total);
+            text.heading(&heading).table(sweep_table(rows)).gap();
+        }
+        text.line(
+            "Each number is the least weight that decides a vote alone, or that blocks it by staying silent, by voting \
+             against it, or by lying.",
+        )
+        .line("Take-over: a single member, or at most half of the weight, can decide.")
+        .line("Lock-up: members with a majority of the weight can't decide while the others are silent.")
+        .to_string()
     }
+}
+
+fn sweep_table(rows: &[SweepRow]) -> Table {
+    let mut table = Table::new([
+        Column::fixed("rules"),
+        Column::number("decides"),
+        Column::number("silent"),
+        Column::number("against"),
+        Column::number("lying"),
+        Column::wrapped("vote on"),
+        Column::wrapped("remarks"),
+    ]);
+    let number = |weight: Option<u64>| weight.map_or("–".to_owned(), |it| it.to_string());
+    for row in rows {
+        table.row([
+            row.rules.label().to_owned(),
+            number(row.decides),
+            number(row.silence),
+            number(row.rejection),
+            number(row.lies),
+            row.votes_on(),
+            row.remarks(),
+        ]);
+    }
+    table
 }
