@@ -24,6 +24,11 @@ const GUESSES: &[(&str, &[&str], &str)] = &[
         &["--approve", "--reject"],
         "the decision is a word: `althing vote NAME approve`",
     ),
+    (
+        "vote",
+        &["--artifact"],
+        "the plan shows the proposed files; to hash your own copy: `althing artifact <PATH>`",
+    ),
     ("vote approve", &[ANY], "`althing vote <NAME> approve`"),
     ("vote reject", &[ANY], "`althing vote <NAME> reject`"),
     (
@@ -97,7 +102,7 @@ pub fn hint(line: &CommandLine, rejection: &clap::Error) -> Option<String> {
     match rejection.kind() {
         ErrorKind::InvalidSubcommand => nearby::commands(&overview::daily(), line, rejected),
         ErrorKind::UnknownArgument if rejected.starts_with('-') && !is_misspelt => {
-            nearby::options(&overview::daily(), line, rejected)
+            nearby::options(&overview::daily(), line)
         }
         _ => None,
     }

@@ -10,8 +10,8 @@ const STEM: usize = 6;
 /// A longer list of commands is no help.
 const MOST_COMMANDS: usize = 3;
 
-/// Lists the options of the command that the line names. If that takes keys and values, the guess was probably one.
-pub(super) fn options(root: &Command, line: &CommandLine, guess: &str) -> Option<String> {
+/// Lists the options of the command that the line names. The keys of a grant are the likeliest guess, so it shows one.
+pub(super) fn options(root: &Command, line: &CommandLine) -> Option<String> {
     let (path, command) = named_command(root, line);
     let options = command.get_arguments().filter(|it| !it.is_hide_set());
     let names = Vec::from_iter(options.filter_map(clap::Arg::get_long));
@@ -20,18 +20,16 @@ pub(super) fn options(root: &Command, line: &CommandLine, guess: &str) -> Option
     }
 
     let list = format!("`{path}` takes --{}", names.join(", --"));
-    let key = guess.strip_prefix("--").map(|key| key.replace('-', "_"));
-    let key = key.filter(|key| key.chars().all(|it| it.is_ascii_lowercase() || it == '_'));
     let pairs = ["context", "scope"].into_iter().find(|name| {
         let mut options = command.get_arguments();
         let option = options.find(|option| option.get_long() == Some(name));
         option.is_some_and(takes_pairs)
     });
-    Some(match (pairs, key) {
-        (Some(option), Some(key)) => {
-            format!("for a key of your own, write --{option} {key}=VALUE. {list}")
-        }
-        _ => list,
+    Some(match pairs {
+        Some(option) => format!(
+            "{list}. An environment, tool or amount is written like `--{option} environment=prod`"
+        ),
+        None => list,
     })
 }
 

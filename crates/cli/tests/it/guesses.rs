@@ -75,10 +75,10 @@ fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() 
         ("propose rename dan daniel", "change-node dan --name"),
         ("grants --all", "althing grants NAME"),
         // These are in no table.
-        ("check triage --env prod", "--context env=VALUE"),
+        ("check triage --env prod", "--context environment="),
         (
             "propose authorize-agent a --max-amount 5",
-            "--scope max_amount=VALUE",
+            "--scope environment=",
         ),
         ("propose delegation a --from b", "--parent"),
         ("log --tail", "--limit"),

@@ -178,7 +178,9 @@ impl Notifier<'_> {
         if let Some(vote) = successor.and_then(|id| self.state.proposals.get(*id)) {
             let noun = self.names.grant_noun();
             return if vote.deadline > expiry.at {
-                format!("As it stands, the vote to replace that {noun} will not pass in time.")
+                format!(
+                    "The vote to replace that {noun} closes later, so it leaves a gap unless it is decided early."
+                )
             } else {
                 format!(
                     "The vote to replace that {noun} is open, and has not won enough support yet."
