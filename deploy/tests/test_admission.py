@@ -43,6 +43,11 @@ def copier(**changes):
     return pod(initContainers=[COPIER | changes])
 
 
+def copier_mounting(*paths):
+    mounts = [{"name": "althing-state", "mountPath": path} for path in paths]
+    return copier(volumeMounts=COPIER["volumeMounts"] + mounts)
+
+
 def options(*words):
     return model(command=[PROGRAM, "run", "triage", "--resume", *words, "--"])
 
@@ -85,6 +90,9 @@ CASES = {
         None,
     ),
     "only exempt containers": (pod(containers=[MESH], initContainers=None, volumes=None), None),
+    "Vault's injector": (copier_mounting("/vault/secrets"), None),
+    "Datadog's injector": (copier_mounting("/var/run/datadog", "/var/run/datadog-2/"), None),
+    "injected certificates": (copier_mounting("/usr/share/ca-certificates", "/home/app/.certs"), None),
     "a service account's token": (pod(automountServiceAccountToken=True), None),
     "another version of the copier": (copier(image=f"registry.example/althing:9@sha256:{'0' * 64}"), None),
     "a sleeping hook": (model(lifecycle={"preStop": {"sleep": {"seconds": 5}}}), None),
@@ -128,10 +136,12 @@ CASES = {
     "a sidecar that sees the node": (pod(initContainers=[SIDECAR, COPIER], hostPID=True), "mesh could replace"),
     "a copier from elsewhere": (copier(image="registry.example/althing-fork:0.1.2"), "exactly one init container"),
     "a copier with arguments": (copier(args=["--help"]), "exactly one init container"),
-    "a copier with another program": (
-        copier(volumeMounts=[*COPIER["volumeMounts"], {"name": "althing-state", "mountPath": "/usr/bin"}]),
-        "exactly one init container",
-    ),
+    **{
+        f"a copier with a mount at {path}": (copier_mounting(path), "exactly one init container")
+        for path in ("/", "/usr", "/usr/", "/usr/bin", "/usr/bin/althing", "usr/bin", "//usr/bin", "/usr/./bin")
+        + ("/tmp/../usr/bin", "/proc/self", "/althing-bin/althing")
+    },
+    "a copier with nested mounts": (copier_mounting("/links", "/links/bin"), "exactly one init container"),
     "a volume with contents": (
         pod(volumes=[{"name": "althing-bin", "configMap": {"name": "mine"}}, *EXAMPLE["volumes"][1:]]),
         "must be an emptyDir",

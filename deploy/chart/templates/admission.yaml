@@ -34,6 +34,14 @@ spec:
     - name: all
       expression: >-
         variables.inits + dyn(object.spec).containers + dyn(object.spec).?ephemeralContainers.orValue([])
+    # Injectors add their volumes to every container, so the copier may have any mount that can't hide its program. The
+    # path must be plain, and not inside another volume, where a symbolic link could lead anywhere.
+    - name: plainPath
+      expression: >-
+        '^(/[.]?[^/.][^/]*)+/?$'
+    - name: programPath
+      expression: >-
+        '^/(usr/?$|(usr/bin|proc|althing-bin)(/|$))'
     # Any tag or digest will do, so that upgrading the server does not lock out every model.
     - name: copiers
       expression: >-
@@ -44,7 +52,9 @@ spec:
           c.?volumeMounts.orValue([]).exists(m, m.name == 'althing-bin') &&
           c.volumeMounts.all(m,
             m.name == 'althing-bin' && m.mountPath == '/althing-bin' && !has(m.subPath) && !has(m.subPathExpr) ||
-            m.name != 'althing-bin' && m.mountPath.startsWith('/var/run/secrets/') && !m.mountPath.contains('..')))
+            m.name != 'althing-bin' && m.mountPath.matches(variables.plainPath) && !m.mountPath.matches(variables.programPath) &&
+            !c.volumeMounts.exists(outer, outer.mountPath != m.mountPath &&
+              m.mountPath.startsWith(outer.mountPath + (outer.mountPath.endsWith('/') ? '' : '/')))))
     - name: others
       expression: variables.all.filter(c, !variables.copiers.exists(copier, copier.name == c.name))
     - name: governed
@@ -110,7 +120,8 @@ spec:
         size(variables.unwrapped.filter(c, 'copy-program' in c.?command.orValue([]))) == 0
       message: &copier >-
         exactly one init container must use the image {{ .Values.image.repository }} with the command
-        [/usr/bin/althing, copy-program, /althing-bin/althing], and mount only the volume althing-bin, at /althing-bin
+        [/usr/bin/althing, copy-program, /althing-bin/althing], and mount the volume althing-bin at /althing-bin.
+        Its other mounts must not cover /usr/bin or lie inside one another
     - expression: size(variables.unwrapped) == 0
       messageExpression: >-
         'container ' + variables.unwrapped[0].name + ' must have the command [/althing-bin/althing, run, SUBJECT, --resume, --],' +
