@@ -62,9 +62,9 @@ impl SignerFile {
 impl KeyStore {
     /// Stores a voting key that stays in an HSM or a key service, and generates a machine key for it.
     ///
-    /// `public_key` is a file with the key's SubjectPublicKeyInfo, as PEM, DER or Base64. The key that
-    /// [`load`](Self::load) returns runs `program` for every signature (KEY-6). The program has to sign a test message
-    /// before anything is stored.
+    /// `public_key` is a file with the key's SubjectPublicKeyInfo, as PEM, DER or Base64, or with the raw key of
+    /// FIPS 204, as bytes or Base64. The key that [`load`](Self::load) returns runs `program` for every signature
+    /// (KEY-6). The program has to sign a test message before anything is stored.
     ///
     /// # Errors
     /// As [`import`](Self::import); `key.malformed`; `key.signer` if the program gives no valid signature.
@@ -126,11 +126,13 @@ fn read_public_key(path: &Path) -> Result<PublicKey, KeyStoreError> {
     // Read as a secret, because the user may have named the private key by mistake.
     let content = read_secret(file, path)?;
 
-    key_of_subject_public_key_info(&content)
-        .or_else(|| key_of_text(&content))
+    // Text comes first, because it could have the length of a raw key by chance.
+    key_of_text(&content)
+        .or_else(|| key_of_bytes(&content))
         .ok_or_else(|| KeyStoreError::Malformed {
             path: path.to_owned(),
-            problem: "expected an ML-DSA public key as PEM, DER or Base64, as `openssl pkey -pubout` writes it"
+            problem: "expected an ML-DSA public key as PEM, DER or Base64, as `openssl pkey -pubout` writes it, or \
+                      the raw key of FIPS 204"
                 .to_owned(),
         })
 }
@@ -143,5 +145,12 @@ fn key_of_text(content: &[u8]) -> Option<PublicKey> {
         None if text.contains("-----") => return None,
         None => text,
     };
-    key_of_subject_public_key_info(&from_base64(body.as_bytes())?)
+    key_of_bytes(&from_base64(body.as_bytes())?)
+}
+
+/// Reads a SubjectPublicKeyInfo, or a raw key, whose length tells its algorithm.
+fn key_of_bytes(bytes: &[u8]) -> Option<PublicKey> {
+    let mut algorithms = KeyAlgorithm::ALL.into_iter();
+    key_of_subject_public_key_info(bytes)
+        .or_else(|| algorithms.find_map(|algorithm| PublicKey::new(algorithm, bytes).ok()))
 }

@@ -246,6 +246,7 @@ fn the_store_has_a_machine_key_and_no_voting_secret() {
 #[test]
 fn a_public_key_is_read_as_tools_and_editors_save_it() {
     let der = subject_public_key_info(Token::new().key.public_key());
+    let raw = Token::new().key.public_key().as_bytes().to_vec();
     let base64 = STANDARD.encode(&der);
     let (start, end) = base64.split_at(64);
     let pem = format!("-----BEGIN PUBLIC KEY-----\n{start}\n{end}\n-----END PUBLIC KEY-----\n");
@@ -260,6 +261,10 @@ fn a_public_key_is_read_as_tools_and_editors_save_it() {
                 .into_bytes(),
             Ok(()),
         ),
+        (raw.clone(), Ok(())),
+        (STANDARD.encode(&raw).into_bytes(), Ok(())),
+        (raw[1..].to_vec(), Err("key.malformed")),
+        (vec![7; raw.len()], Err("key.signer")),
         (der[..der.len() - 1].to_vec(), Err("key.malformed")),
         (
             pem.replace("PUBLIC", "PRIVATE").into_bytes(),

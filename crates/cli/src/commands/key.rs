@@ -77,7 +77,8 @@ pub struct NewKeyArgs {
 pub struct ImportKeyArgs {
     /// The name to store the key under.
     name: Slug,
-    /// An ML-DSA private key: PKCS#8 in PEM form, as `openssl genpkey` writes it. With --signer, the public key.
+    /// An ML-DSA private key: PKCS#8 in PEM form, as `openssl genpkey` writes it. With --signer, the public key:
+    /// PEM, DER, Base64 or raw.
     file: PathBuf,
     /// Encrypt the stored key with a passphrase. [default: the file's passphrase, if it has one]
     #[arg(long)]
