@@ -68,18 +68,45 @@ impl Unenforced<'_> {
     }
 
     fn among(&self, stopped: Vec<StoppedUse>) -> Vec<StoppedUse> {
-        if stopped.is_empty() {
-            return stopped;
+        if stopped.is_empty() || self.may_run_unseen() {
+            return Vec::new();
         }
-        let ids = BTreeSet::from_iter(stopped.iter().map(|one| one.decision));
+        let related = stopped
+            .iter()
+            .flat_map(|one| self.stops_of(&one.stopped.subject));
+        let ids = BTreeSet::from_iter(stopped.iter().map(|one| one.decision).chain(related));
         let confirmed = EnforcementPoints::of(self.node).known_stops(self.authorizer, &ids);
         let outcomes =
             BTreeMap::from_iter(confirmed.iter().map(|stop| (stop.proposal, &stop.members)));
 
         let unenforced = stopped.into_iter().filter_map(|one| {
+            // A revocation often follows a freeze, and then finds nothing left to stop.
+            let related = self.stops_of(&one.stopped.subject);
+            if related
+                .filter_map(|id| outcomes.get(&id))
+                .any(|outcome| one.has_run_enforced(outcome))
+            {
+                return None;
+            }
             let outcome = outcomes.get(&one.decision).copied();
             one.unless_enforced(outcome, self.records)
         });
         unenforced.collect()
+    }
+
+    /// Whether models may run under wrappers that this installation has no records of. Members don't share their
+    /// records, and without an inventory nothing suggests that a use is a vendor's product.
+    fn may_run_unseen(&self) -> bool {
+        let own = self.node.own_member(self.state);
+        let mut others = self.state.members.iter().filter(|(id, _)| Some(*id) != own);
+        !keeps_inventory(self.state) && others.any(|(_, member)| member.machine_key.is_some())
+    }
+
+    /// The freezes and revocations that name a subject.
+    fn stops_of(&self, subject: &Subject) -> impl Iterator<Item = ProposalId> {
+        let votes = self.state.proposals.about(subject.as_str());
+        votes
+            .filter(|vote| vote.content.action.is_stop())
+            .map(|vote| vote.id)
     }
 }

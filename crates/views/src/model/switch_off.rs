@@ -232,6 +232,11 @@ impl StoppedUse {
         Some(self)
     }
 
+    /// Whether the outcome of any stop of the same subject shows that this use has run under Althing at some member.
+    pub fn has_run_enforced(&self, outcome: &GroupOutcome) -> bool {
+        !self.shares_subject && shows_enforcement(outcome)
+    }
+
     /// Whether somebody still has to switch it off.
     pub const fn needs_attention(&self) -> bool {
         self.is_in_force && self.switched_off.is_none()
