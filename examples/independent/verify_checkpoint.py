@@ -235,7 +235,7 @@ def outcome(statements, entry, time):
         return "an operator declared a silent process or machine stopped"
     times = [count.get("within_ms") if one in current else None for one, count in counts.items() if count["running"]]
     if not times:
-        return "nothing was running"
+        return "no process was known"
     return "stopped" if None in times else f"stopped within {max(times)} ms"
 
 
@@ -316,6 +316,7 @@ def check_stop(receipt, entries, ledger, founding, changes):
         else:
             print(f"  {member['name']}: {outcome(own, decision.seq, decision.time)}")
     print("This proves what the members signed, not that they told the truth.")
+    print("It covers the processes that were reported to the members, and counts a silent one as ended after its term.")
 
 
 def answer(receipt, recorded_at, time):

@@ -8,8 +8,8 @@ named_enum! {
     /// A fault that replication [reports](super::Installation::report).
     ///
     /// `MissingKey`, `LoginRefused`, `ClockSkew`, `Unreachable`, `Omitted` and `NoPeer` leave grants usable. The others
-    /// make them unavailable, so report those only on a verified signature or a local fact: otherwise anyone could halt
-    /// the group.
+    /// make them unavailable, so report those only on a verified signature, a local fact or the word of a token's
+    /// issuer: otherwise anyone could halt the group.
     #[non_exhaustive]
     Fault, "the name of a fault",
     {
@@ -43,6 +43,8 @@ named_enum! {
         KeyRotated = "key-rotated",
         /// A final backup was made of this installation, which now runs elsewhere.
         Moved = "moved",
+        /// The server that issued this replica's token no longer accepts it.
+        TokenRefused = "token-refused",
     }
 }
 
@@ -119,6 +121,10 @@ impl Fault {
                 "replica.key-rotated",
                 "this replica's machine key was rotated away, so it can't hear of a stop",
             ),
+            Self::TokenRefused => (
+                "replica.token-refused",
+                "this replica's token is unknown, revoked or expired, so it can't hear of a stop",
+            ),
             Self::Moved => (
                 "ledger.moved",
                 "this installation was disabled by its final backup",
@@ -156,13 +162,16 @@ impl Fault {
                 "ask the host's operator to check `althing status` there; if it goes on, start a failover with `althing host stand`"
             }
             Self::Restored => {
-                "keep `althing serve` running on the restored installation, where `althing status` says what it waits for; if that will not arrive, `althing restore --discard-history` there gives up the decisions that came after the backup"
+                "keep `althing serve` running on the restored installation, where `althing status` says what it waits for; if a replica stays away from a restored host, elect a member that was not restored, with `althing host stand` there; as a last resort, `althing restore --discard-history` on the restored installation gives up the decisions that came after the backup"
             }
             Self::NoPeer | Self::KeyRotated => {
                 "copy the current key's two files from `machines` in the key directory where it was created to `machines` in this one; no restart is needed"
             }
             Self::Moved => {
                 "use the installation that was restored from that backup; if none was ever started, `althing restore --in-place --moved` enables this one again"
+            }
+            Self::TokenRefused => {
+                "run `althing token create NAME --scope read` on the server that it follows, and `althing join URL --token-file FILE` here; no restart is needed"
             }
             Self::LoginRefused => {
                 "check this replica's machine key, or give it a new read token with `althing join URL --token-file FILE`"

@@ -88,7 +88,8 @@ impl Snapshot {
                     | Fault::LoginRefused
                     | Fault::Omitted
                     | Fault::NoPeer
-                    | Fault::KeyRotated => self.role == Role::Replica,
+                    | Fault::KeyRotated
+                    | Fault::TokenRefused => self.role == Role::Replica,
                     // A host that became a replica no longer signs for the group.
                     Fault::MissingKey => matches!(self.role, Role::Host | Role::Copy),
                     _ => true,

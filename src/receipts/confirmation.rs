@@ -21,6 +21,9 @@ use crate::values::time::Timestamp;
 /// never counts as confirmed.
 pub const MAX_INSTALLATIONS: usize = 64;
 
+/// What the confirmations of a stop rest on. Every interface shows this with a receipt.
+pub const COVERAGE: &str = "It covers the processes that were reported to the members, and counts a silent one as ended after its term.";
+
 /// A statement by one of a member's installations, signed with the member's machine key.
 ///
 /// With `stop`, it reports on that stop. With `since`, it enrols the installation, so that the member's other
@@ -129,7 +132,7 @@ named_enum! {
     /// What is known of a stop at one member.
     #[non_exhaustive]
     Outcome, "the outcome of a stop", {
-        /// No enforcement point was running the subject.
+        /// No enforcement point was known to be running the subject.
         NothingRunning = "nothing-running",
         /// All enforcement points have stopped.
         Stopped = "stopped",
@@ -207,8 +210,8 @@ pub struct MemberOutcome {
 }
 
 impl MemberOutcome {
-    /// Returns whether the member's machines have confirmed that everything stopped, or that nothing was running. An
-    /// operator's declaration is not enough.
+    /// Returns whether the member's machines have confirmed that everything stopped, or that they knew of no process.
+    /// An operator's declaration is not enough.
     #[must_use]
     pub fn is_confirmed(&self) -> bool {
         self.outcome <= Outcome::Stopped && !self.declared
@@ -436,7 +439,7 @@ impl fmt::Display for GroupOutcome {
             }
             f.write_str("no member could confirm it")?;
         } else if confirmed == idle && idle > 0 {
-            write!(f, "nothing was running at {idle} of {all} {members}")?;
+            write!(f, "no process was known at {idle} of {all} {members}")?;
         } else {
             write!(f, "stopped at {confirmed} of {all} {members}")?;
             match self.within_ms() {
@@ -447,7 +450,7 @@ impl fmt::Display for GroupOutcome {
             if let Some(millis @ 1..) = self.after_ballot_ms() {
                 write!(f, ", about {} after the deciding vote", duration(millis))?;
             }
-            self.clause(f, "nothing was running at", |it| {
+            self.clause(f, "no process was known at", |it| {
                 it.outcome == Outcome::NothingRunning
             })?;
         }
@@ -601,7 +604,7 @@ mod tests {
             member("d", &[]),
         ]);
         let rest =
-            "; nothing was running at b; lost contact with a process at c; no confirmation from d";
+            "; no process was known at b; lost contact with a process at c; no confirmation from d";
         assert_eq!(
             group.to_string(),
             format!("stopped at 2 of 4 members within 0.4 s{rest}")
@@ -622,7 +625,7 @@ mod tests {
             (seen, "stopped at 1 of 2 members"),
             (
                 counts(1, 1, [0; 4], &[]),
-                "nothing was running at 1 of 2 members",
+                "no process was known at 1 of 2 members",
             ),
         ] {
             let group = GroupOutcome(vec![

@@ -27,10 +27,9 @@ def renew(file: Path, moment: str) -> None:
 
 
 def killed(program: Path, work: Path, saved: Path) -> None:
-    """A killed wrapper has left its lock behind. Later the model is revoked, and the operator clears the lease."""
+    """A killed wrapper has left its lease behind. Later the model is revoked, and the operator clears the lease."""
     host = found_alone(program, work / "killed")
     kill_a_wrapper(host)
-    assert any((host.home / LEASES).glob("*.lock")), "a wrapper takes no lock here; use a machine, not a container"
     save(saved, killed=host)
 
     host.env = clock_at(LATER)

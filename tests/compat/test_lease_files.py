@@ -1,8 +1,6 @@
 """The files that `lease_files.py` had a release write still have their effect."""
 
-import json
 import shutil
-from pathlib import Path
 
 import pytest
 import tour
@@ -23,16 +21,14 @@ def open_leases(host):
     return host.run("leases")["leases"]
 
 
-def test_the_lock_of_a_killed_wrapper_ends_its_lease_once_it_proves_that_nothing_runs(restored):
+def test_the_lease_of_a_killed_wrapper_never_expires_and_can_be_cleared_despite_its_lock(restored):
     host = restored("killed")
-    assert [lease["lost"] for lease in open_leases(host)] == [True]
+    (lease,) = (host.home / LEASES).glob("*.open")
+    renew(lease, WRITTEN)
+    assert [(lease["lost"], lease["expires_at"]) for lease in open_leases(host)] == [(True, None)]
 
-    # A copy of a lock proves nothing, so this one is made to be that of a container's PID 1 on this machine.
-    (file,) = (host.home / LEASES).glob("*.lock")
-    lock = json.loads(file.read_text())
-    lock["inode"] = file.stat().st_ino
-    lock["confinement"] |= {"boot": Path("/proc/sys/kernel/random/boot_id").read_text(), "is_init": True}
-    file.write_text(json.dumps(lock))
+    assert any((host.home / LEASES).glob("*.lock"))
+    assert host.run("leases --clear lost")["cleared"] == 1
     assert open_leases(host) == []
 
 

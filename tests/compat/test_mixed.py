@@ -114,11 +114,15 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
 
 def lose_a_wrapper(machine):
     """Kills a wrapper, and makes its lease look a minute old."""
-    with machine.background(tour.wrapped(tour.MODEL)):
+    with machine.background(tour.wrapped(tour.MODEL).replace(" -- ", " --tolerance 600 -- ", 1)):
         wait_for(lambda: machine.run("leases")["leases"], "the lease")
         machine.run("status")
+    age_leases(machine, 60)
+
+
+def age_leases(machine, seconds):
     for lease in (machine.home / "althing-ledger/leases-v1").glob("*.open"):
-        os.utime(lease, (time.time() - 60,) * 2)
+        os.utime(lease, (time.time() - seconds,) * 2)
 
 
 def cid_in(stop):
@@ -171,6 +175,45 @@ def test_an_old_member_reads_a_lost_process_as_running_and_a_cleared_one_without
         else:
             declared = {"outcome": "stopped", "lost": 0, "last_stopped_at": None, "within_ms": None}
             assert "cid: an operator declared" in read_by_the_old_host(host, replica, stop, declared)
+
+
+@with_confirmations
+@old_host
+def test_an_old_member_verifies_a_stop_that_rests_on_an_expired_lease(group):
+    host, replica = group
+    with host.serve("--access tokens") as upstream:
+        replica.run(f"join {upstream.url}")
+        lose_a_wrapper(replica)
+        stop = tour.decide(host, f"revoke-model {tour.MODEL}")
+        age_leases(replica, 600 + 5 + 20)
+        assert "cid: stopped" in read_by_the_old_host(host, replica, stop, {"outcome": "stopped", "lost": 0})
+
+
+@with_confirmations
+@old_host
+def test_an_old_server_takes_the_expiry_of_a_lease_from_a_replica_with_a_token(group, tmp_path):
+    host, _ = group
+    fleet = Machine(CURRENT, tmp_path / "fleet")
+    token = host.run("token create fleet --scope read")["secret"]
+    with host.serve("--access tokens") as upstream:
+        fleet.run(f"join {upstream.url} --token {token}")
+        lose_a_wrapper(fleet)
+        assert len(host.run("leases")["leases"]) == 1
+        age_leases(fleet, 600 + 5 + 20)
+        fleet.run("status")
+        assert host.run("leases")["leases"] == []
+
+
+@with_confirmations
+@pytest.mark.parametrize("programs", [(CURRENT, OLD)], ids=["new-host"])
+def test_the_lease_of_an_old_wrapper_never_expires(group):
+    host, client = group
+    with host.serve() as server:
+        client.env["ALTHING_URL"] = server.url
+        with client.background(tour.wrapped(tour.MODEL)):
+            wait_for(lambda: host.run("leases")["leases"], "the lease")
+    age_leases(host, 90 * 86_400)
+    assert [(lease["lost"], lease["expires_at"]) for lease in host.run("leases")["leases"]] == [(True, None)]
 
 
 @with_confirmations

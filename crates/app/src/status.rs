@@ -18,7 +18,7 @@ use althing::NodeId;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
 use althing::plan::outgrown::is_outgrown;
 use althing::records::{RefusedBatches, UseCounts};
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, ledger_dir};
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, OpenLease, ledger_dir};
 use althing_hosting::{Node, NodeError, NodeReport};
 use althing_views::SettledState;
 use althing_views::evidence::EvidenceSummary;
@@ -121,7 +121,7 @@ impl<'a> Status<'a> {
         let has_lost_lease = is_own
             && points
                 .leases()
-                .is_ok_and(|leases| leases.iter().any(|lease| lease.lost));
+                .is_ok_and(|leases| leases.iter().any(OpenLease::needs_operator));
         let has_silent_machine = is_own
             && confirmations
                 .iter()

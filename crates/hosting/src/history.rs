@@ -15,9 +15,10 @@ use althing::ledger::LedgerView;
 use althing::ledger::proofs::consistency;
 use althing::replay::Replay;
 use althing::rules::state::ProposalState;
+use althing::rules::statements::Founder;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProof, TreeRoot};
-use althing::{Checkpoint, Command, Digest, Entry, Head, State};
+use althing::{Checkpoint, Command, Digest, Entry, Event, Head, PublicKey, State};
 
 /// Bytes of lines per request: well below the 1 MiB body limit of the server and of a default nginx.
 const CHUNK: usize = 384 << 10;
@@ -194,6 +195,42 @@ pub(crate) fn read_batches(
         }
     }
     Ok((lines, last))
+}
+
+/// Finds the entry, up to `head`, that replaced `key` as the key with which a member signs heads.
+pub(crate) fn rotation_of(
+    key: &PublicKey,
+    files: &LedgerFiles,
+    head: u64,
+) -> io::Result<Option<u64>> {
+    let signs_heads =
+        |machine: &Option<PublicKey>, voting: &PublicKey| machine.as_ref().unwrap_or(voting) == key;
+    let mut owner = None;
+    for raw in files.range(1, head)? {
+        let raw = raw?;
+        let line = Line::decode(&raw).map_err(io::Error::other)?;
+        let entry = Entry::read(&line).map_err(io::Error::other)?;
+        let keys = match &entry.event {
+            Event::LedgerCreated(genesis) => {
+                let mut founders = genesis.statement.content().founders.iter();
+                let founder = founders.find(|it| signs_heads(&it.machine_key, &it.voting_key));
+                owner = founder.map(Founder::node);
+                continue;
+            }
+            Event::NodeAdded { member, .. } => &member.keys,
+            Event::KeyRotated(rotation) => &rotation.content().keys,
+            Event::KeyReplaced { keys, .. } => keys,
+            _ => continue,
+        };
+
+        if owner == Some(keys.node) {
+            return Ok(Some(line.seq));
+        }
+        if signs_heads(&keys.machine_key, &keys.voting_key) {
+            owner = Some(keys.node);
+        }
+    }
+    Ok(None)
 }
 
 /// The signed proposal and ballots of a recorded vote.

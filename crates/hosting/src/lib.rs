@@ -80,7 +80,7 @@ pub mod internal {
     pub use crate::node::{fetch_database, open_copy};
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
     pub use crate::protocol::exchange::Summary;
-    pub use crate::protocol::leases::{Lease, Point, ReplicaReport};
+    pub use crate::protocol::leases::{Lease, Point, ReplicaReport, UNLISTED};
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
     pub use crate::store::confirmations::Holdings;
@@ -88,7 +88,6 @@ pub mod internal {
         Restoration, discard_history, mark_moved, mark_restored,
     };
     pub use crate::store::installation::roster::ReplicaId;
-    pub use crate::store::lease_locks::LeaseLock;
     pub use crate::store::leases::RENEWAL;
     pub use crate::store::place::{check_room, is_node_running, link_node_keys};
     pub use crate::transport::cluster::{ClusterStatus, RECORD_STATE};

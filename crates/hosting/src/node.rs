@@ -42,7 +42,7 @@
 //! | [`election`] | stands for host, signs for a candidate, and resumes hosting |
 //! | [`restoring`] | collects the replicas' reports that end a host's wait after a restore |
 //! | [`freshness`] | tracks for how long the host could have missed a revocation |
-//! | [`key_health`] | reports a replica whose keys no longer let it receive stops |
+//! | [`key_health`] | reports a replica whose keys or token no longer let it receive stops |
 //!
 //! # Peers and the cluster
 //!
@@ -60,6 +60,7 @@
 //! | [`leasing`] | stores the leases of enforcement points |
 //! | [`confirm`] | turns the leases into records and signed confirmations |
 //! | `confirm/identity.rs`, `confirm/machines.rs` | identify this installation, and track the member's other machines |
+//! | `confirm/listing.rs` | makes this machine known to the others before its first model starts |
 //! | `confirm/forwarding.rs` | sends the leases of a replica with a token to its server |
 //! | [`outcomes`] | collects all members' confirmations, and sums them up for each stop |
 //! | [`cosigning`] | collects the cosigned checkpoints that receipts need |
@@ -92,6 +93,7 @@ mod snapshot;
 mod submit;
 mod sync;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
@@ -111,7 +113,7 @@ use althing::ledger::past::{AsOf, NoSuchPoint};
 use althing::ledger::{LedgerView, Moment, reading_pages};
 use althing::side_files::CLUSTER;
 use althing::storage::Upstream;
-use althing::{Context, Head, Ledger, SubjectName, Subscription, Timestamp};
+use althing::{Context, Digest, Head, Ledger, SubjectName, Subscription, Timestamp};
 
 pub use actions::{AlsoSigned, Committed, Plans, StopOutcome, StopRequest, Submission};
 pub use builder::{JoinOptions, NodeBuilder, Serving};
@@ -180,6 +182,8 @@ pub struct Node {
     collecting: Mutex<()>,
     peers: gossip::Peers,
     freshness: freshness::Freshness,
+    /// The entries that replaced the keys with which machines have tried to log in, by term and key fingerprint.
+    rotations: Mutex<BTreeMap<(u64, Digest), Option<u64>>>,
     confirming: confirm::Confirming,
     /// Only a server has this, and only a server hosts in the background.
     server: Option<builder::Server>,

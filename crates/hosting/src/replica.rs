@@ -276,6 +276,12 @@ impl Replica {
             Err(error) => return self.copy.report_health(Err(error), None),
         };
         let mut synced = self.copy.refresh(host.as_ref(), now);
+        // The token may have been replaced since this connection was made, so a refusal counts only after a new one.
+        if matches!(&synced, Err(CopyError::Host(error)) if error.is_token_invalid()) {
+            self.disconnect();
+            let (_, host) = self.followed()?;
+            synced = self.copy.refresh(host.as_ref(), now);
+        }
         if synced.is_err() {
             self.disconnect();
         }

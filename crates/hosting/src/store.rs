@@ -6,7 +6,6 @@
 pub(crate) mod confirmations;
 pub(crate) mod installation;
 pub(crate) mod kept_checkpoints;
-pub(crate) mod lease_locks;
 pub(crate) mod leases;
 pub(crate) mod listed_replicas;
 pub(crate) mod place;

@@ -15,10 +15,11 @@ from uuid import uuid4
 
 from ._arrays import hash_arrays, summarize_array
 from ._inputs import Input
+from ._leases import TOLERANCE
 from ._question import Question
 from ._server import NotAllowed, Rejected, Unreachable, use_ledger
 from ._spool import deliver, log, send, send_or_keep
-from ._streams import TOLERANCE, Transcript, Watch, guarded, is_stream
+from ._streams import Transcript, Watch, guarded, is_stream
 from ._values import as_name, member, members
 from ._warnings import warn_of_readable_persons
 

@@ -1,10 +1,14 @@
 """Leases, which tell the server what is running, so that it can confirm a stop to the group.
 
-Calls that ask the same question at the same time share one. Its end also waits on disk from the start, locked like a
-`Reservation`, so the next process reports it if this one dies.
+Calls that ask the same question at the same time share one. It states its term: how long the work goes on without a
+decision. If this process dies, the server lets the lease expire after that time.
+
+Work that runs through any outage has no term. The end of its lease waits on disk from the start, as a `Reservation`,
+so the next process reports it if this one dies.
 """
 
 import json
+import math
 import os
 import socket
 from contextlib import suppress
@@ -19,7 +23,10 @@ from ._spool import Reservation, log, send_or_keep
 RENEWAL = 5.0
 """Seconds between two renewals."""
 
-_open: dict[tuple[int, str, str], "_Lease"] = {}
+TOLERANCE = 30.0
+"""Seconds that a running stream survives an outage, so that a restart of the server does not cut it."""
+
+_open: dict[tuple[int, str, str, float], "_Lease"] = {}
 
 # Reentrant, because a finalizer can release a hold at any point.
 _lock = RLock()
@@ -34,7 +41,7 @@ os.register_at_fork(after_in_child=_reset_lock)
 
 
 class _Lease:
-    def __init__(self, question: Question, point: str) -> None:
+    def __init__(self, question: Question, point: str, term: float) -> None:
         self.holds, self.cause = 0, ""
         self._question, self._has_ended = question, Event()
         self._fields: dict[str, Any] = {
@@ -48,14 +55,17 @@ class _Lease:
             "started_at": timestamp(),
             "is_recorded": True,
         }
+        if math.isfinite(term):
+            self._fields["term_ms"] = math.ceil(term * 1000)
         self._reservation: Reservation | None = None
         self._thread = Thread(target=self._renew, daemon=True)
 
     def start(self) -> None:
-        # Without a time, the server dates the end on arrival, which is never too early.
-        line = self._line({"cause": "process ended", "denied": False})
-        with suppress(OSError, RuntimeError):
-            self._reservation = Reservation(LEASES, line, "leases")
+        if "term_ms" not in self._fields:
+            # Without a time, the server dates the end on arrival, which is never too early.
+            line = self._line({"cause": "process ended", "denied": False})
+            with suppress(OSError, RuntimeError):
+                self._reservation = Reservation(LEASES, line, "leases")
         with suppress(RuntimeError):  # The interpreter is shutting down.
             self._thread.start()
 
@@ -89,10 +99,10 @@ class _Lease:
 class Hold:
     """One call's or stream's share of a lease. Taking it does not wait for the server."""
 
-    def __init__(self, question: Question, point: str) -> None:
-        self._key = (os.getpid(), point, question.query)
+    def __init__(self, question: Question, point: str, term: float = TOLERANCE) -> None:
+        self._key = (os.getpid(), point, question.query, term)
         with _lock:
-            lease = _open.get(self._key) or _open.setdefault(self._key, _Lease(question, point))
+            lease = _open.get(self._key) or _open.setdefault(self._key, _Lease(question, point, term))
             lease.holds += 1
             self._lease: _Lease | None = lease
             if lease.holds == 1:

@@ -8,7 +8,7 @@ from contextlib import suppress
 from hashlib import sha256
 from typing import Any
 
-from ._leases import Hold
+from ._leases import TOLERANCE, Hold
 from ._question import Question
 from ._server import NotAllowed, Rejected, Unreachable
 from ._spool import log
@@ -17,9 +17,6 @@ from ._values import LONGEST, members, to_json
 INTERVAL = 0.25
 """Seconds between two checks of a running stream."""
 
-TOLERANCE = 30.0
-"""Seconds that a running stream survives an outage, so that a restart of the server does not cut it."""
-
 Record = Callable[[str, BaseException | None], None]
 
 
@@ -27,7 +24,7 @@ class Watch:
     """Repeats a question while a stream runs, and holds its lease."""
 
     def __init__(self, question: Question, tolerance: float = TOLERANCE, point: str = "python") -> None:
-        self.hold = Hold(question, point)
+        self.hold = Hold(question, point, tolerance)
         self._question, self._tolerance = question, tolerance
         # The call may have waited long for its stream.
         self._due = question.checked_at + INTERVAL

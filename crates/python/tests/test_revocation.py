@@ -5,6 +5,7 @@ import inspect
 import io
 import itertools
 import json
+import os
 import signal
 import subprocess
 import sys
@@ -277,3 +278,25 @@ def test_the_next_process_ends_the_lease_of_one_that_died(ledger, model):
     await_outcome(ledger, (1, 0))
     assert_denied(model)
     await_outcome(ledger, (1, 1))
+
+
+def test_only_a_stream_that_is_cut_in_an_outage_has_a_lease_that_expires(ledger, model):
+    program = f"""
+import althing_ledger as a
+streams = [a.audited({model!r}, on_failure=mode)(lambda: iter('ab'))() for mode in ('raise', 'spool')]
+input()
+"""
+
+    def leases():
+        return [it for it in json.loads(ledger.run("leases"))["leases"] if model in it["subject"]]
+
+    with subprocess.Popen([sys.executable, "-c", program], stdin=subprocess.PIPE) as other:
+        deadline = time.monotonic() + 60
+        while len(leases()) < 2:
+            assert time.monotonic() < deadline
+        other.kill()
+
+    for file in ledger.directory.rglob("leases-v1/*.open"):
+        if model in file.read_text():
+            os.utime(file, (time.time() - 30 - 20,) * 2)
+    assert [(lease["lost"], lease["expires_at"]) for lease in leases()] == [(True, None)]

@@ -20,7 +20,8 @@ use althing_views::layout::{self, Column, Table, Text, dim, escaped, plural};
   althing leases --clear 3f2a91c0
   althing leases --confirm off
 
-A process that has lost contact may still be running, and so may a machine that has not reported.
+A silent lease expires by itself after its term. One without a term may still be running, and so
+may a machine that has not reported.
 Make sure that it has ended before you clear it: your member then signs that it has stopped."
 ))]
 pub struct LeasesArgs {
@@ -89,20 +90,26 @@ fn table(leases: &[OpenLease]) -> Table {
             format!("{:?}", lease.point).to_lowercase(),
             escaped(&lease.machine),
             lease.grant.map(|grant| grant.short()).unwrap_or_default(),
-            match lease.lost_since {
-                Some(at) => format!("lost contact at {}", layout::time(at)),
-                None => format!("since {}", layout::time(lease.started_at)),
-            },
+            silence(lease).unwrap_or_else(|| format!("since {}", layout::time(lease.started_at))),
             layout::context(&context),
         ]);
     }
     table
 }
 
+/// When a lost lease was last renewed, and when it expires.
+fn silence(lease: &OpenLease) -> Option<String> {
+    let lost = format!("lost contact at {}", layout::time(lease.lost_since?));
+    Some(match lease.expires_at {
+        Some(at) => format!("{lost}, expires at {}", layout::time(at)),
+        None => lost,
+    })
+}
+
 fn advice_on_lost(leases: &[OpenLease]) -> Text {
     let mut text = Text::new();
-    if leases.iter().any(|lease| lease.lost) {
-        text.warning("Once you know that a lost one has ended, run `althing leases --clear ID`.");
+    if leases.iter().any(OpenLease::needs_operator) {
+        text.warning("A lost lease without a term never expires. Once you know that it has ended, run `althing leases --clear ID`.");
     }
     text
 }
@@ -145,8 +152,8 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
         .any(|machine| !machine.unreported.is_empty())
     {
         text.warning(
-            "Run `althing status` on that machine. If its token was revoked or has expired, its models may still be \
-             running: give it a new one with `althing join URL --token-file FILE`. Only if it is gone, with \
+            "Run `althing status` on that machine. If its token was revoked or has expired, it can't report: \
+             give it a new one with `althing join URL --token-file FILE`. Only if it is gone, with \
              everything that it ran, run `althing leases --clear ID` here.",
         );
     }
@@ -174,8 +181,8 @@ pub fn running_here(leases: &[OpenLease], most: usize, subject: Option<&Subject>
         if let Some(grant) = lease.grant {
             line += &format!(", under grant {}", grant.short());
         }
-        if let Some(at) = lease.lost_since {
-            line += &format!(". Lease {} lost contact at {}", lease.id, layout::time(at));
+        if let Some(silence) = silence(lease) {
+            line += &format!(". Lease {} {silence}", lease.id);
         }
         items.line(line);
     }

@@ -245,6 +245,9 @@ fn create(
     let mut lines = Vec::from(trust.fields());
     if let Some(stop) = verified.stop() {
         lines.push(("confirmations", stop.sentence()));
+        for warning in stop::lost_confirmations(stop, &session.view()?.state) {
+            session.warn(&escaped(&warning));
+        }
     }
     if let Some(grant) = verified.grant() {
         lines.push(("as of", layout::time(grant.as_of)));

@@ -179,8 +179,9 @@ impl RestoreReport {
             GIVEN_UP.to_owned()
         } else if !self.waits_for.is_empty() {
             format!(
-                "Start `althing serve`. Nothing is allowed or signed here until it has heard from {}.\nIf that can't \
-                 happen, {WAY_OUT}.",
+                "Start `althing serve`. Nothing is allowed or signed here until it has heard from {}.\nIf a replica \
+                 stays away from a restored host, elect a member that was not restored, with `althing host stand` \
+                 there. As a last resort, {WAY_OUT}.",
                 escaped(&self.waits_for.join(", "))
             )
         } else if self.is_database {

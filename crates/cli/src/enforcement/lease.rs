@@ -1,7 +1,6 @@
 //! A wrapper's lease: taking it, renewing it while waiting for the next decision, and ending it.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -11,9 +10,10 @@ use super::authority::{Authority, Decision};
 use super::server::Server;
 use super::warnings::warn;
 use crate::error::CliError;
+use crate::exit::ExitReason;
 use althing::ledger::past::AsOf;
 use althing::{Context, GrantKind, Seconds};
-use althing_hosting::internal::{Changes, EnforcementPoints, Lease, LeaseLock, Point, RENEWAL};
+use althing_hosting::internal::{Changes, EnforcementPoints, Lease, Point, RENEWAL, UNLISTED};
 use althing_hosting::{HostError, Node};
 
 /// Expiry and staleness change no file. When either is near, a local ledger is asked again this often.
@@ -22,11 +22,8 @@ pub const TICK: Duration = Duration::from_secs(1);
 /// The shortest time between two questions to a server that does not hold a request until it has news.
 pub const POLL: Duration = Duration::from_millis(250);
 
-/// The locks of the leases that have not ended. They belong to the process, because a free lock says that it has died.
-fn locks() -> MutexGuard<'static, BTreeMap<Uuid, LeaseLock>> {
-    static LOCKS: Mutex<BTreeMap<Uuid, LeaseLock>> = Mutex::new(BTreeMap::new());
-    LOCKS.lock().unwrap_or_else(PoisonError::into_inner)
-}
+/// A check that has not returned after this time counts as unavailable.
+pub const HUNG: Duration = Duration::from_secs(5);
 
 /// Keeps a lease alive. It belongs to the thread that asks for decisions.
 pub struct Holder {
@@ -48,13 +45,19 @@ pub struct Holder {
 }
 
 impl Holder {
-    /// Takes a lease on the grant in `decision`. A failure is only a warning, so that enforcement works on a full disk.
+    /// Takes a lease on the grant in `decision`. The caller promises to end its work within `term` once it gets no
+    /// decisions, and asks for another one before it starts.
+    ///
+    /// This fails only on a replica that the group would not wait for. Any other failure is a warning, so that
+    /// enforcement works on a full disk.
     pub fn take(
         authority: &Arc<Authority>,
-        (point, kind): (Point, GrantKind),
+        point: Point,
+        kind: GrantKind,
+        term: Duration,
         context: &Context,
         decision: &Decision,
-    ) -> Self {
+    ) -> Result<Self, CliError> {
         let lease = Lease {
             id: Uuid::new_v4(),
             point,
@@ -68,16 +71,9 @@ impl Holder {
             is_recorded: true,
             last_seen: None,
             renewed_with: None,
+            term_ms: u64::try_from(term.as_millis()).ok(),
             end: None,
         };
-        let locked = match &**authority {
-            Authority::Local { node, .. } => EnforcementPoints::of(node).lock(&lease),
-            Authority::Remote(server) => server.lock(&lease),
-        };
-        // Without the lock, a kill leaves the lease lost until the operator clears it.
-        if let Ok(Some(lock)) = locked {
-            locks().insert(lease.id, lock);
-        }
 
         let mut holder = Self {
             authority: Arc::clone(authority),
@@ -95,19 +91,24 @@ impl Holder {
         };
         match &**authority {
             Authority::Local { node, .. } => {
-                holder.changes = Some(EnforcementPoints::of(node).changes());
+                let points = EnforcementPoints::of(node);
+                if let Err(error) = points.ensure_listed() {
+                    return Err(unavailable(error.code(), error.to_string(), error.hint()));
+                }
+                holder.changes = Some(points.changes());
                 holder.renew_locally(node);
             }
-            Authority::Remote(server) => {
-                if holder
-                    .renew_at(server, None)
-                    .is_err_and(|error| error.is_unknown_route())
-                {
-                    server.record(holder.lease.start_event());
+            Authority::Remote(server) => match holder.renew_at(server, None) {
+                Err(HostError::Refused {
+                    code, detail, hint, ..
+                }) if code == UNLISTED => {
+                    return Err(unavailable(&code, detail, hint.as_deref()));
                 }
-            }
+                Err(error) if error.is_unknown_route() => server.record(holder.lease.start_event()),
+                _ => {}
+            },
         }
-        holder
+        Ok(holder)
     }
 
     pub const fn lease(&self) -> &Lease {
@@ -214,6 +215,8 @@ impl Holder {
             }
             // The check that follows reports an outage.
             Err(HostError::Unreachable { .. }) if wait.is_some() => {}
+            // The wrapper reports this as its reason for not starting.
+            Err(error) if error.code() == UNLISTED && wait.is_none() => {}
             Err(error) => {
                 self.due = Instant::now() + RENEWAL;
                 self.report(Some(error.to_string()), None);
@@ -243,20 +246,32 @@ impl Holder {
     }
 }
 
+/// The error of a start that the group has not denied, and that may succeed later.
+fn unavailable(code: &str, message: String, hint: Option<&str>) -> CliError {
+    let mut error = CliError::new(ExitReason::Failure, code, message);
+    error.hint = hint.map(str::to_owned);
+    error
+}
+
 /// Ends a lease. Call this only once nothing runs under it any more.
 pub fn end(authority: &Authority, lease: Lease, cause: &str, is_denied: bool) {
-    let lease = lease.ended(authority.now(), cause, is_denied);
-    let lock = locks().remove(&lease.id);
+    send_last(authority, lease.ended(authority.now(), cause, is_denied));
+}
+
+/// Keeps a lease from expiring, because its work has survived the wrapper's attempts to end it.
+pub fn withdraw_term(authority: &Authority, mut lease: Lease) {
+    lease.term_ms = None;
+    send_last(authority, lease);
+}
+
+fn send_last(authority: &Authority, lease: Lease) {
     match authority {
-        Authority::Remote(server) => server.end(&lease),
+        Authority::Remote(server) => server.send_or_spool(&lease),
         Authority::Local { node, .. } => {
             if let Err(error) = EnforcementPoints::of(node).hold(lease, None) {
                 warn("the stop was not recorded", &error.to_string());
             }
         }
-    }
-    if let Some(lock) = lock {
-        lock.release();
     }
 }
 

@@ -7,6 +7,7 @@ mod guard;
 mod jobs;
 mod leases;
 mod message;
+mod outage;
 mod questions;
 mod reply;
 mod requests;
@@ -25,7 +26,9 @@ use uuid::Uuid;
 use super::authority::{Authority, TokenArgs};
 use super::lease::TICK;
 use super::process::{Launch, Supervised, not_started};
+use super::run::seconds;
 use super::signals::{Interrupts, Signals};
+use super::watchdog::Limits;
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -33,6 +36,9 @@ use crate::session::CliSession;
 use althing::{GrantKind, SubjectName};
 use arguments::Mappings;
 use guard::{Guard, lock};
+use jobs::CANCEL_TIMEOUT;
+use leases::Interruption;
+use outage::Contact;
 use requests::Requests;
 use responses::Responses;
 
@@ -60,6 +66,9 @@ pub struct McpArgs {
     /// Take a context key from a tool's argument, such as path or amount=order.total. Repeatable.
     #[arg(long, value_name = "KEY[=ARGUMENT]")]
     map: Vec<String>,
+    /// How long open calls may go on while no decision is available, or this wrapper is paused.
+    #[arg(long, value_name = "SECONDS", default_value = "30", value_parser = seconds)]
+    tolerance: Duration,
     #[command(flatten)]
     token: TokenArgs,
     /// The MCP server's command and its arguments.
@@ -83,6 +92,8 @@ pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError>
             context,
             mappings,
             own_id: format!("althing-{}-", Uuid::new_v4()),
+            term: args.tolerance.saturating_add(CANCEL_TIMEOUT + GRACE),
+            contact: Mutex::new(Contact::new(args.tolerance)),
             calls: Mutex::default(),
             jobs: Mutex::default(),
             server: Mutex::default(),
@@ -102,8 +113,10 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
         streams: Stdio::piped,
         hides_token: args.token.token_file.is_some(),
         forbids_bytecode: false,
-        // No call reaches the server while this process is paused.
-        limits: None,
+        limits: Some(Limits {
+            silence: args.tolerance.saturating_add(TICK),
+            grace: GRACE,
+        }),
     };
     let mut process = Supervised::start(&launch, signals).map_err(not_started)?;
     let no_pipes = || CliError::new(ExitReason::Failure, "run.start", "the server has no pipes");
@@ -118,34 +131,64 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
     let mut closed_at = None;
     let mut dismissal = None;
     let ending = loop {
-        if let Some(code) = process.poll() {
+        let started = Instant::now();
+        let exit_code = process.poll();
+        if process.was_abandoned() {
+            break Err(Interruption::Paused);
+        }
+        if let Some(code) = exit_code {
             break dismissal.map_or(Ok(code), Err);
         }
+
+        guard.cancel_jobs_in_outage();
         if dismissal.is_none() {
             dismissal = guard.dismiss_silent_server();
         }
-        if let Some(denial) = guard.overdue() {
-            break Err(denial);
+        if let Some(interruption) = guard.overdue() {
+            break Err(interruption);
         }
         if requests.is_finished() && closed_at.get_or_insert_with(Instant::now).elapsed() > GRACE {
             break Ok(0);
         }
+
         guard.authority.tick();
         signals.wait(TICK);
+        // The time of a suspended job is no outage.
+        lock(&guard.contact).add_silence(started.elapsed().min(TICK * 2));
     };
 
     guard.authority.flush();
-    process.stop(GRACE)?;
+    process
+        .stop(GRACE)
+        .inspect_err(|_| guard.withdraw_terms())?;
     match &ending {
         Ok(code) => guard.end_leases(&format!("exit code {code}"), false),
-        Err(denial) => guard.end_leases(&denial.cause, true),
+        Err(Interruption::Denied(decision)) => guard.end_leases(decision.cause(), true),
+        Err(Interruption::Unavailable(_)) => guard.end_leases("unavailable", false),
+        Err(Interruption::Paused) => guard.end_leases("paused", false),
     }
     let _ = responses.join();
-    ending.map(ExitReason::Command).map_err(|denial| {
-        let message = format!(
-            "stopped the server, because nothing else shows that a cancelled call or task has ended. {}",
-            denial.sentence
-        );
-        CliError::new(ExitReason::Refused, "run.stopped", message)
-    })
+    ending.map(ExitReason::Command).map_err(stopped)
+}
+
+fn stopped(interruption: Interruption) -> CliError {
+    const CANCELLED: &str =
+        "stopped the server, because nothing else shows that a cancelled call or task has ended.";
+    match interruption {
+        Interruption::Denied(decision) => {
+            let message = format!("{CANCELLED} {}", decision.sentence);
+            CliError::new(ExitReason::Refused, "run.stopped", message)
+        }
+        Interruption::Unavailable(problem) => {
+            let message = format!("{CANCELLED} No decision was available: {problem}");
+            CliError::new(ExitReason::Failure, "run.unavailable", message)
+                .hint("a longer --tolerance lets open calls outlast longer outages")
+        }
+        Interruption::Paused => {
+            let message =
+                "the watchdog stopped the server, because this wrapper was paused or hung";
+            CliError::new(ExitReason::Failure, "run.paused", message)
+                .hint("to suspend both, send SIGTSTP; a longer --tolerance allows longer pauses")
+        }
+    }
 }

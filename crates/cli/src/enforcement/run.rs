@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::authority::{Authority, Decision, TokenArgs};
-use super::lease::{self, Holder};
+use super::lease::{self, HUNG, Holder};
 use super::process::{Launch, Leftovers, Supervised, not_started};
 use super::signals::{Interrupts, Signals, Waker};
 use super::warnings::warn;
@@ -31,9 +31,6 @@ use althing_views::SettledState;
 use althing_views::layout::shell_word;
 use log::ResumeLog;
 use obstacle::Obstacle;
-
-/// The time after which a check that has not returned counts as unavailable.
-const HUNG: Duration = Duration::from_secs(5);
 
 /// A command that succeeds within this time and leaves a detached process behind is taken for a daemon's launcher.
 const STARTUP: Duration = Duration::from_secs(30);
@@ -83,7 +80,7 @@ impl RunArgs {
     }
 }
 
-fn seconds(text: &str) -> Result<Duration, &'static str> {
+pub(super) fn seconds(text: &str) -> Result<Duration, &'static str> {
     let number = text.strip_suffix('s').unwrap_or(text).parse().ok();
     let duration = number.and_then(|number| Duration::try_from_secs_f64(number).ok());
     duration.ok_or("expected a number of seconds, such as 5 or 0.5")
@@ -306,7 +303,19 @@ impl Wrapper<'_> {
     /// Runs the command under a lease. An error ends the wrapper even with `--resume`.
     fn run_once(&mut self, kind: GrantKind, decision: &Decision) -> Result<Attempt, CliError> {
         let args = self.args;
-        let mut holder = Holder::take(self.authority, (Point::Run, kind), &self.context, decision);
+        let term = args.tolerance.saturating_add(args.grace);
+        let taken = Holder::take(
+            self.authority,
+            Point::Run,
+            kind,
+            term,
+            &self.context,
+            decision,
+        );
+        let mut holder = match taken {
+            Ok(holder) => holder,
+            Err(error) => return Ok(Attempt::Prevented(Obstacle::outage(error))),
+        };
         let lease = holder.lease().clone();
         let launch = Launch {
             command: &args.command,
@@ -348,8 +357,9 @@ impl Wrapper<'_> {
         let decisions = follow(holder, args.beat(), self.signals.waker());
         let ending = self.supervise(&mut process, &decisions);
         let is_terminated = process.is_terminated();
-        // If this fails, the lease stays open: the command is still there.
-        process.stop(args.grace)?;
+        process
+            .stop(args.grace)
+            .inspect_err(|_| lease::withdraw_term(self.authority, lease.clone()))?;
         drop(decisions);
         let is_denied = matches!(ending, Ending::Denied(_));
         lease::end(self.authority, lease, &ending.cause(), is_denied);

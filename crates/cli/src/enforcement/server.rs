@@ -17,7 +17,7 @@ use althing::Digest;
 use althing::ledger::clock::system_time;
 use althing::records::RecordEvent;
 use althing::storage::files;
-use althing_hosting::internal::{Lease, LeaseLock};
+use althing_hosting::internal::Lease;
 use althing_hosting::{HostError, ServiceClient};
 
 /// How long the server may take to store leases.
@@ -143,8 +143,8 @@ impl Server {
         }
     }
 
-    /// Reports the end of a lease. It is on disk first, so that neither an outage nor a crash loses it.
-    pub fn end(&self, lease: &Lease) {
+    /// Sends a wrapper's last word on a lease. It is on disk first, so that neither an outage nor a crash loses it.
+    pub fn send_or_spool(&self, lease: &Lease) {
         let spooled = self.spool(lease);
         match (self.deliver(lease), spooled) {
             (Ok(()), spooled) => drop(spooled.map(|path| files::remove_if_there(&path))),
@@ -153,17 +153,9 @@ impl Server {
                 &error.to_string(),
             ),
             (Err(error), Err(unspooled)) => warn(
-                "the stop was not recorded, so the server will show this wrapper as lost",
+                "the stop was not recorded, so the server will take this wrapper for killed",
                 &format!("{error}; {unspooled}"),
             ),
-        }
-    }
-
-    /// Lets the next wrapper with this state directory prove the end of a lease, should this one be killed.
-    pub fn lock(&self, lease: &Lease) -> io::Result<Option<LeaseLock>> {
-        match &self.spool {
-            Some(dir) => LeaseLock::take(dir, lease),
-            None => Ok(None),
         }
     }
 
@@ -198,10 +190,6 @@ impl Server {
                 self.deliver(&lease).ok()?;
                 files::remove_if_there(&dir.join(name)).ok()?;
             }
-        }
-        for (lease, lock) in LeaseLock::killed(dir, system_time()) {
-            self.deliver(&lease).ok()?;
-            lock.release();
         }
         Some(())
     }

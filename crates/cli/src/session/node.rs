@@ -225,12 +225,17 @@ impl CliSession {
         submitted.map_err(|error| self.not_recorded(error, commands))
     }
 
-    /// Signs and submits a plan that has just been prepared.
+    /// Signs and submits a plan that has just been prepared. If that decides a stop, this installation confirms it.
     pub fn commit(&self, key: &mut JournaledKey, plan: &Plan) -> Result<Committed, CliError> {
         let node = self.node()?;
         let committed = Plans::of(node).carry_out(key, plan, |_| Ok(()));
         self.warn_unpinned(node.pin().err());
-        Ok(committed?)
+        let committed = committed?;
+
+        if let Err(error) = EnforcementPoints::of(node).confirm_if_decided(&committed.proposals) {
+            self.warn(&escaped(&format!("the stop was not confirmed: {error}")));
+        }
+        Ok(committed)
     }
 
     /// The error for statements that were not recorded, with what is true of a stop among them.

@@ -271,7 +271,7 @@ def report_to_an_auditor(site, member):
     auditor = site.person(file.as_uri())
     revocation = "[aria-label^=Revocations] tr:has-text('Triage assistant')"
     # The other members' servers joined later, so a local record of the stop must not count as theirs.
-    says(auditor, "nothing was running at 1 of 4 members; began to confirm only after this stop", revocation)
+    says(auditor, "no process was known at 1 of 4 members; began to confirm only after this stop", revocation)
     says(auditor, "37", f"{revocation} td:last-child")
     says(auditor, "For: medicine, Ethics", ".cards")
     says(auditor, "Cited file: ", ".cards")

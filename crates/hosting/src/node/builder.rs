@@ -316,6 +316,7 @@ impl NodeBuilder {
             changing: Mutex::default(),
             peers: super::gossip::Peers::default(),
             freshness: super::freshness::Freshness::default(),
+            rotations: Mutex::default(),
             confirming: super::confirm::Confirming::default(),
             server: None,
             settings,

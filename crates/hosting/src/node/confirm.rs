@@ -5,6 +5,7 @@
 
 mod forwarding;
 mod identity;
+mod listing;
 mod machines;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -81,6 +82,9 @@ struct ConfirmationProgress {
     /// The lost leases that it has sent. Sending one again would reopen it if the server's operator has cleared it.
     #[serde(default)]
     forwarded_lost: BTreeSet<Uuid>,
+    /// The expired leases that it has sent, with the time of the expiry. A renewal or a real end has to follow them.
+    #[serde(default)]
+    forwarded_expired: BTreeMap<Uuid, Timestamp>,
     unrecorded: Vec<RecordEvent>,
 }
 
@@ -316,6 +320,19 @@ impl EnforcementPoints<'_> {
             .ok_or_else(|| self.node.busy_error().into())
     }
 
+    /// Confirms at once if one of `proposals` is a stop that has just been decided. A replica without a background
+    /// process would otherwise keep the group waiting until its user runs another command.
+    pub fn confirm_if_decided(&self, proposals: &[ProposalId]) -> Result<(), NodeError> {
+        if self.node.role() != Role::Replica || self.node.is_polled() {
+            return Ok(());
+        }
+        let stops = Stop::recent(&self.node.authorizer()?);
+        if stops.iter().any(|stop| proposals.contains(&stop.proposal)) {
+            self.confirm()?;
+        }
+        Ok(())
+    }
+
     /// Switches confirmations on or off for every process that uses this directory.
     pub fn set_confirming(&self, is_on: bool) -> Result<(), NodeError> {
         let view = self.node.ledger.view()?;
@@ -360,7 +377,6 @@ impl Node {
     /// Runs one confirmation round. Returns whether the next round should follow soon, or `None` if another process
     /// held the lock.
     pub(crate) fn confirmation_round(&self, timeout: Duration) -> Result<Option<bool>, NodeError> {
-        EnforcementPoints::of(self).end_killed();
         self.change_progress_within(timeout, |progress| {
             // Read the ledger before the leases. A lease that is missed here was taken later, and its point checks
             // again before it starts.
@@ -377,8 +393,9 @@ impl Node {
             let mut kept = BTreeSet::new();
             let signed = self.confirm_stops(&authorizer, &leases, &replicas, progress, &mut kept);
             let recorded = self.record_events(progress);
-            let is_forwarding =
-                self.forward_leases(&authorizer, &leases, &replicas, progress, &mut kept)?;
+            // A replica that has never had a lease may be an auditor's, and the member should not wait for its reports.
+            let is_forwarding = LEASES.exists(self.dir())
+                && self.forward_leases(&authorizer, &leases, &replicas, progress, &mut kept)?;
             let is_unfinished = recorded.and(signed)?;
             self.prune(&authorizer, &leases, &kept)?;
             Ok(is_unfinished || is_forwarding)
@@ -441,8 +458,11 @@ impl Node {
         // A server may get its first lease while it is cut off from its peers, so it enrols in advance.
         let must_enrol =
             self.server.is_some() || leases.iter().any(|stored| stored.lease.end.is_none());
-        let has_work =
-            must_enrol || progress.key.is_some() || !stops.is_empty() || !leases.is_empty();
+        let has_work = must_enrol
+            || progress.key.is_some()
+            || progress.original == Original::Gone
+            || !stops.is_empty()
+            || !leases.is_empty();
         // At the limit, some leases may have been refused, so a count could be too low.
         let signer = (has_work && leases.len() < MAX_LEASES)
             .then(|| self.signer(&authorizer.view().state, progress));
@@ -527,6 +547,7 @@ impl Node {
                 recorded: BTreeMap::new(),
                 forwarded: BTreeSet::new(),
                 forwarded_lost: BTreeSet::new(),
+                forwarded_expired: BTreeMap::new(),
                 unrecorded: Vec::new(),
             },
         })
@@ -566,6 +587,10 @@ impl Node {
         }
 
         let mut progress = before.clone();
+        // A restore can retire its original only if the backup names it, and the original may enrol after the backup.
+        if progress.identity.is_none() {
+            progress.identity = Identity::of(self.dir(), &progress);
+        }
         let outcome = change(&mut progress);
         if progress != before {
             CONFIRMING.store(self.dir(), &progress)?;

@@ -101,15 +101,16 @@ impl Replication<'_> {
 
 impl Node {
     /// Makes one exchange with every peer; a replica without a member's key asks the server that it follows. Former
-    /// hosts without an announced address are included if `asks_everyone`.
-    pub(super) fn gossip(&self, asks_everyone: bool) {
+    /// hosts without an announced address are included if `asks_everyone`. Returns whether a server was reached.
+    pub(super) fn gossip(&self, asks_everyone: bool) -> bool {
         if let Some((url, server)) = self.upstream(TIMEOUT) {
-            let _ = server
+            return server
                 .stops(None, self.now())
-                .map(|feed| self.receive_feed(&url, feed));
-            return;
+                .map(|feed| self.receive_feed(&url, feed))
+                .map_or_else(|error| error.is_unknown_route(), |_| true);
         }
 
+        let mut has_reached = false;
         let mut asked = BTreeSet::new();
         // The first answers may name more peers.
         for _ in 0..2 {
@@ -118,12 +119,14 @@ impl Node {
                 .into_iter()
                 .filter(|peer| asked.insert(peer.clone()))
                 .collect();
-            self.settings
-                .executor
-                .map(&peers, |peer| self.exchange_once(peer));
+            let executor = self.settings.executor;
+            has_reached |= executor
+                .map(&peers, |peer| self.exchange_once(peer))
+                .contains(&true);
         }
 
         self.store_contacts();
+        has_reached
     }
 
     /// Makes an exchange with the followed server, even if the summaries are equal.
@@ -139,11 +142,22 @@ impl Node {
         self.peers.is_relaying.store(true, SeqCst);
     }
 
-    /// Runs one exchange with a peer, and notes the outcome for `status`.
-    pub(super) fn exchange_once(&self, peer: &Peer) {
-        match self.connect_to_peer(peer, TIMEOUT) {
-            Ok(connection) => drop(self.exchange_with(peer, &connection, None, false)),
-            Err(error) => self.note_unreachable(peer, &error),
+    /// Runs one exchange with a peer, and notes the outcome for `status`. Returns whether the peer was reached.
+    pub(super) fn exchange_once(&self, peer: &Peer) -> bool {
+        let connection = match self.connect_to_peer(peer, TIMEOUT) {
+            Ok(connection) => connection,
+            Err(error) => {
+                self.note_unreachable(peer, &error);
+                return false;
+            }
+        };
+        match self.exchange_with(peer, &connection, None, false) {
+            Ok(_) => true,
+            // The followed server may be a relay, or of a release without exchanges.
+            Err(NodeError::Copy(CopyError::Host(error))) if peer.is_followed => {
+                error.is_unknown_route() || error.code() == Reason::Recipient.code()
+            }
+            Err(_) => false,
         }
     }
 

@@ -1,22 +1,25 @@
-//! Whether a replica's keys still let it hear of a stop.
+//! Whether a replica's keys or token still let it hear of a stop. A replica that has been turned away allows nothing.
 //!
-//! Anyone on the network can fake a refusal, and a replica with an old key may still be served. So it takes both the
-//! refusal and the rotation in the replica's own ledger to make grants unavailable.
+//! A member's key can be refused by a server that merely lags, and a replica with an old key may still be served. So it
+//! takes both the refusal and the rotation in the replica's own ledger to make grants unavailable. A token has no such
+//! record, and no peers to fall back on, so its issuer's word is enough.
 
-use super::Node;
+use super::{Node, NodeError, SyncReport};
+use crate::error::CopyError;
 use crate::keyring;
 use althing::State;
 use althing::authorization::Fault;
 use althing::side_files::HOST_TOKEN;
 
 impl Node {
-    /// Reports or clears the faults about this replica's keys. Call it after a sync, which has noted whether the login
-    /// was refused.
-    pub(super) fn review_keys(&self, has_synced: bool) {
+    /// Reports or clears the faults about this replica's keys and token. Call it after a sync, which has noted whether
+    /// the login was refused.
+    pub(super) fn review_keys(&self, synced: &Result<SyncReport, NodeError>) {
         let Some(view) = self.ledger.last_view() else {
             return;
         };
         let local = self.local();
+        let has_synced = synced.is_ok();
         if self.own_member(&view.state).is_some() {
             local.clear(Fault::NoPeer);
             // Until it has synced with the new key, it still lacks what it missed.
@@ -24,6 +27,13 @@ impl Node {
                 local.clear(Fault::KeyRotated);
             }
             return;
+        }
+
+        if let Err(NodeError::Copy(CopyError::Host(error))) = synced
+            && error.is_token_invalid()
+            && self.has_token()
+        {
+            local.report(Fault::TokenRefused, &view.tree_head(), "");
         }
 
         let is_rotated = self.has_former_key(&view.state);
@@ -47,6 +57,12 @@ impl Node {
         } else if self.server.is_some() {
             local.clear(Fault::NoPeer);
         }
+    }
+
+    /// Returns whether a token is stored for the followed server. An expired session is refused with the same code.
+    fn has_token(&self) -> bool {
+        self.followed_url()
+            .is_some_and(|url| matches!(self.settings.token_for(&url), Ok(Some(_))))
     }
 
     /// Returns whether a key here once signed heads for a member, and no member has it now.

@@ -11,10 +11,8 @@ use super::NodeError;
 use super::parts::EnforcementPoints;
 use crate::changes::Changes;
 use crate::protocol::leases::{KILLED, Lease, Point, Stop, Stored};
-use crate::store::lease_locks::LeaseLock;
 use crate::store::leases::{self, MAX_LEASES};
 use crate::time::{difference, shifted};
-use althing::side_files::LEASES;
 use althing::{GrantId, Subject, Timestamp};
 
 /// An enforcement point that has not ended.
@@ -38,11 +36,20 @@ pub struct OpenLease {
     pub lost: bool,
     /// Its last renewal, if it is lost.
     pub lost_since: Option<Timestamp>,
+    /// When it expires, if it is lost and has a term.
+    pub expires_at: Option<Timestamp>,
 }
 
 impl OpenLease {
-    fn of(Stored { lease, is_lost }: Stored) -> Self {
+    /// Returns whether it is lost and has no term, so that only an operator can end it.
+    #[must_use]
+    pub const fn needs_operator(&self) -> bool {
+        self.lost && self.expires_at.is_none()
+    }
+
+    fn of(Stored { lease, is_lost, .. }: Stored) -> Self {
         Self {
+            expires_at: is_lost.then(|| lease.expires_at()).flatten(),
             lost_since: is_lost.then(|| lease.known_until()),
             id: lease.id.to_string().chars().take(8).collect(),
             point: lease.point,
@@ -66,8 +73,11 @@ impl std::fmt::Display for OpenLease {
         for (key, value) in &self.context {
             write!(f, ", {key}={value}")?;
         }
-        match self.lost_since {
-            Some(at) => write!(f, ": lost contact at {at}"),
+        if let Some(at) = self.lost_since {
+            write!(f, ": lost contact at {at}")?;
+        }
+        match self.expires_at {
+            Some(at) => write!(f, ", expires at {at}"),
             None => Ok(()),
         }
     }
@@ -94,9 +104,11 @@ impl EnforcementPoints<'_> {
         let known = leases::known(self.node.dir(), lease.id);
         if let Some(known) = &known {
             (lease.started_at, lease.entry) = (known.started_at, known.entry);
+            // A renewal that was still on its way must not bring back a term that its holder has withdrawn.
+            lease.term_ms = known.term_ms.and(lease.term_ms);
         } else if is_killed && last_seen.is_none() {
-            // An unknown lease is not stored for this: the proof that its process was killed can come months after the
-            // operator has cleared it.
+            // A wrapper of 0.1.3 reports a killed predecessor in this way, perhaps months after the operator has cleared
+            // its lease.
             return Ok(());
         } else if self.node.confirming.lease_count.fetch_add(1, Relaxed) >= MAX_LEASES {
             let message = "this installation has too many leases; run `althing leases`";
@@ -135,22 +147,6 @@ impl EnforcementPoints<'_> {
             set,
             self.node.ledger.now(),
         )?)
-    }
-
-    /// Lets this installation prove the end of a lease, should this process be killed.
-    pub fn lock(&self, lease: &Lease) -> io::Result<Option<LeaseLock>> {
-        LeaseLock::take(&LEASES.path(self.node.dir()), lease)
-    }
-
-    /// Ends the leases of local wrappers whose processes are provably gone.
-    pub(super) fn end_killed(&self) {
-        let dir = LEASES.path(self.node.dir());
-        for (lease, lock) in LeaseLock::killed(&dir, self.node.ledger.now()) {
-            // After a failure the lease stays lost, and the next round tries again.
-            if self.hold(lease, None).is_ok() {
-                lock.release();
-            }
-        }
     }
 
     /// The points that have not ended: the lost ones first, then by subject and age.

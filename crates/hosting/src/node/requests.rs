@@ -1,10 +1,12 @@
 //! The server's side of the replication protocol.
 
+use std::collections::btree_map::Entry;
+
 use super::parts::Replication;
 use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
-use crate::history::{REPLY_BYTES, RestoredEntries, contains, read_batches};
+use crate::history::{REPLY_BYTES, RestoredEntries, contains, read_batches, rotation_of};
 use crate::login::{self, HostLogin};
 use crate::protocol::role::Reason;
 use crate::store::installation::roster::ReplicaId;
@@ -17,7 +19,7 @@ use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerFiles;
-use althing::{Action, Checkpoint, NodeId, ProposalStatus, Signed, Timestamp};
+use althing::{Action, Checkpoint, NodeId, ProposalStatus, PublicKey, Signed, Timestamp};
 
 impl Replication<'_> {
     /// The next lines after an entry, in whole batches.
@@ -30,14 +32,23 @@ impl Replication<'_> {
         Ok(read_batches(&self.node.files(), after, head, head, REPLY_BYTES)?.0)
     }
 
-    /// As [`entries`](Self::entries), for a member that may have been removed: it reads up to its removal.
+    /// As [`entries`](Self::entries), for a key that may no longer be valid. It reads up to its member's removal or its
+    /// own replacement, so that the machine learns of that from its own ledger.
     pub fn entries_until_removal(
         &self,
         login: &Signed<HostLogin>,
         after: u64,
     ) -> Result<Vec<u8>, NodeError> {
         let view = self.node.ledger.view()?;
-        let (node, head) = (self.node.identify(login, &view)?, view.head.seq);
+        let head = view.head.seq;
+        let Some(node) = self.node.identify(login, &view)? else {
+            // Once there is nothing left to read, a refusal makes the machine try its next key.
+            let rotation = self.node.rotation_of(&login.content().key, &view)?;
+            let until = rotation
+                .filter(|entry| *entry > after)
+                .ok_or_else(no_member)?;
+            return Ok(read_batches(&self.node.files(), after, until, head, REPLY_BYTES)?.0);
+        };
         if view.state.members.present(node).is_some() {
             return self.entries(after);
         }
@@ -54,7 +65,7 @@ impl Replication<'_> {
     /// The current member that signed a login. The caller checks the audience.
     pub fn log_in(&self, login: &Signed<HostLogin>) -> Result<NodeId, NodeError> {
         let view = self.node.ledger.view()?;
-        let member = self.node.identify(login, &view)?;
+        let member = self.node.identify(login, &view)?.ok_or_else(no_member)?;
         view.state.members.present(member).ok_or_else(no_member)?;
         if !login::repeats_host_time(login.content().at) {
             self.node.heard_from(member, login.content().at, &view);
@@ -68,18 +79,38 @@ impl Node {
         LedgerFiles::of_dir(self.dir())
     }
 
-    fn identify(&self, login: &Signed<HostLogin>, view: &LedgerView) -> Result<NodeId, NodeError> {
+    /// Verifies a login under a key that the ledger has registered. Returns the member, current or former, whose heads
+    /// that key signs now.
+    fn identify(
+        &self,
+        login: &Signed<HostLogin>,
+        view: &LedgerView,
+    ) -> Result<Option<NodeId>, NodeError> {
         let (HostLogin { at, key, .. }, now) = (login.content(), self.ledger.now());
         if !agree(*at, now) {
             return Err(Reason::RequestClock.because(login::clock_refusal(*at, now)));
         }
-        let member = view
-            .state
-            .members
-            .ever()
-            .find(|(_, member)| member.head_key() == Some(key));
-        let member = member.filter(|_| login.is_signed_by(key, &MlDsaVerifier));
-        Ok(member.ok_or_else(no_member)?.0)
+        let members = &view.state.members;
+        if !members.knows_key(key) || !login.is_signed_by(key, &MlDsaVerifier) {
+            return Err(no_member());
+        }
+
+        let member = members.ever().find(|(_, it)| it.head_key() == Some(key));
+        Ok(member.map(|(node, _)| node))
+    }
+
+    /// The entry at which a former key stopped signing heads. The search reads the ledger, and a machine that is turned
+    /// away keeps asking, so the result is cached.
+    fn rotation_of(&self, key: &PublicKey, view: &LedgerView) -> Result<Option<u64>, NodeError> {
+        let mut rotations = lock(&self.rotations);
+        Ok(
+            match rotations.entry((view.state.term, key.fingerprint())) {
+                Entry::Occupied(known) => *known.get(),
+                Entry::Vacant(slot) => {
+                    *slot.insert(rotation_of(key, &self.files(), view.head.seq)?)
+                }
+            },
+        )
     }
 
     /// The latest checkpoint. The host signs its head and adds the valid signatures in `cosigned`, and a replica

@@ -103,7 +103,7 @@ impl Node {
         // Leave this to the background process if there is one. It may have other keys, and it is the process that has
         // to receive stops.
         if self.role() == Role::Replica && !self.is_polled() {
-            self.review_keys(synced.is_ok());
+            self.review_keys(&synced);
         }
         self.refresh_stops();
 
@@ -203,7 +203,7 @@ impl Node {
         self.stop_hosting();
         self.leave_self(replica)?;
         let synced = self.sync_host(replica);
-        self.review_keys(synced.is_ok());
+        self.review_keys(&synced);
         let warning = synced?.warning;
         if self.ledger.view().is_err() && !matches!(warning, Some(CopyError::Silent(_))) {
             // Another process replaced the files, and the host has just vouched for what they hold now.

@@ -6,7 +6,7 @@ mod lease;
 mod replica;
 
 pub(crate) use count::{Start, Stop};
-pub(crate) use lease::{CLEARED, KILLED, LeaseEnd, Stored};
+pub(crate) use lease::{CLEARED, KILLED, LOST_AFTER, LeaseEnd, Stored};
 pub use lease::{Lease, Point};
-pub use replica::ReplicaReport;
 pub(crate) use replica::{ListedReplica, SILENT_REPLICA};
+pub use replica::{ReplicaReport, UNLISTED};

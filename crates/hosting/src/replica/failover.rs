@@ -192,6 +192,7 @@ impl Replica {
         for fault in [
             Fault::Unreachable,
             Fault::LoginRefused,
+            Fault::TokenRefused,
             Fault::ClockSkew,
             Fault::Omitted,
         ] {

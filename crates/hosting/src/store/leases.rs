@@ -3,6 +3,9 @@
 //! `leases/ID.open` is written at the start and touched at each renewal. `leases/ID.ended` is written at the end and
 //! overrides it, so a late renewal needs no lock. Both stay until the stop is recorded and counted, which makes the
 //! directory the spool as well.
+//!
+//! An expiry is worked out when the leases are read, and never written. After sleep or a step of the clock every lease
+//! looks expired, and the next renewal has to undo that.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write as _};
@@ -11,7 +14,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use uuid::Uuid;
 
-use crate::protocol::leases::{CLEARED, Lease, Point, Stored};
+use crate::protocol::leases::{CLEARED, KILLED, LOST_AFTER, Lease, Point, Stored};
 use crate::time::{difference, shifted};
 use althing::side_files::LEASES;
 use althing::storage::files;
@@ -19,9 +22,6 @@ use althing::{Seconds, Timestamp};
 
 /// How often a point renews its lease.
 pub const RENEWAL: Duration = Duration::from_secs(5);
-
-/// The silence after which a point is lost.
-const LOST_AFTER: Duration = Duration::from_secs(20);
 
 /// The maximum number of leases of one installation. Their files must fit in a directory listing.
 pub(crate) const MAX_LEASES: usize = 40_000;
@@ -175,6 +175,9 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
                 Duration::from_micros(difference(now, renewed_at).unsigned_abs()) > LOST_AFTER;
             if renewed_at <= now || !is_lost {
                 lease.last_seen = Some(renewed_at.min(now));
+            } else {
+                // The time of the last renewal is unknown, so no term can be counted from it.
+                lease.term_ms = None;
             }
         }
         // A gate whose server is gone lets no request through, so its lost lease counts as ended.
@@ -183,12 +186,23 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
             lease = lease.ended(at.min(now), "idle", false);
             is_lost = false;
         }
-        all.push(Stored { lease, is_lost });
+
+        let expiry = lease.expires_at().filter(|at| is_lost && *at < now);
+        if let Some(at) = expiry {
+            lease = lease.ended(at, KILLED, false);
+            is_lost = false;
+        }
+        all.push(Stored {
+            lease,
+            is_lost,
+            is_expired: expiry.is_some(),
+        });
     }
     Ok(all)
 }
 
 pub(crate) fn remove(dir: &Path, id: Uuid) -> io::Result<()> {
+    // Wrappers of 0.1.3 leave this file behind when they are killed.
     files::remove_if_there(&path(dir, id, "lock"))?;
     // Remove `open` before `ended`, so that a crash in between can't reopen the lease.
     files::remove_if_there(&path(dir, id, "open"))?;

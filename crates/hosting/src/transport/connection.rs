@@ -240,6 +240,10 @@ impl HostError {
         matches!(self, Self::Unreachable { problem, .. } if problem.contains(&code))
     }
 
+    pub(crate) fn is_token_invalid(&self) -> bool {
+        self.code() == "access.token-invalid"
+    }
+
     pub(crate) fn is_login_refused(&self) -> bool {
         matches!(self.code().split_once('.'), Some(("session" | "access", _)))
     }

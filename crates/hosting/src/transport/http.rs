@@ -382,8 +382,8 @@ impl HostConnection for HttpHost {
     fn entries(&self, after: u64, wait: Duration) -> Result<Vec<u8>, HostError> {
         let path = format!("/v1/entries?after={after}&wait={}", wait.as_secs());
         match self.ask(&path, None, wait) {
-            // A removed member may still read up to its removal. Old hosts don't have this route.
-            Err(error) if error.code() == login::NO_MEMBER => {
+            // A key that is no longer valid may still read up to the entry that says so. Old hosts don't have this route.
+            Err(error) if error.code() == login::NO_MEMBER || error.is_token_invalid() => {
                 match self.send_login(&format!("/v1/removal?after={after}"))? {
                     Some(HttpResponse { status: 200, body }) if !body.is_empty() => Ok(body),
                     _ => Err(error),

@@ -1,6 +1,6 @@
 //! What goes wrong on the simulator's network in a life: lost replies, planted items and omitted stops.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicI64, Ordering::SeqCst};
@@ -9,9 +9,9 @@ use althing::ledger::proofs::leaves;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::LeafHash;
-use althing::{Action, Checkpoint, Command};
-use althing_hosting::HostError;
-use althing_hosting::internal::{PeerRequest, SyncMessage};
+use althing::{Action, Checkpoint, Command, Signed, Statement};
+use althing_hosting::internal::{PeerRequest, Replication, SyncMessage};
+use althing_hosting::{HostError, HostLogin};
 use althing_simulator::machines::{Faults, Network, Wire};
 pub use althing_simulator::machines::{Usage, machine_at, unreachable, url};
 
@@ -32,6 +32,10 @@ pub struct Tampering {
     pub lost_reply: AtomicI64,
     /// True once a host has served signatures on two conflicting histories of one term.
     pub has_forked: AtomicBool,
+    /// True if servers ask for a login or a token, as with `--access tokens`.
+    pub checks_access: AtomicBool,
+    /// The replicas whose tokens their servers no longer know.
+    pub invalid_tokens: Mutex<BTreeSet<usize>>,
     omissions: Mutex<BTreeMap<usize, Option<Omission>>>,
     served_heads: Mutex<Vec<TreeHead>>,
     longest_by_term: Mutex<BTreeMap<u64, Vec<LeafHash>>>,
@@ -82,7 +86,61 @@ pub fn omits(network: &Network<Tampering>, machine: usize, command: &Command) ->
     }
 }
 
+/// A login with each of the client's keys.
+fn logins(wire: &Wire<Tampering>) -> impl Iterator<Item = Signed<HostLogin>> {
+    let keys = &wire.network.machines[wire.from].keys;
+    keys.list().unwrap().into_iter().map(|stored| {
+        let key = keys.load(&stored.name, || Ok(None)).unwrap();
+        let login = HostLogin {
+            at: wire.network.clock(wire.from),
+            audience: String::new(),
+            key: key.public_key().clone(),
+        };
+        key.sign(Statement::new(login).unwrap()).unwrap()
+    })
+}
+
 impl Faults for Tampering {
+    fn check_access(wire: &Wire<Self>) -> Result<(), HostError> {
+        let network = &wire.network;
+        if !network.checks_access.load(SeqCst) {
+            return Ok(());
+        }
+
+        let (is_accepted, code) = if network.is_fleet(wire.from) {
+            let invalid = network.invalid_tokens.lock().unwrap();
+            (!invalid.contains(&wire.from), "access.token-invalid")
+        } else {
+            // Signing a login for every request would take most of the time.
+            let view = network.node(wire.to).unwrap().ledger().view().unwrap();
+            let member = view.state.members.get(network.ids[wire.from]).unwrap();
+            let keys = network.machines[wire.from].keys.list().unwrap();
+            let is_member = keys
+                .iter()
+                .any(|it| member.head_key() == Some(&it.export.key));
+            (is_member, "session.no-member")
+        };
+        is_accepted.then_some(()).ok_or_else(|| HostError::Refused {
+            url: url(wire.to),
+            code: code.to_owned(),
+            detail: "turned away".to_owned(),
+            hint: None,
+        })
+    }
+
+    fn last_lines(wire: &Wire<Self>, after: u64) -> Option<Vec<u8>> {
+        Self::check_access(wire).err()?;
+        let server = wire.network.node(wire.to)?;
+        let read = |login| {
+            Replication::of(&server)
+                .entries_until_removal(&login, after)
+                .ok()
+        };
+        logins(wire)
+            .find_map(read)
+            .filter(|lines| !lines.is_empty())
+    }
+
     fn delivers_reply(wire: &Wire<Self>) -> bool {
         wire.network.lost_reply.fetch_sub(1, SeqCst) != 1
     }

@@ -213,7 +213,7 @@ fn following() -> Vec<Endpoint> {
             hosting::removal,
             None,
         )
-        .says("The lines after an entry, up to the removal of the member that signed this login")
+        .says("The lines after an entry, up to the one that removed the member or replaced the key that signed this login")
         .takes("after")
         .reads("signature:string statement:object")
         .gives_text("application/jsonl"),

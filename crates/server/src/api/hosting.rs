@@ -72,7 +72,7 @@ pub(crate) async fn entries(
     ))
 }
 
-/// Answers a removed member with the lines up to its removal, so that it learns of it.
+/// Serves the lines up to a member's removal or a key's replacement, so that the machine learns of it.
 pub(crate) async fn removal(
     State(service): State<Arc<Service>>,
     mut parameters: Parameters,

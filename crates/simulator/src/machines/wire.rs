@@ -33,6 +33,16 @@ pub trait Faults: Sized + Send + Sync + 'static {
     /// Returns whether the server exchanges stops and entries with its peers.
     fn relays(wire: &Wire<Self>) -> bool;
 
+    /// Fails if the server turns away this client's token or login.
+    fn check_access(_wire: &Wire<Self>) -> Result<(), HostError> {
+        Ok(())
+    }
+
+    /// The lines after an entry that a client may still read after it has been turned away.
+    fn last_lines(_wire: &Wire<Self>, _after: u64) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Returns the part of `lines` that the server shows to this client.
     fn shown_lines(_wire: &Wire<Self>, lines: Vec<u8>) -> Vec<u8> {
         lines
@@ -91,7 +101,15 @@ pub struct Wire<F> {
 }
 
 impl<F: Faults> Wire<F> {
+    /// Makes a request that needs a token or a login.
     fn call<T>(&self, request: impl FnOnce(&Node) -> Result<T, NodeError>) -> Result<T, HostError> {
+        self.send(|node| match F::check_access(self) {
+            Ok(()) => request(node).map(Ok),
+            Err(refusal) => Ok(Err(refusal)),
+        })?
+    }
+
+    fn send<T>(&self, request: impl FnOnce(&Node) -> Result<T, NodeError>) -> Result<T, HostError> {
         let node = self
             .network
             .node(self.to)
@@ -151,6 +169,10 @@ impl<F: Faults> HostConnection for Wire<F> {
             }
             Ok(F::shown_lines(self, Replication::of(node).entries(after)?))
         })
+        .or_else(|error| match error {
+            HostError::Refused { .. } => F::last_lines(self, after).ok_or(error),
+            _ => Err(error),
+        })
     }
 
     fn checkpoint(&self) -> Result<Checkpoint, HostError> {
@@ -199,7 +221,7 @@ impl<F: Faults> HostConnection for Wire<F> {
     fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, HostError> {
         self.network.faults.exchange(request, || {
             self.check_relays()?;
-            self.call(|node| Replication::of(node).exchange(request))
+            self.send(|node| Replication::of(node).exchange(request))
         })
     }
 

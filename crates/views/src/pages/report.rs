@@ -20,7 +20,7 @@ use crate::wording::members;
 use crate::wording::names::Names;
 use crate::wording::owners;
 use althing::authorization::Authorizer;
-use althing::receipts::confirmation::{GroupOutcome, duration};
+use althing::receipts::confirmation::{COVERAGE, GroupOutcome, duration};
 use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -147,6 +147,7 @@ impl Report<'_> {
                 h3 { "Revocations and freezes" }
                 (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
                 p.quiet { "Time to stop runs from the decision's entry in the ledger until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
+                p.quiet { "A confirmation is limited in the same way as a receipt. " (COVERAGE) }
                 h3 { "Use" }
                 @match &self.uses {
                     Some(uses) => (usage(uses, &self.names, self.period)),

@@ -120,7 +120,7 @@ pub fn confirmations(names: &Names<'_>, outcome: &GroupOutcome) -> String {
 
 /// As [`confirmations`], for a stop that may have an [unenforced](super::owners::unenforced) use.
 ///
-/// "Nothing was running" would read as if a vendor's product were off. So unless a member has met a running process,
+/// "No process was known" would read as if a vendor's product were off. So unless a member has met a running process,
 /// this names only those who have not confirmed: a process of theirs may be what is still running.
 pub fn confirmations_beside(
     names: &Names<'_>,

@@ -8,9 +8,10 @@ use crate::output::{CliOutput, CommandReport};
 use crate::resolve;
 use crate::session::CliSession;
 use althing::receipts::ReceiptFile;
+use althing::receipts::confirmation::{COVERAGE, Outcome};
 use althing::receipts::stop::{StopReceipt, VerifiedStop};
 use althing::replay::UncheckedSignatures;
-use althing::{Checkpoint, Seconds};
+use althing::{Action, Checkpoint, ProposalStatus, Seconds, State};
 use althing_hosting::internal::Receipts;
 use althing_views::layout::{self, fields};
 
@@ -25,6 +26,7 @@ struct ShownStop<'a> {
     #[serde(flatten)]
     trust: TrustView,
     caveat: &'static str,
+    coverage: &'static str,
 }
 
 impl CommandReport for ShownStop<'_> {
@@ -56,6 +58,7 @@ impl CommandReport for ShownStop<'_> {
         lines.extend(self.trust.fields());
         fields(&lines)
             .line(CAVEAT)
+            .line(COVERAGE)
             .append(self.trust.caveats())
             .to_string()
     }
@@ -92,12 +95,37 @@ pub fn create(
     Ok(receipt.try_into()?)
 }
 
+/// Explains the confirmations that a new receipt lacks because of a later change of members or keys.
+pub fn lost_confirmations(stop: &VerifiedStop, state: &State) -> Vec<String> {
+    let later = state.proposals.iter().filter(|vote| {
+        let end = vote.ended.as_ref();
+        vote.status == ProposalStatus::Passed && end.is_some_and(|end| end.at > stop.decided_at)
+    });
+    let warnings = later.filter_map(|vote| {
+        let (node, change) = match &vote.content.action {
+            Action::RemoveNode { node } => (*node, "it has left the group"),
+            Action::ReplaceKey { keys } => (keys.node, "its key has been replaced"),
+            _ => return None,
+        };
+        let name = state.members.name_of(node);
+        let mut silent = stop.members.with(Outcome::Unconfirmed);
+        silent.any(|it| it.member == name).then(|| {
+            format!(
+                "this receipt has no confirmation from {name}, because {change} since the stop. An earlier receipt \
+                 may have one, so keep it"
+            )
+        })
+    });
+    warnings.collect()
+}
+
 pub fn show(stop: &VerifiedStop, trust: TrustView, output: &CliOutput) -> Result<(), CliError> {
     output.show(&ShownStop {
         sentence: stop.sentence(),
         complete: stop.is_complete(),
         trust,
         caveat: CAVEAT,
+        coverage: COVERAGE,
         stop,
     })
 }

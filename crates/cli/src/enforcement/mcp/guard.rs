@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::process::ChildStdin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use super::arguments::{Input, Mappings, limited, states};
 use super::calls::Calls;
 use super::catalog::Declared;
 use super::jobs::Jobs;
 use super::leases::Leases;
+use super::outage::Contact;
 use super::questions::Questions;
 use crate::enforcement::authority::{Authority, Decision};
 use crate::enforcement::warnings::warn;
@@ -23,6 +25,9 @@ pub struct Guard {
     pub mappings: Mappings,
     /// Starts the ids of the guard's own requests, whose responses the client must not see.
     pub own_id: String,
+    /// The longest that a job goes on without a decision: until it is cancelled, and then until the server is killed.
+    pub term: Duration,
+    pub contact: Mutex<Contact>,
     pub calls: Mutex<Calls>,
     pub jobs: Mutex<Jobs>,
     /// The server's input; `None` once the client has closed its own, or the server has been asked to exit.
@@ -44,6 +49,13 @@ pub fn failed(verb: &str, problem: &str) -> String {
     format!("Nothing was done, because Althing could not {verb} this call: {problem}")
 }
 
+fn with_hint(error: &CliError) -> String {
+    match &error.hint {
+        Some(hint) => format!("{}; {hint}", error.message),
+        None => error.message.clone(),
+    }
+}
+
 impl Guard {
     /// Writes whole lines to the server.
     pub fn send(&self, lines: &str) -> io::Result<()> {
@@ -53,8 +65,11 @@ impl Guard {
     }
 
     pub fn decide(&self, context: &Context) -> Result<Decision, CliError> {
-        self.authority
-            .decide(GrantKind::Agent, &self.agent, context)
+        let decision = self
+            .authority
+            .decide(GrantKind::Agent, &self.agent, context);
+        lock(&self.contact).note(&decision);
+        decision
     }
 
     pub fn context_for(&self, tool: &str) -> Result<Context, String> {
@@ -79,8 +94,11 @@ impl Guard {
             let found = self.mappings.context(base, &input, &limits);
             let (context, advice) = found.map_err(|problem| failed("check", &problem))?;
             if let Some((_, decision)) = allowed.filter(|(known, _)| *known == context) {
-                self.hold(&context, &decision);
-                return Ok(context);
+                let is_new = self.hold(&context, &decision);
+                // A stop that was confirmed before the lease was there has not counted it, so ask once more.
+                if !is_new.map_err(|error| failed("check", &with_hint(&error)))? {
+                    return Ok(context);
+                }
             }
             let decision = self.decide(&context);
             let decision = decision.map_err(|error| failed("check", &error.message))?;

@@ -15,7 +15,7 @@ use super::message::{Object, single_line};
 use althing::Context;
 
 /// The time that the server gets to end a job after a stop, before it is ended itself.
-const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
+pub const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 
 const FINAL_STATUSES: [&str; 3] = ["completed", "failed", "cancelled"];
 

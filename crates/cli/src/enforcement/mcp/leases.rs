@@ -1,6 +1,7 @@
 //! One lease for each grant that has allowed a call. It ends once the grant no longer allows and its jobs have ended.
 //!
-//! After a stop, the guard cancels the jobs that are denied now. If one stays open, the server is ended.
+//! After a stop, the guard cancels the jobs that are denied now, and after a long outage it cancels all of them. If
+//! one stays open, the server is ended. An idle server does no work, so it survives any outage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,6 +10,7 @@ use std::thread;
 use super::guard::{Guard, lock};
 use crate::enforcement::authority::Decision;
 use crate::enforcement::lease::{self, Holder, POLL};
+use crate::error::CliError;
 use althing::{Context, GrantId, GrantKind};
 use althing_hosting::internal::{Lease, Point, RENEWAL};
 
@@ -17,32 +19,50 @@ pub struct Leases {
     open: BTreeMap<Option<GrantId>, Lease>,
     is_closed: bool,
     /// Why jobs were last cancelled.
-    denial: Option<Denial>,
+    interruption: Option<Interruption>,
 }
 
+/// Why the server's work has to end.
 #[derive(Clone)]
-pub struct Denial {
-    pub cause: String,
-    pub sentence: String,
+pub enum Interruption {
+    Denied(Box<Decision>),
+    Unavailable(String),
+    /// The watchdog has signaled the server.
+    Paused,
 }
 
 impl Guard {
-    /// Call this before an allowed call is forwarded.
-    pub fn hold(self: &Arc<Self>, context: &Context, decision: &Decision) {
+    /// Call this before an allowed call is forwarded. Returns whether it has taken a new lease.
+    pub fn hold(
+        self: &Arc<Self>,
+        context: &Context,
+        decision: &Decision,
+    ) -> Result<bool, CliError> {
         let (mut leases, grant) = (lock(&self.leases), decision.grant);
         if leases.is_closed || leases.open.contains_key(&grant) {
-            return;
+            return Ok(false);
         }
-        let point = (Point::Mcp, GrantKind::Agent);
-        let mut holder = Holder::take(&self.authority, point, context, decision);
+        let mut holder = Holder::take(
+            &self.authority,
+            Point::Mcp,
+            GrantKind::Agent,
+            self.term,
+            context,
+            decision,
+        )?;
         leases.open.insert(grant, holder.lease().clone());
+
         let guard = Arc::clone(self);
         thread::spawn(move || {
             let mut pause = RENEWAL;
             loop {
                 holder.wait(pause);
                 pause = RENEWAL;
-                let Ok(decision) = holder.decide() else {
+                let decision = holder.decide();
+                lock(&guard.contact).note(&decision);
+                let Ok(decision) = decision else {
+                    // Ask again soon, or the next decision could come too late for the open jobs.
+                    pause = POLL;
                     continue;
                 };
                 if decision.allowed && decision.grant == grant {
@@ -56,6 +76,22 @@ impl Guard {
                 }
             }
         });
+        Ok(true)
+    }
+
+    /// Cancels all open jobs if no decision has been available for longer than the tolerance.
+    pub fn cancel_jobs_in_outage(self: &Arc<Self>) {
+        let Some(problem) = lock(&self.contact).outage() else {
+            return;
+        };
+        let contexts = lock(&self.jobs).contexts();
+        for context in contexts {
+            lock(&self.leases).interruption = Some(Interruption::Unavailable(problem.clone()));
+            let lines = lock(&self.jobs).cancel(&context, &self.own_id);
+            // A write to a server that no longer reads would block the caller, which has to end that server.
+            let guard = Arc::clone(self);
+            thread::spawn(move || guard.send(&lines));
+        }
     }
 
     /// Cancels the open jobs that are denied now. Returns whether there are any, or may be.
@@ -64,13 +100,14 @@ impl Guard {
         let mut has_any = false;
         for context in contexts {
             match self.decide(&context) {
-                Ok(decision) if decision.allowed => self.hold(&context, &decision),
+                // If the job's new grant gets no lease, the old lease has to stay.
+                Ok(decision) if decision.allowed => {
+                    has_any |= self.hold(&context, &decision).is_err()
+                }
                 Ok(decision) => {
                     has_any = true;
-                    lock(&self.leases).denial = Some(Denial {
-                        cause: decision.cause().to_owned(),
-                        sentence: decision.sentence,
-                    });
+                    lock(&self.leases).interruption =
+                        Some(Interruption::Denied(Box::new(decision)));
                     let lines = lock(&self.jobs).cancel(&context, &self.own_id);
                     // A server that does not take them is ended, like one that ignores them.
                     let _ = self.send(&lines);
@@ -102,29 +139,40 @@ impl Guard {
     }
 
     /// Asks the server to exit, by closing its input, if it will not respond to a cancelled call. Returns the reason.
-    pub fn dismiss_silent_server(&self) -> Option<Denial> {
+    pub fn dismiss_silent_server(&self) -> Option<Interruption> {
         if !lock(&self.jobs).has_silent_call() {
             return None;
         }
         // A write to a server that no longer reads would hold the lock forever.
         self.server.try_lock().ok()?.take();
-        lock(&self.leases).denial.clone()
+        lock(&self.leases).interruption.clone()
     }
 
     /// The reason to end the server, if it has not ended a cancelled job in time.
-    pub fn overdue(&self) -> Option<Denial> {
+    pub fn overdue(&self) -> Option<Interruption> {
         if !lock(&self.jobs).is_overdue() {
             return None;
         }
-        lock(&self.leases).denial.clone()
+        lock(&self.leases).interruption.clone()
+    }
+
+    /// Call this if the server has survived SIGKILL.
+    pub fn withdraw_terms(&self) {
+        for lease in self.close_leases() {
+            lease::withdraw_term(&self.authority, lease);
+        }
     }
 
     /// Call this once the server is gone.
     pub fn end_leases(&self, cause: &str, is_denied: bool) {
-        let mut leases = lock(&self.leases);
-        leases.is_closed = true;
-        for lease in std::mem::take(&mut leases.open).into_values() {
+        for lease in self.close_leases() {
             lease::end(&self.authority, lease, cause, is_denied);
         }
+    }
+
+    fn close_leases(&self) -> impl Iterator<Item = Lease> + use<> {
+        let mut leases = lock(&self.leases);
+        leases.is_closed = true;
+        std::mem::take(&mut leases.open).into_values()
     }
 }

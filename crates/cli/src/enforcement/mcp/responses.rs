@@ -159,7 +159,9 @@ impl Responses {
                     break (!decision.allowed).then_some(decision.sentence)?;
                 }
                 Err(error)
-                    if self.outage_since.get_or_insert_with(Instant::now).elapsed() > TOLERANCE =>
+                    // Waiting longer would hide the responses that show that cancelled calls have ended.
+                    if lock(&self.guard.contact).outage().is_some()
+                        || self.outage_since.get_or_insert_with(Instant::now).elapsed() > TOLERANCE =>
                 {
                     break format!("No decision is available: {}", error.message);
                 }

@@ -290,6 +290,92 @@ fn a_confirmation_of_a_pending_stop_ends_with_the_denial_and_does_not_count_for_
 }
 
 #[test]
+fn a_replica_starts_its_first_model_only_while_it_can_be_listed() {
+    let group = Year::with_replicas();
+    let run = "run urn:m:x -- true";
+    group.serve_with("auditor", "--access open");
+    let run_at_server = || {
+        let mut command = group.command("c", run);
+        let output = command
+            .env("ALTHING_URL", group.url("auditor"))
+            .output()
+            .unwrap();
+        crate::harness::ran(run, output)
+    };
+
+    // A peer is enough for a member's machine.
+    group.stop("a");
+    group.ok("c", run);
+    group.stop("b");
+    for refused in [
+        group.run("d", run),
+        group.run("fleet", run),
+        run_at_server(),
+    ] {
+        let refused = refused.exits(1);
+        assert!(refused.stderr.says("replica.unlisted") && refused.stderr.says("althing override"));
+    }
+    group.ok("c", run);
+
+    group.serve("a");
+    run_at_server().exits(0);
+    assert_eq!(group.json("a", "leases")["machines"][0]["token"], "auditor");
+}
+
+#[test]
+fn the_laptop_that_decides_a_stop_confirms_it_with_that_command() {
+    let group = super::following::group();
+    group.decide("revoke-model urn:m:x", &["b", "c"]);
+    let members = &group.latest_stop("a")["members"];
+    assert_eq!(members[1]["outcome"], "unconfirmed");
+    assert_eq!(members[2]["outcome"], "nothing-running");
+}
+
+#[test]
+fn a_report_does_not_call_a_model_unenforced_that_ran_at_another_member() {
+    let group = super::following::group();
+    let is_called_unenforced = || {
+        let report = group.ok("a", "report --since 2020-01-01 --out -").stdout;
+        report.contains("software is known to")
+    };
+    group.ok("c", "run urn:m:x -- true");
+    group.decide("revoke-model urn:m:x", &["a", "b"]);
+    assert!(!is_called_unenforced());
+
+    // In a group with an inventory, it takes evidence. A freeze has provided that before the revocation.
+    fs::write(
+        group.one("a").home.join("systems.csv"),
+        "name,owner\nSepsis,Ward\n",
+    )
+    .unwrap();
+    group.ok("a", "inventory import systems.csv --as a");
+    assert!(is_called_unenforced());
+    group.decide("authorize-model urn:m:x", &["a", "b"]);
+    let mut model = group.start_model("c");
+    group.decide("emergency-freeze urn:m:x", &["a", "b"]);
+    assert_eq!(model.0.wait().unwrap().code(), Some(3));
+    group.decide("revoke-model urn:m:x", &["a", "b"]);
+    group.ok("c", "status");
+    assert!(!is_called_unenforced());
+}
+
+#[test]
+fn a_new_receipt_says_that_a_departure_has_made_it_incomplete() {
+    let group = super::following::group();
+    let stop = group.decide("revoke-model urn:m:x", &["a", "c"]);
+    group.decide("remove-node c", &["a", "b"]);
+    group.serve("b");
+    let created = group.ok(
+        "a",
+        &format!("receipt create --stop {stop} --out stop.json"),
+    );
+    assert!(
+        created.stderr.says("from c, because it has left the group"),
+        "{created:?}"
+    );
+}
+
+#[test]
 fn a_founder_without_a_server_confirms_the_first_stop() {
     let place = crate::harness::Place::empty();
     place.ok("key new a");
@@ -298,7 +384,7 @@ fn a_founder_without_a_server_confirms_the_first_stop() {
     place.ok("stop m --reason Incident");
     assert_eq!(
         place.ok("status --json").json()["confirmations"][0]["sentence"],
-        "nothing was running at 1 of 1 member"
+        "no process was known at 1 of 1 member"
     );
 
     // It keeps no count while it is switched off, so its earlier word must not stand.

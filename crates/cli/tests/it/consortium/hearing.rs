@@ -114,6 +114,83 @@ fn a_server_without_its_new_key_warns_and_then_allows_nothing_until_it_gets_it()
 }
 
 #[test]
+fn a_machine_that_was_off_during_rotations_learns_of_them_and_of_nothing_later() {
+    let group = super::following::group();
+    let home = &group.one("c").home;
+    let keys = home.join(".local/share/althing/keys");
+    let laptop = |line: &str| {
+        group.ok(
+            "c",
+            &format!("--ledger laptop --keys laptop-keys --state laptop-state {line}"),
+        )
+    };
+    let supply = |key: &str| {
+        for name in [
+            format!("machines/{key}.pem"),
+            format!("machines/{key}.pub.json"),
+        ] {
+            fs::copy(home.join("laptop-keys").join(&name), keys.join(&name)).unwrap();
+        }
+    };
+    copy_dir(&keys, &home.join("laptop-keys"));
+    laptop(&format!("join {}", group.url("a")));
+    for (old, new) in [("c", "c2"), ("c2", "c3")] {
+        laptop(&format!("key new {new}"));
+        laptop(&format!("rotate-key {new} --as {old}"));
+    }
+    let rotated_at = group.json("a", "verify")["entries"].clone();
+    group.decide("revoke-model urn:m:x", &["a", "b"]);
+
+    // It has the second key, so the first rotation alone would not tell it anything.
+    supply("c2");
+    for _ in 0..2 {
+        let refused = group.run("c", "check urn:m:x").exits(1);
+        assert!(
+            refused.stderr.contains("replica.key-rotated"),
+            "{refused:?}"
+        );
+    }
+    assert!(rotated_at.is_u64());
+    assert_eq!(group.json("c", "--offline verify")["entries"], rotated_at);
+
+    supply("c3");
+    group.run("c", "check urn:m:x").exits(3);
+}
+
+#[test]
+fn a_replica_whose_token_is_refused_allows_nothing_until_a_token_is_accepted() {
+    let group = super::following::group();
+    let join = || {
+        let token = group.json("a", "token create fleet --scope read");
+        let secret = token["secret"].as_str().unwrap();
+        group.ok("z", &format!("join {} --token {secret}", group.url("a")));
+        format!("token revoke {}", token["id"].as_str().unwrap())
+    };
+    let is_refused = || {
+        let checked = group.run("z", "check urn:m:x");
+        checked.code == 1 && checked.stderr.contains("replica.token-refused")
+    };
+
+    let revoke = join();
+    group.ok("a", &revoke);
+    assert!(is_refused());
+    group.stop("a");
+    assert!(is_refused());
+    group.serve("a");
+    let revoke = join();
+    group.ok("z", "check urn:m:x");
+
+    // A server that still has the old token in memory takes up the new one, and follows on.
+    group.serve("z");
+    let revoke_last = join();
+    group.ok("a", &revoke);
+    group.decide("authorize-model urn:m:y", &["a", "b"]);
+    eventually(|| group.run("z", "--offline check urn:m:y").code == 0);
+    group.ok("a", &revoke_last);
+    group.await_health("z", "token-refused");
+}
+
+#[test]
 fn a_server_without_a_machine_key_is_no_peer_and_a_stop_says_so() {
     let group = Year::with_spare_machine();
     fs::remove_dir_all(

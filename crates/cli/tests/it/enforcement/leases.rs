@@ -72,10 +72,34 @@ impl Group {
         waitpid(Some(Pid::from_child(&wrapper.child)), WaitOptions::UNTRACED).unwrap();
     }
 
-    /// Makes every lease look as if it had not been renewed for a minute.
-    fn age_leases(&self) {
+    fn lease_files(&self) -> Vec<std::path::PathBuf> {
+        let files = fs::read_dir(self.0.path("althing-ledger/leases-v1")).unwrap();
+        let paths = files.map(|file| file.unwrap().path());
+        Vec::from_iter(paths.filter(|path| path.extension().is_some_and(|it| it == "open")))
+    }
+
+    fn terms_ms(&self) -> Vec<Value> {
+        let read = |path| serde_json::from_slice::<Value>(&fs::read(path).unwrap()).unwrap();
+        Vec::from_iter(
+            self.lease_files()
+                .into_iter()
+                .map(|path| read(path)["term_ms"].clone()),
+        )
+    }
+
+    /// Makes every lease look as if an earlier release had taken it.
+    fn remove_terms(&self) {
+        for path in self.lease_files() {
+            let mut lease: Value = serde_json::from_slice(&fs::read(&path).unwrap()).unwrap();
+            lease.as_object_mut().unwrap().remove("term_ms").unwrap();
+            fs::write(path, lease.to_string()).unwrap();
+        }
+    }
+
+    /// Makes every lease look as if it had not been renewed for some seconds.
+    fn age_leases(&self, seconds: u64) {
         for file in fs::read_dir(self.0.path("althing-ledger/leases-v1")).unwrap() {
-            let then = std::time::SystemTime::now() - Duration::from_secs(60);
+            let then = std::time::SystemTime::now() - Duration::from_secs(seconds);
             // A temporary file can be renamed after it was listed.
             if let Ok(lease) = fs::File::open(file.unwrap().path()) {
                 lease.set_modified(then).unwrap();
@@ -133,9 +157,9 @@ fn a_stop_counts_the_revoked_version_and_delegates_and_names_its_decision() {
 }
 
 #[test]
-fn a_killed_wrapper_has_lost_contact_until_the_operator_clears_it() {
+fn a_killed_wrapper_without_a_term_has_lost_contact_until_the_operator_clears_it() {
     let group = Group::granting("authorize-model triage");
-    let model = group.start(&format!("run triage -- {SERVER}"));
+    let model = group.start(&format!("run triage --tolerance 600 -- {SERVER}"));
     assert_eq!(model.line(), "up");
     model.signal(Signal::KILL);
     model.exit_code();
@@ -144,7 +168,7 @@ fn a_killed_wrapper_has_lost_contact_until_the_operator_clears_it() {
         .as_str()
         .unwrap()
         .to_owned();
-    group.age_leases();
+    group.age_leases(60);
     assert!(
         group
             .run("status")
@@ -152,6 +176,9 @@ fn a_killed_wrapper_has_lost_contact_until_the_operator_clears_it() {
             .says("Lost contact with a process at ada")
     );
     group.run("leases --clear 00000000").exits(2);
+    assert!(!group.run("status").stdout.says("NO CONTACT:"));
+    group.remove_terms();
+    group.age_leases(3_600);
     assert!(group.run("status").stdout.says("NO CONTACT:"));
     group.run(&format!("leases --clear {id}")).exits(0);
     assert_eq!(
@@ -190,6 +217,46 @@ fn a_killed_wrapper_has_lost_contact_until_the_operator_clears_it() {
     group.run("leases --confirm off").exits(0);
     group.decide("emergency-freeze *");
     assert_eq!(group.outcome(), json!(["unconfirmed", 0, 0]));
+}
+
+#[test]
+fn the_lease_of_a_killed_wrapper_expires_20_seconds_after_its_term() {
+    let group = Group::granting("authorize-model triage");
+    let (_server, url) = group.serve();
+    let line = format!("run triage --tolerance 600 --grace 100 -- {SERVER}");
+    for model in [group.start(&line), group.start_remote(&url, &line)] {
+        assert_eq!(model.line(), "up");
+        model.signal(Signal::KILL);
+        model.exit_code();
+    }
+    assert_eq!(group.terms_ms(), [700_000; 2]);
+    group.decide("revoke-model triage");
+
+    group.age_leases(620);
+    assert_eq!(group.outcome(), json!(["still-running", 2, 0]));
+    assert!(group.status()["leases"][0]["expires_at"].is_string());
+    group.age_leases(720);
+    assert_eq!(group.outcome(), json!(["stopped", 2, 2]));
+    assert_eq!(group.status()["leases"], json!([]));
+
+    group
+        .run("receipt create --stop triage --out stop.json")
+        .exits(0);
+    let verified = group.run("verify --json").json();
+    let show = format!(
+        "receipt show stop.json --group {}",
+        verified["ledger"].as_str().unwrap()
+    );
+    assert_eq!(
+        group.run(&format!("{show} --json")).json()["complete"],
+        true
+    );
+    assert!(
+        group
+            .run(&show)
+            .stdout
+            .says("counts a silent one as ended after its term")
+    );
 }
 
 #[test]
@@ -472,6 +539,45 @@ fn a_server_that_responds_to_a_cancelled_call_keeps_its_session() {
 }
 
 #[test]
+fn an_outage_cancels_open_calls_and_ends_only_a_server_that_does_not_show_their_end() {
+    let call = r#"{"id":1,"method":"tools/call","params":{"name":"pay"}}"#;
+    for behaviour in ["responds", "silent"] {
+        let group = Group::granting("authorize-agent booker");
+        group.0.file("server.py", CANCELLING_SERVER);
+        group.0.file("may-exit", "");
+        let (server, url) = group.serve();
+        let line = format!("mcp booker --tolerance 3 -- python3 server.py {behaviour}");
+        let mut session = group.start_remote(&url, &line);
+        session.send(call);
+        assert_eq!(session.send(r#"{"id":2,"method":"ping"}"#).json()["id"], 2);
+        assert_eq!(group.terms_ms(), [18_000]);
+
+        drop(server);
+        if behaviour == "responds" {
+            assert_eq!(session.json()["id"], 1);
+            assert_eq!(session.send(r#"{"id":3,"method":"ping"}"#).json()["id"], 3);
+        } else {
+            session.says("run.unavailable");
+            assert_eq!(session.exit_code(), Some(1));
+        }
+    }
+}
+
+#[test]
+fn the_watchdog_stops_the_server_of_a_paused_mcp_session() {
+    let group = Group::granting("authorize-agent booker");
+    let server = r#"trap "trap : TERM; touch ended; exit" TERM; (echo {}; exec sleep 600) & wait"#;
+    group.0.file("server.sh", server);
+    let session = group.start("mcp booker --tolerance 3 -- sh server.sh");
+    session.line();
+    session.signal(Signal::STOP);
+    eventually(|| group.0.path("ended").exists());
+    session.signal(Signal::CONT);
+    session.says("run.paused");
+    assert_eq!(session.exit_code(), Some(1));
+}
+
+#[test]
 fn a_report_does_not_count_records_that_were_edited_or_deleted() {
     let place = Place::founded();
     let line = format!(r#"{{"timestamp":"{}"}}"#, place.now());
@@ -505,11 +611,11 @@ fn a_report_does_not_count_records_that_were_edited_or_deleted() {
 #[test]
 fn a_restore_keeps_the_time_at_which_contact_was_lost() {
     let group = Group::granting("authorize-model triage");
-    let model = group.start(&format!("run triage -- {SERVER}"));
+    let model = group.start(&format!("run triage --tolerance 600 -- {SERVER}"));
     assert_eq!(model.line(), "up");
     model.signal(Signal::KILL);
     model.exit_code();
-    group.age_leases();
+    group.age_leases(60);
     let lost_since =
         || group.status()["leases"][0]["lost_since"].as_str().unwrap()[..19].to_owned();
     let before = lost_since();
@@ -580,109 +686,6 @@ fn resume_starts_the_command_after_an_upgrade_has_removed_the_program() {
     model.says("stopped triage: ");
     group.decide("lift-freeze triage");
     assert_eq!(model.line(), "up");
-}
-
-#[cfg(target_os = "linux")]
-#[test]
-#[ignore = "needs root; `.ci/deploy` runs it"]
-fn as_root_the_lease_of_a_killed_container_ends_by_itself() {
-    let group = Group::granting("authorize-model triage");
-    let mut container = Command::new("unshare");
-    container.args([
-        "-pf",
-        "--mount-proc",
-        "--kill-child",
-        env!("CARGO_BIN_EXE_althing"),
-    ]);
-    let model = group.start_as(container, &format!("run triage -- {SERVER}"));
-    assert_eq!(model.line(), "up");
-    assert_eq!(group.status()["leases"][0]["point"], "run");
-
-    model.signal(Signal::KILL);
-    model.exit_code();
-    eventually(|| group.status()["leases"] == json!([]));
-    group.decide("revoke-model triage");
-    assert_eq!(group.outcome(), json!(["nothing-running", 0, 0]));
-}
-
-/// A new cgroup (version 2) below this process's own. Dropping it kills what is left there, and removes it.
-#[cfg(target_os = "linux")]
-struct Cgroup(std::path::PathBuf);
-
-#[cfg(target_os = "linux")]
-impl Cgroup {
-    fn create() -> Self {
-        let mounts = ["/sys/fs/cgroup", "/sys/fs/cgroup/unified"].map(std::path::Path::new);
-        let mut mounts = mounts.into_iter();
-        let mount = mounts.find(|mount| mount.join("cgroup.controllers").exists());
-        let listed = fs::read_to_string("/proc/self/cgroup").unwrap();
-        let own = listed.lines().find_map(|line| line.strip_prefix("0::/"));
-
-        let name = format!("althing-test-{}", std::process::id());
-        let path = mount.unwrap().join(own.unwrap()).join(name);
-        fs::create_dir(&path).unwrap();
-        Self(path)
-    }
-
-    fn kill(&self) {
-        fs::write(self.0.join("cgroup.kill"), "1").unwrap();
-        let events = || fs::read_to_string(self.0.join("cgroup.events")).unwrap();
-        eventually(|| events().contains("populated 0"));
-    }
-}
-
-#[cfg(target_os = "linux")]
-impl Drop for Cgroup {
-    fn drop(&mut self) {
-        self.kill();
-        fs::remove_dir(&self.0).unwrap();
-    }
-}
-
-#[cfg(target_os = "linux")]
-#[test]
-#[ignore = "needs root; `.ci/deploy` runs it"]
-fn as_root_the_lease_of_a_killed_service_ends_once_its_cgroup_is_empty_or_replaced() {
-    // The command leaves a descendant outside its process group, which outlives the wrapper and the watchdog.
-    let command = r#"sh -c 'setsid sh -c "echo up; exec sleep 600 >/dev/null 2>&1" & wait'"#;
-    let enter = r#"echo $$ > "$0/cgroup.procs" && exec "$@""#;
-    for ending in ["empty", "removed", "replaced"] {
-        let group = Group::granting("authorize-model triage");
-        let start = |cgroup: &Cgroup, line: &str| {
-            let mut service = Command::new("sh");
-            service.args(["-c", enter]).arg(&cgroup.0);
-            service.arg(env!("CARGO_BIN_EXE_althing"));
-            group.start_as(service, line)
-        };
-        let cgroup = Cgroup::create();
-        let model = start(&cgroup, &format!("run triage -- {command}"));
-        assert_eq!(model.line(), "up");
-
-        model.signal(Signal::KILL);
-        model.exit_code();
-        let members = || fs::read_to_string(cgroup.0.join("cgroup.procs")).unwrap();
-        eventually(|| members().lines().count() == 1);
-        group.age_leases();
-        group.decide("revoke-model triage");
-        assert_eq!(group.status()["leases"][0]["lost"], true);
-
-        cgroup.kill();
-        let mut cgroup = Some(cgroup);
-        let mut successor = None;
-        if ending != "empty" {
-            drop(cgroup.take());
-        }
-        if ending == "replaced" {
-            // As after a restart by systemd, the same path has processes again.
-            group.decide("authorize-model other");
-            let line = format!("run other -- {SERVER}");
-            let running = successor.insert(start(cgroup.insert(Cgroup::create()), &line));
-            assert_eq!(running.line(), "up");
-        }
-        eventually(|| group.outcome() == json!(["stopped", 1, 1]));
-        let member = &group.status()["confirmations"][0]["members"][0];
-        assert_eq!(member["declared"], false, "{ending}");
-    }
 }
 
 #[cfg(target_os = "linux")]

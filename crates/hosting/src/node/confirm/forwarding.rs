@@ -1,4 +1,7 @@
 //! How a replica with a token gives its leases to the server that confirms for it.
+//!
+//! The replica's models run on while it is cut off, so its silence must expire nothing at the server. It therefore
+//! sends its leases without their terms, expires them itself, and sends that as their end.
 
 use std::collections::BTreeSet;
 
@@ -8,9 +11,9 @@ use super::{ConfirmationProgress, Identity};
 use crate::error::CopyError;
 use crate::node::gossip::TIMEOUT;
 use crate::node::{Node, NodeError};
-use crate::protocol::leases::{ListedReplica, ReplicaReport, Stop, Stored};
+use crate::protocol::leases::{Lease, ListedReplica, ReplicaReport, Stop, Stored};
 use althing::authorization::{Authorizer, Fault};
-use althing::side_files::{HOST_TOKEN, LEASES};
+use althing::side_files::HOST_TOKEN;
 
 /// The maximum number of leases that a server accepts in one request.
 const BATCH: usize = 100;
@@ -28,8 +31,7 @@ impl Node {
     ) -> Result<bool, NodeError> {
         // A member's installation that lacks its new key must not have its points counted as the host's.
         let is_fleet = progress.key.is_none() || HOST_TOKEN.exists(self.dir());
-        // A replica that has never had a lease may be an auditor's, and the member should not wait for its reports.
-        if !is_fleet || !LEASES.exists(self.dir()) || self.local().has(Fault::Moved) {
+        if !is_fleet || self.local().has(Fault::Moved) {
             return Ok(false);
         }
         let Some((_, server)) = self.upstream(TIMEOUT) else {
@@ -39,15 +41,10 @@ impl Node {
             return Ok(false);
         };
 
-        let is_due = |stored: &&Stored| match stored.lease.end {
-            Some(_) => !progress.forwarded.contains(&stored.lease.id),
-            None => !stored.is_lost || !progress.forwarded_lost.contains(&stored.lease.id),
-        };
-        let due: Vec<_> = leases
+        let unsent = leases
             .iter()
-            .filter(is_due)
-            .map(|stored| stored.lease.clone())
-            .collect();
+            .filter(|stored| !progress.has_forwarded(stored));
+        let due: Vec<_> = unsent.flat_map(as_sent).collect();
         kept.extend(due.iter().map(|lease| lease.id));
 
         let mut stops = Stop::recent(authorizer);
@@ -73,15 +70,52 @@ impl Node {
             }
         }
 
-        let ids = |is_meant: fn(&&Stored) -> bool| {
-            leases
-                .iter()
-                .filter(is_meant)
-                .map(|stored| stored.lease.id)
-                .collect()
-        };
-        progress.forwarded = ids(|stored| stored.lease.end.is_some());
-        progress.forwarded_lost = ids(|stored| stored.is_lost);
-        Ok(!due.is_empty())
+        progress.note_forwarded(leases);
+        let may_expire = |stored: &Stored| stored.is_lost && stored.lease.term_ms.is_some();
+        Ok(!due.is_empty() || leases.iter().any(may_expire))
     }
+}
+
+impl ConfirmationProgress {
+    /// Returns whether the server has all that there is to say about a lease. That is never true while it is renewed.
+    fn has_forwarded(&self, stored: &Stored) -> bool {
+        let id = &stored.lease.id;
+        match &stored.lease.end {
+            Some(end) if stored.is_expired => self.forwarded_expired.get(id) == Some(&end.at),
+            Some(_) => self.forwarded.contains(id),
+            None => stored.is_lost && self.forwarded_lost.contains(id),
+        }
+    }
+
+    fn note_forwarded(&mut self, leases: &[Stored]) {
+        self.forwarded.clear();
+        self.forwarded_lost.clear();
+        self.forwarded_expired.clear();
+        for stored in leases {
+            let id = stored.lease.id;
+            match &stored.lease.end {
+                Some(end) if stored.is_expired => _ = self.forwarded_expired.insert(id, end.at),
+                Some(_) => _ = self.forwarded.insert(id),
+                None if stored.is_lost => _ = self.forwarded_lost.insert(id),
+                None => {}
+            }
+        }
+    }
+}
+
+/// The messages that bring the server's copy of a lease up to date.
+fn as_sent(stored: &Stored) -> Vec<Lease> {
+    let lease = Lease {
+        term_ms: None,
+        ..stored.lease.clone()
+    };
+    if !stored.is_expired {
+        return vec![lease];
+    }
+    // The lease may have expired before, and a server keeps the first end unless a renewal comes in between.
+    let renewal = Lease {
+        end: None,
+        ..lease.clone()
+    };
+    vec![renewal, lease]
 }

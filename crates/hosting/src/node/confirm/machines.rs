@@ -10,7 +10,7 @@ use super::identity::id_from;
 use super::{ConfirmationProgress, Signer};
 use crate::lock;
 use crate::node::{EnforcementPoints, Node, NodeError};
-use crate::protocol::leases::{Lease, ListedReplica, ReplicaReport, SILENT_REPLICA, Stop};
+use crate::protocol::leases::{Lease, ListedReplica, Point, ReplicaReport, SILENT_REPLICA, Stop};
 use crate::store::confirmations::ENROLMENTS;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::listed_replicas;
@@ -48,6 +48,13 @@ impl EnforcementPoints<'_> {
         report: Option<&ReplicaReport>,
         clocks: Option<(Timestamp, Timestamp)>,
     ) -> Result<(), NodeError> {
+        // Other holders would run on after a refusal, and without a lease.
+        let heeds_refusal = |lease: &Lease| {
+            matches!(lease.point, Point::Run | Point::Mcp) && lease.term_ms.is_some()
+        };
+        if leases.iter().any(heeds_refusal) {
+            self.ensure_listed()?;
+        }
         for lease in leases {
             self.hold(lease.clone(), clocks)?;
         }

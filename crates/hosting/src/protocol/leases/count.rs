@@ -292,7 +292,7 @@ impl Stop {
         };
 
         let mut is_declared = false;
-        for Stored { lease, is_lost } in leases {
+        for Stored { lease, is_lost, .. } in leases {
             // If the subject was allowed again in between, a later stop may have ended the lease.
             let was_allowed_by = |local: Timestamp| {
                 let until = self.host_time(local, start);

@@ -1,19 +1,25 @@
 //! What an enforcement point tells its installation about its work.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::protocol::clocks::shifted;
 use althing::authorization::{Authorizer, Question};
 use althing::records::{EventKind, RecordEvent};
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject, Timestamp};
 
+/// The silence after which a point is lost. It is also the margin between a lease's term and its expiry, which covers
+/// the time between two renewals and the time that a holder needs to notice an outage.
+pub(crate) const LOST_AFTER: Duration = Duration::from_secs(20);
+
 /// The cause of an end that the operator has declared.
 pub(crate) const CLEARED: &str = RecordEvent::CLEARED;
-/// The cause of an end that another process has proved, after the wrapper was killed.
+/// The cause of an expiry. Earlier releases know this name, and would take any other for an end that was observed.
 pub(crate) const KILLED: &str = "killed";
-/// The Python package's name for [`KILLED`].
+/// The cause with which the Python package ends the lease of a process that has died.
 const PROCESS_ENDED: &str = "process ended";
 
 /// The kind of enforcement point that holds a lease.
@@ -62,6 +68,9 @@ pub struct Lease {
     /// Names the set of leases that its holder renews all at once, as a server does with those of its gates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub renewed_with: Option<Uuid>,
+    /// Its term: the longest that its work goes on without a decision. A lease without one never expires.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub term_ms: Option<u64>,
     /// How it ended.
     #[serde(default)]
     pub end: Option<LeaseEnd>,
@@ -126,6 +135,13 @@ impl Lease {
         }
     }
 
+    /// When it expires unless it is renewed (CONF-7); `None` if it has no term.
+    pub(crate) fn expires_at(&self) -> Option<Timestamp> {
+        let term = Duration::from_millis(self.term_ms?);
+        let silence = i64::try_from(term.saturating_add(LOST_AFTER).as_micros()).ok()?;
+        Some(shifted(self.known_until(), silence))
+    }
+
     /// Ends it at `at`.
     #[must_use]
     pub fn ended(mut self, at: Timestamp, cause: &str, denied: bool) -> Self {
@@ -172,4 +188,6 @@ pub(crate) struct Stored {
     pub(crate) lease: Lease,
     /// True if the lease has not ended and is no longer renewed.
     pub(crate) is_lost: bool,
+    /// True if its end is an expiry, which is not stored, so that a renewal undoes it.
+    pub(crate) is_expired: bool,
 }

@@ -27,6 +27,11 @@ impl LedgerCopy {
             (membership, outcome) => membership.and(outcome),
         };
 
+        // No failure ends this fault, not even one that replaces the refusal, as when the server goes down.
+        if outcome.is_ok() {
+            local.clear(Fault::TokenRefused);
+        }
+
         let is_skewed = check_offset(clock_offset).is_err();
         let found = match outcome.as_ref().map(|synced| synced.warning.as_ref()) {
             Err(error @ CopyError::Host(cause)) if cause.is_login_refused() => {

@@ -104,6 +104,7 @@ impl Gates {
                 is_recorded: true,
                 last_seen: None,
                 renewed_with: Some(self.set),
+                term_ms: None,
                 end: None,
             }),
             used,

@@ -8,6 +8,7 @@ use crate::pages::{LinkStyle, links};
 use crate::text::escaped;
 use crate::wording::names::Names;
 use crate::wording::owners;
+use althing::receipts::confirmation::COVERAGE;
 use althing::{LedgerId, ProposalId};
 
 /// A freeze of everything can leave a thousand uses to switch off. The next appear as these are recorded.
@@ -57,7 +58,7 @@ pub fn proof(ledger: LedgerId, stop: ProposalId, has_receipts: bool, is_stopping
                 form method="post" action={ (LinkStyle::Paths.proposal(stop)) "/receipt" } {
                     p { button.second type="submit" { "Download the proof" } }
                 }
-                p { small { "It holds the signed votes, and what the members' machines have confirmed. Anyone can check it with " code.hash { "althing receipt show FILE --group " (ledger) } "." } }
+                p { small { "It holds the signed votes, and what the members' machines have confirmed. " (COVERAGE) " Anyone can check it with " code.hash { "althing receipt show FILE --group " (ledger) } "." } }
             } @else {
                 p { a href="/ledger.zip" { "Download the ledger" } ", which proves the decision, but not that anything stopped." }
             }
