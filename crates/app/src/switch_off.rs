@@ -68,7 +68,10 @@ impl Unenforced<'_> {
     }
 
     fn among(&self, stopped: Vec<StoppedUse>) -> Vec<StoppedUse> {
-        if stopped.is_empty() || self.may_run_unseen() {
+        if stopped
+            .first()
+            .is_none_or(|one| self.may_run_unseen(one.decision))
+        {
             return Vec::new();
         }
         let related = stopped
@@ -94,12 +97,18 @@ impl Unenforced<'_> {
         unenforced.collect()
     }
 
-    /// Whether models may run under wrappers that this installation has no records of. Members don't share their
-    /// records, and without an inventory nothing suggests that a use is a vendor's product.
-    fn may_run_unseen(&self) -> bool {
-        let own = self.node.own_member(self.state);
-        let mut others = self.state.members.iter().filter(|(id, _)| Some(*id) != own);
-        !keeps_inventory(self.state) && others.any(|(_, member)| member.machine_key.is_some())
+    /// Whether models may run under wrappers at another member, because one of its installations has enrolled or
+    /// reported. Members don't share their records, and without an inventory nothing suggests a vendor's product.
+    fn may_run_unseen(&self, stop: ProposalId) -> bool {
+        if keeps_inventory(self.state) {
+            return false;
+        }
+        let state = self.authorizer.state();
+        let own = self.node.own_member(state);
+        let statements = EnforcementPoints::of(self.node).confirmations_of(stop, state);
+        statements
+            .iter()
+            .any(|signed| Some(signed.content().member) != own)
     }
 
     /// The freezes and revocations that name a subject.
