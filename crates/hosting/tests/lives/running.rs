@@ -6,6 +6,7 @@ mod cases;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
+use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering::SeqCst;
@@ -24,7 +25,7 @@ use uuid::Uuid;
 use crate::budget::within_budget;
 use crate::elections::Chance;
 use crate::network::Usage;
-use crate::world::{World, copy_dir};
+use crate::world::World;
 
 /// The member whose only machine has no server.
 const GPU: usize = 2;
@@ -298,25 +299,32 @@ impl Group {
     fn rotate_while_off(&mut self) {
         self.kill(GPU);
         self.world.stop(GPU);
-        let keys = self.world.machines[GPU].keys.dir();
-        let (old, new) = (keys.with_extension("old"), keys.with_extension("new"));
-        copy_dir(keys, &old);
+        let old = self.key_files();
         self.rotate(GPU);
-        copy_dir(keys, &new);
-        copy_dir(&old, keys);
-        self.withheld_keys = Some(new);
+        let keys = self.world.machines[GPU].keys.dir();
+        let withheld = keys.with_extension("withheld");
+        fs::create_dir_all(&withheld).unwrap();
+        for name in self.key_files().difference(&old) {
+            fs::rename(keys.join(name), withheld.join(name)).unwrap();
+        }
+        self.withheld_keys = Some(withheld);
         self.world.start(GPU);
+    }
+
+    fn key_files(&self) -> BTreeSet<OsString> {
+        let files = fs::read_dir(self.world.machines[GPU].keys.dir()).unwrap();
+        let files = files
+            .map(Result::unwrap)
+            .filter(|file| file.path().is_file());
+        files.map(|file| file.file_name()).collect()
     }
 
     fn readmit(&mut self) {
         self.world.invalid_tokens.lock().unwrap().clear();
-        if let Some(new) = self.withheld_keys.take() {
-            // Only the keys are copied. The machine keeps its own journals.
-            for file in fs::read_dir(new).unwrap().map(Result::unwrap) {
-                let target = self.world.machines[GPU].keys.dir().join(file.file_name());
-                if !target.exists() && file.path().is_file() {
-                    fs::copy(file.path(), target).unwrap();
-                }
+        if let Some(withheld) = self.withheld_keys.take() {
+            let keys = self.world.machines[GPU].keys.dir();
+            for file in fs::read_dir(withheld).unwrap().map(Result::unwrap) {
+                fs::rename(file.path(), keys.join(file.file_name())).unwrap();
             }
         }
         // A machine notices at its next sync.

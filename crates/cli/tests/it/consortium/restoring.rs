@@ -164,7 +164,12 @@ fn a_follower_repeats_its_report_to_a_waiting_host() {
     });
     // Replicas can still return entries to this host, so it needs no successor.
     let status = assert_waits(&group, "a");
-    assert!(!status.says("althing host stand"), "{status}");
+    assert!(!status.says("electing it loses nothing"), "{status}");
+    let offers = ["althing host stand", "--discard-history"].map(|way| {
+        let words = Vec::from_iter(status.split_whitespace()).join(" ");
+        words.find(way).unwrap()
+    });
+    assert!(offers.is_sorted(), "a failover comes first: {status}");
 
     // Unlike the command, this tells the host nothing, as if the command's one exchange had timed out.
     let home = &group.one("c").home;
