@@ -230,7 +230,7 @@ impl CliSession {
     /// The name of the key that signs: the one given, or the only one of a member that there is.
     pub fn key_name(&self, given: Option<&str>) -> Result<String, CliError> {
         if let Some(name) = given {
-            return Ok(name.to_owned());
+            return Ok(self.key_of_member(name).unwrap_or_else(|| name.to_owned()));
         }
         let keys = self.keys.list()?;
         let mut names: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
@@ -260,6 +260,16 @@ impl CliSession {
                 Err(CliError::usage("key.which", message))
             }
         }
+    }
+
+    /// The key here of the member with this name, unless a key has that name. They differ after a rename or a rotation.
+    fn key_of_member(&self, name: &str) -> Option<String> {
+        if self.keys.public(name).err()?.code() != "key.not-found" {
+            return None;
+        }
+        let view = self.view_for_lookups().ok()?;
+        let (_, member) = view.state.members.named(name)?;
+        self.keys.find_by_key(member.voting_key()?).ok()?
     }
 
     /// Loads a key from the user's key directory, and its journal.

@@ -37,7 +37,7 @@ impl CliSession {
 
     /// The key that signs heads for the member who votes with the key of a name.
     pub fn head_key(&self, name: &str, state: &State) -> Result<JournaledKey, CliError> {
-        let voting_key = self.keys.public(name)?.key;
+        let voting_key = self.keys.public(&self.key_name(Some(name))?)?.key;
         let member = state.members.with_key(&voting_key);
         let (node, _) = member.ok_or(SignError::NoMember {
             was_known: state.members.knows_key(&voting_key),
