@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::items::{self, SHOWN_ITEMS, Stops};
-use crate::commands::authorization::{Times, delegator, status as grant_status};
+use crate::commands::authorization::{Times, delegator, is_over, status as grant_status};
 use crate::commands::leases::running_here;
 use crate::commands::outcome::verb;
 use crate::error::CliError;
@@ -191,10 +191,8 @@ impl SubjectReport<'_> {
     fn grants(&self) -> Text {
         let state = self.state;
         let standing = &self.status.standing;
-        let (ended, live): (Vec<_>, Vec<_>) = standing
-            .grants
-            .iter()
-            .partition(|it| it.standing.has_ended());
+        let (ended, live): (Vec<_>, Vec<_>) =
+            standing.grants.iter().partition(|it| is_over(&it.standing));
 
         let mut table = Table::new([
             Column::fixed("grant"),

@@ -122,6 +122,9 @@ fn a_delegation_that_ended_with_its_parent_is_not_about_to_expire() {
 
     place.pass("revoke-agent planner");
     assert_eq!(ending(), 0);
+    assert!(!place.ok("grants").stdout.contains("helper"));
+    let shown = place.ok("grants helper").stdout;
+    assert!(shown.contains("ended with grant"), "{shown}");
 }
 
 #[test]
