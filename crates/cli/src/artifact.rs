@@ -60,6 +60,7 @@ pub fn run(args: &ArtifactArgs, output: &CliOutput) -> Result<ExitReason, CliErr
     // Scripts capture standard output as the digest.
     if let Some(layout) = layout {
         output.note(layout);
+        output.note("The digest covers the files' contents, and the layout also their names. A plan shows both.");
     }
     Ok(ExitReason::Ok)
 }

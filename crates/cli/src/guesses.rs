@@ -61,6 +61,12 @@ const GUESSES: &[(&str, &[&str], &str)] = &[
         &["rename"],
         "to rename a member: `althing propose change-node <NAME> --name NEW --title TEXT`",
     ),
+    (
+        "",
+        &["delegate"],
+        "to let one agent act under another's grant: `althing propose delegation HELPER --parent AGENT --title TEXT`. \
+         A member's vote can't be delegated",
+    ),
     ("proposal", &["withdraw"], "`althing withdraw <ID>`"),
     ("proposal", &["vote"], "`althing vote <ID> approve`"),
     (

@@ -10,7 +10,19 @@ const STEM: usize = 6;
 /// A longer list of commands is no help.
 const MOST_COMMANDS: usize = 3;
 
-/// Lists the options of the command that the line names. The keys of a grant are the likeliest guess, so it shows one.
+/// The options that take a key and a value, and the keys that people most often type as options.
+const PAIRS: [(&str, &str); 2] = [
+    (
+        "context",
+        "--context environment=prod --context tool=refund --context amount=50",
+    ),
+    (
+        "scope",
+        "--scope environment=prod --scope tool=refund --scope max_amount=500",
+    ),
+];
+
+/// Lists the options of the command that the line names. The keys of a grant are the likeliest guess, so it shows some.
 pub(super) fn options(root: &Command, line: &CommandLine) -> Option<String> {
     let (path, command) = named_command(root, line);
     let options = command.get_arguments().filter(|it| !it.is_hide_set());
@@ -20,15 +32,13 @@ pub(super) fn options(root: &Command, line: &CommandLine) -> Option<String> {
     }
 
     let list = format!("`{path}` takes --{}", names.join(", --"));
-    let pairs = ["context", "scope"].into_iter().find(|name| {
+    let pairs = PAIRS.into_iter().find(|(name, _)| {
         let mut options = command.get_arguments();
         let option = options.find(|option| option.get_long() == Some(name));
         option.is_some_and(takes_pairs)
     });
     Some(match pairs {
-        Some(option) => format!(
-            "{list}. An environment, tool or amount is written like `--{option} environment=prod`"
-        ),
+        Some((_, example)) => format!("{list}. Other facts are written like `{example}`"),
         None => list,
     })
 }

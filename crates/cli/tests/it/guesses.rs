@@ -73,6 +73,7 @@ fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() 
         ("vote triage approve --yes", "--no-input"),
         ("proposal withdraw ID", "althing withdraw ID"),
         ("propose rename dan daniel", "change-node dan --name"),
+        ("delegate a b", "--parent AGENT"),
         ("grants --all", "althing grants NAME"),
         // These are in no table.
         ("check triage --env prod", "--context environment="),
@@ -82,7 +83,7 @@ fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() 
         ),
         ("propose delegation a --from b", "--parent"),
         ("log --tail", "--limit"),
-        ("delegate a b", "althing propose delegation"),
+        ("authorise-model a", "althing propose authorize-model"),
         ("members add eve", "althing propose add-node"),
         ("token new", "create"),
     ] {
@@ -99,6 +100,24 @@ fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() 
         assert!(!place.run(mistake).exits(2).stderr.contains("hint:"));
     }
     place.run("proposal --status open list").exits(2);
+}
+
+#[test]
+fn a_renamed_member_signs_under_its_new_name() {
+    let place = Place::founded();
+    place.pass("change-node dan --name daniel");
+
+    let id = place.propose("authorize-model triage");
+    place.ok(&format!("vote {id} approve --as daniel"));
+    assert_eq!(
+        place
+            .json_lines(&format!("log --proposal {id} --actor daniel"))
+            .len(),
+        1
+    );
+    place
+        .run(&format!("vote {id} approve --as nobody"))
+        .exits(4);
 }
 
 #[test]

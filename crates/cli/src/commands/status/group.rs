@@ -328,7 +328,7 @@ impl SeenHead {
         let settled = if self.is_settled {
             ""
         } else {
-            " That is half of the weight or less."
+            " A receipt needs more than half of the weight."
         };
         let (entries, seen, of) = (self.entries, self.members.len(), self.of);
         format!("Entry {entries}, seen by {seen} of {of} members{at}.{settled}")
