@@ -32,7 +32,7 @@ START_TIMEOUT_SECONDS = 300
 
 BLOCK = re.compile(r"^```(?P<info>[^\n]*)\n(?P<body>.*?)^```$", re.M | re.S)
 STEP = re.compile(r"^\$ (?P<command>(?:.*\\\n)*.*)\n(?P<output>(?:(?!\$ ).*\n)*)", re.M)
-PORT = re.compile(r"(?:(?<=localhost:)|(?<=127\.0\.0\.1:)|(?<=--port ))\d{4}\b")
+PORT = re.compile(r"(?:(?<=localhost:)|(?<=127\.0\.0\.1[: ])|(?<=--port ))\d{4}\b")
 JOB_NOTICE = re.compile(r"^\[\d+\][+-]? +(Done|Exit|Terminated).*\n", re.M)
 
 ID = r"\b[0-9a-f]{8,}(?:-[0-9a-f]{4,12})*\b"
