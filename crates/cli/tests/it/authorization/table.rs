@@ -6,6 +6,7 @@ use std::fs;
 
 use althing::authorization::{Fault, Installation, PinnedHeads, Question};
 use althing::ledger::clock::system_time;
+use althing::side_files::LEASES;
 use althing::testing::actions;
 use althing::values::time::Seconds;
 use althing::{Context, GrantKind, Ledger};
@@ -88,6 +89,9 @@ impl Row {
     }
 
     fn command_line(&self) {
+        // A replica that is cut off starts no first model, so these machines have run one before.
+        fs::create_dir_all(LEASES.path(&self.machine.dir())).unwrap();
+
         let options = self.options();
         for (command, rest) in [
             ("check", ""),
