@@ -162,7 +162,7 @@ impl Fault {
                 "ask the host's operator to check `althing status` there; if it goes on, start a failover with `althing host stand`"
             }
             Self::Restored => {
-                "keep `althing serve` running on the restored installation, where `althing status` says what it waits for; if a replica stays away from a restored host, elect a member that was not restored, with `althing host stand` there; as a last resort, `althing restore --discard-history` on the restored installation gives up the decisions that came after the backup"
+                "keep `althing serve` running on the restored installation, and run `althing status` on each machine that it waits for; if a replica stays away from a restored host, elect a member that was not restored, with `althing host stand` there; as a last resort, `althing restore --discard-history` on the restored installation gives up the decisions that came after the backup"
             }
             Self::NoPeer | Self::KeyRotated => {
                 "copy the current key's two files from `machines` in the key directory where it was created to `machines` in this one; no restart is needed"

@@ -109,7 +109,11 @@ fn silence(lease: &OpenLease) -> Option<String> {
 fn advice_on_lost(leases: &[OpenLease]) -> Text {
     let mut text = Text::new();
     if leases.iter().any(OpenLease::needs_operator) {
-        text.warning("A lost lease without a term never expires. Once you know that it has ended, run `althing leases --clear ID`.");
+        text.warning(
+            "A lost lease that shows no expiry won't end by itself here. If its machine is a replica, run \
+             `althing status` there. Otherwise make sure that it has ended, and run `althing leases --clear ID`. \
+             A stop that it spans then can't have a complete receipt.",
+        );
     }
     text
 }

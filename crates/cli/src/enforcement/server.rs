@@ -110,8 +110,18 @@ impl Server {
     ) -> Result<Value, CliError> {
         let sent = self.authorized(|header| self.client.request(path, query, header, body));
         sent.map_err(|error| {
-            CliError::new(ExitReason::Failure, error.code(), error.to_string())
-                .hint("check ALTHING_URL, the token (scope record) and the server's /readyz")
+            let (message, hint) = match &error {
+                // The code is shown beside the message, and only the server knows the remedy for its own state.
+                HostError::Refused {
+                    url, detail, hint, ..
+                } => (format!("{url} says: {detail}"), hint.as_deref()),
+                _ => (error.to_string(), None),
+            };
+            CliError::new(ExitReason::Failure, error.code(), message).hint(
+                hint.unwrap_or(
+                    "check ALTHING_URL, the token (scope record) and the server's /readyz",
+                ),
+            )
         })
     }
 
