@@ -265,7 +265,7 @@ impl World<'_> {
     }
 
     /// Restarts a node after a crash. It keeps its ledger and the engine's log, loses its mempool, and starts its
-    /// timers anew.
+    /// timers again.
     pub(crate) fn restart_node(&mut self, member: usize) {
         let node = &mut self.cluster.nodes[member];
         (node.mempool, node.watch) = Default::default();

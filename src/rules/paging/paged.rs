@@ -143,7 +143,7 @@ impl<T> Paged<T> {
         }
     }
 
-    /// Returns the value for writing. It is detached from its page first, so that the next snapshot writes it anew.
+    /// Returns the value for writing. It is detached from its page first, so that the next snapshot writes it again.
     pub(in crate::rules) fn make_mut(&mut self) -> &mut T
     where
         T: Clone,
