@@ -85,7 +85,7 @@ impl CommandReport for JoinReport {
             ("entries", format!("{}, all verified", self.entries)),
             ("directory", escaped(&self.directory)),
         ]));
-        text.line("Once a model has run here, every stop waits for this replica until it is retired. On short-lived machines, set ALTHING_URL instead of joining.");
+        text.line("Once a model has run here, the group can't confirm a stop without this replica, until it is retired. On short-lived machines, set ALTHING_URL instead of joining.");
         if !self.is_known {
             text.warning("Compare the ledger id with another member's: anyone can create a group with the same name.");
         }
