@@ -1,4 +1,6 @@
 //! Tells when a session has gone without decisions for longer than its tolerance.
+//!
+//! A lease asks only once per renewal, so that much of a silence may have passed before the outage began.
 
 use std::time::Duration;
 
@@ -9,7 +11,7 @@ use althing_hosting::internal::RENEWAL;
 
 pub struct Contact {
     tolerance: Duration,
-    /// The time since the last decision.
+    /// The time since the last decision or, after a failure, the least that the outage has lasted.
     silence: Duration,
     /// Why the last check gave none.
     failure: Option<String>,
@@ -27,7 +29,12 @@ impl Contact {
     pub fn note(&mut self, checked: &Result<Decision, CliError>) {
         match checked {
             Ok(_) => *self = Self::new(self.tolerance),
-            Err(error) => self.failure = Some(error.message.clone()),
+            Err(error) => {
+                if self.failure.is_none() {
+                    self.silence = self.silence.saturating_sub(RENEWAL);
+                }
+                self.failure = Some(error.message.clone());
+            }
         }
     }
 
@@ -37,12 +44,50 @@ impl Contact {
 
     /// What is wrong, once the tolerance has run out.
     pub fn outage(&self) -> Option<String> {
-        if self.silence < self.tolerance {
-            return None;
+        if let Some(failure) = &self.failure {
+            return (self.silence >= self.tolerance).then(|| failure.clone());
         }
-        // A lease asks only once per renewal, so a short silence without a failure is normal.
-        let is_hung = self.silence > RENEWAL + HUNG;
-        let hang = is_hung.then(|| "the check does not return".to_owned());
-        self.failure.clone().or(hang)
+        let is_hung = self.silence.saturating_sub(RENEWAL) > self.tolerance.max(HUNG);
+        is_hung.then(|| "the check does not return".to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::exit::ExitReason;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    /// How long a contact with a tolerance of 8 seconds lasts if every check fails, after a quiet time.
+    fn survives(quiet: Duration) -> Duration {
+        let mut contact = Contact::new(8 * SECOND);
+        contact.add_silence(quiet);
+
+        let mut lasted = Duration::ZERO;
+        loop {
+            contact.note(&Err(CliError::new(ExitReason::Failure, "io", "down")));
+            if contact.outage().is_some() {
+                return lasted;
+            }
+            contact.add_silence(SECOND);
+            lasted += SECOND;
+        }
+    }
+
+    #[test]
+    fn the_wait_for_a_renewal_does_not_use_up_the_tolerance() {
+        assert_eq!(survives(Duration::ZERO), 8 * SECOND);
+        assert_eq!(survives(RENEWAL), 8 * SECOND);
+        assert_eq!(survives(RENEWAL + 3 * SECOND), 5 * SECOND);
+    }
+
+    #[test]
+    fn a_check_that_never_returns_is_an_outage() {
+        let mut contact = Contact::new(8 * SECOND);
+        contact.add_silence(RENEWAL + 8 * SECOND);
+        assert_eq!(contact.outage(), None);
+        contact.add_silence(SECOND);
+        assert!(contact.outage().is_some());
     }
 }
