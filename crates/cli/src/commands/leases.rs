@@ -110,9 +110,9 @@ fn advice_on_lost(leases: &[OpenLease]) -> Text {
     let mut text = Text::new();
     if leases.iter().any(OpenLease::needs_operator) {
         text.warning(
-            "A lost lease that shows no expiry won't end by itself here. If its machine is a replica, run \
-             `althing status` there. Otherwise make sure that it has ended, and run `althing leases --clear ID`. \
-             A stop that it spans then can't have a complete receipt.",
+            "A replica's lost lease ends when that replica reports, so run `althing status` there. Any other \
+             without an expiry needs `althing leases --clear ID`, once you know that it has ended. A stop that a \
+             cleared lease spans can't have a complete receipt.",
         );
     }
     text

@@ -140,7 +140,8 @@ impl CommandReport for RestoreReport {
         Original::Gone => "The old installation is retired as soon as this one can sign.".to_owned(),
         _ => format!(
             "Stops stay unconfirmed until the old installation is retired. Once it is gone and this one no \
-             longer waits, run `althing leases --clear {id}`."
+             longer waits, run `althing leases --clear {id}`. Do that before the next stop, or its receipt can't be \
+             complete."
         ),
     });
         }
