@@ -19,6 +19,8 @@ pub(crate) struct Margin {
     /// What each member's approval would add.
     weights: BTreeMap<NodeId, u64>,
     pub(crate) deadline: Timestamp,
+    /// Whether a member can't approve it, having approved a revocation that it would undo.
+    pub(super) is_held_up: bool,
 }
 
 /// The approving weight that meets every rule however the others vote, unless a rule forbids an early decision.
@@ -53,6 +55,8 @@ impl Margin {
             decisive: decisive_for(&vote.content.action, &rules_of(state, vote), tally.total),
             weights: weights.collect(),
             deadline: vote.deadline,
+            is_held_up: crossing::undone_by(state, vote)
+                .any(|revocation| state.tally(revocation).approve > 0),
         }
     }
 
@@ -87,6 +91,7 @@ impl Margin {
             decisive: decisive_for(action, &rules, state.members.total_weight()),
             weights: weights.collect(),
             deadline: ends.max().unwrap_or(now),
+            is_held_up: false,
         }
     }
 

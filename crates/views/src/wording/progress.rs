@@ -217,9 +217,15 @@ pub(crate) fn prospect(prospect: &Prospect, margin: &Margin, names: &Names<'_>) 
         Prospect::NeedsMore { approvals, from } => {
             missing_approvals(*approvals, from, margin, names)
         }
+        Prospect::CannotPass { is_opposed: true } if margin.is_held_up => {
+            // A member who approved such a revocation can't approve this vote, and may have abstained.
+            "Too many members have voted against it, or for a revocation that it would undo, so it can't pass as \
+             things stand."
+                .to_owned()
+        }
         Prospect::CannotPass { is_opposed: true } => {
-            // Not all of them have rejected it: approving a revocation that it would undo counts too.
-            "Too many members oppose it, so it can't pass as things stand.".to_owned()
+            "Too many members reject it, so it can't pass unless they change their votes."
+                .to_owned()
         }
         Prospect::CannotPass { is_opposed: false } => {
             "It can no longer pass, even if everyone approves.".to_owned()
