@@ -83,7 +83,7 @@ def leads_from_question_to_answer(server, ledger):
 
 
 def every_front_says_the_same(server, ledger):
-    """The terminal, the page, the feed, the calendar and the JSON, line by line."""
+    """The terminal, the page, the feed and the JSON show the same notices and uses."""
     page = server.open("/", java_script_enabled=False)
     # Cards say it in everyday words, and keep the signed sentence in a details section.
     shown = " ".join(page.text_content("main").split())
@@ -92,16 +92,24 @@ def every_front_says_the_same(server, ledger):
     read = lambda path: urlopen(Request(server.url + path, headers=token)).read().decode()
     feed = " ".join(ElementTree.fromstring(read("/feed.atom")).itertext())
     answer = read("/v1/status")
-    lines = [line.strip() for line in ledger.run("status").splitlines() if line.startswith("  ")]
-    check(len(lines) >= 10, f"there is something to compare: {lines}")
-    for sentence, note in zip(lines[::2], lines[1::2]):
-        decision, note = note.split(": ", 1)
+    terminal = " ".join(ledger.run("status").split())
+
+    notices = json.loads(ledger.run("status", "--json"))["notices"]
+    check(len(notices) >= 3, f"there are notices to compare: {notices}")
+    for notice in notices:
+        headline, detail = notice["headline"], notice["detail"]
+        check(headline in shown, f"{headline}: on the page {shown}")
+        check(headline in feed and detail in feed, f"{headline} {detail}: in the feed {feed}")
+        check(notice["proposal_id"] in answer, f"{headline}: in the JSON")
+        # The terminal has its own words and dates.
+        check(notice["proposal_id"][:8] in terminal and notice["subject"] in terminal, f"{headline}: in {terminal}")
+
+    uses = re.findall(r"made \d+ \w+ that the group had not allowed: [^.]+\.", terminal)
+    check(len(uses) == 2, f"there are uses to compare: {terminal}")
+    for sentence in uses:
         # The board calls a grant an approval.
         check(sentence.replace(" grant", " approval") in shown, f"{sentence}: on the page {shown}")
-        # What is read tomorrow does not say that something is "in 4 days".
-        lasting = re.sub(r"( UTC), (now|in \d+ \w+|\d+ \w+ ago)\.", r"\1.", note)
-        check(sentence in feed and lasting in feed, f"{sentence} {lasting}: in the feed {feed}")
-        check(decision.removeprefix("entry ") in answer, f"{sentence}: in the JSON")
+        check(sentence in feed, f"{sentence}: in the feed {feed}")
 
 
 def reach(page, wanted, key="Tab"):
