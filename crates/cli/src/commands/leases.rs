@@ -216,7 +216,8 @@ pub fn run(
     let mut cleared = 0;
     if let Some(id) = &args.clear {
         session.expect_online()?;
-        cleared = clear(node, id)?;
+        // After a restore, the original becomes another machine only once this one has confirmed.
+        cleared = clear(session.confirming_node()?, id)?;
     }
     session.confirming_node()?;
     let machines = EnforcementPoints::of(node).other_machines()?;

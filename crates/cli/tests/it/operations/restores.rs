@@ -291,6 +291,20 @@ fn a_host_without_replicas_goes_on_from_a_backup_made_under_load() {
     );
 }
 
+#[test]
+fn the_original_can_be_retired_with_the_first_command_after_a_restore() {
+    let (host, restored) = (recent_group(), Place::empty());
+    decide(&host, &format!("authorize-model {TRIAGE}"));
+    run_now(&host, &format!("run {TRIAGE} -- /bin/sh -c :")).exits(0);
+    let archive = restored.path("backup.tar.gz");
+    json(&host, &format!("backup {} --with-keys", archive.display()));
+
+    let report = json(&restored, &format!("restore {}", archive.display()));
+    let original = report["original_id"].as_str().unwrap();
+    let leases = json(&restored, &format!("leases --clear {original}"));
+    assert_eq!(leases["cleared"], 1);
+}
+
 /// A host without replicas that has signed a revocation, and a backup and a copy of its directory from before that.
 fn lone_host_with_later_signature() -> Place {
     let place = recent_group();
