@@ -40,7 +40,10 @@ def stop_without_the_host(site):
     serve("birch", "--access", "tokens", "--sign-as", "birch")
     serve("coast", "--access", "tokens")
     for name in "birch", "coast":
-        wait_until(lambda name=name: len(site.run("status", *at(name))["reach"]["reached"]) == 2, f"{name} knows its peer")
+        wait_until(
+            lambda name=name: len(site.run("status", *at(name))["reach"]["reached"]) == 2,
+            f"{name} knows its peer",
+        )
     host.kill()
 
     birch = site.person(urls["birch"] + "/authorizations")
