@@ -294,8 +294,13 @@ fn a_host_without_replicas_goes_on_from_a_backup_made_under_load() {
 #[test]
 fn the_original_can_be_retired_with_the_first_command_after_a_restore() {
     let (host, restored) = (recent_group(), Place::empty());
-    decide(&host, &format!("authorize-model {TRIAGE}"));
-    run_now(&host, &format!("run {TRIAGE} -- /bin/sh -c :")).exits(0);
+    let _server = Server::start(&host, "");
+    wait_until("the host has enrolled", || {
+        let files = fs::read_dir(host.path(LEDGER).join("confirmations-v1"));
+        files.is_ok_and(|mut files| files.next().is_some())
+    });
+    // This waits for the server to finish the round in which it enrolled.
+    json(&host, "leases");
     let archive = restored.path("backup.tar.gz");
     json(&host, &format!("backup {} --with-keys", archive.display()));
 
