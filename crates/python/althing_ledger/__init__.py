@@ -13,19 +13,23 @@ from contextvars import ContextVar
 from typing import Any, Literal, ParamSpec, TypeVar, cast
 from uuid import uuid4
 
-from ._arrays import hash_arrays, summarize_array
+from ._arrays import hash_arrays
+from ._context import resolve_functions
 from ._inputs import Input
 from ._leases import TOLERANCE
+from ._lifecycle import init_ledger, use_ledger
 from ._question import Question
-from ._server import NotAllowed, Rejected, Unreachable, use_ledger
-from ._spool import deliver, log, send, send_or_keep
+from ._retry import deliver_later, send_or_keep
+from ._server import NotAllowed, Rejected, Unreachable
+from ._spool import deliver, log, send
 from ._streams import Transcript, Watch, guarded, is_stream
+from ._summaries import summarize_array
 from ._values import as_name, member, members
 from ._warnings import warn_of_readable_persons
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
 __all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
-__all__ += ["hash_arrays", "last_record_hash", "use_ledger"]
+__all__ += ["hash_arrays", "init_ledger", "last_record_hash", "use_ledger"]
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -164,8 +168,10 @@ def allowed(
 
     The context is what the group may have limited: `tool="refill"`, `max_amount=20`.
     If the server is lost during the block, "spool" keeps the record on disk, and "raise" raises `NotRecorded`.
+    A function in place of a value is called without arguments.
     """
-    return Call(subject, kind, context, "keep" if on_failure == "spool" else "raise", request=request, person=person)
+    about = resolve_functions({"request": request, "person": person})
+    return Call(subject, kind, resolve_functions(context), "keep" if on_failure == "spool" else "raise", **about)
 
 
 def audited(
@@ -181,6 +187,7 @@ def audited(
     """Has each call of a model allowed before, and recorded after with its answer and the hash of its arguments.
 
     `request` and `person` take the same arguments, and return the id of the request and the person that it is about.
+    A value of the context, such as `version`, can be such a function too.
     If the server does not answer, "spool" runs the function and keeps the record on disk, and "raise" does not run it.
     A model that was last denied stays denied either way. Streams are cut with `NotAllowed` when the model is revoked.
     `record_as` turns a result, or each chunk of a stream, into what is recorded: for example `summarize_array`.
@@ -191,6 +198,7 @@ def audited(
         context["record_as"], record_as = record_as, None
     if input_as is not None and not callable(input_as):
         context["input_as"], input_as = input_as, None
+    deliver_later()  # A service that was restarted during an outage may now sit idle.
 
     def decorate(function: Callable[P, R]) -> Callable[P, R]:
         signature = inspect.signature(function)
@@ -200,7 +208,8 @@ def audited(
             arguments.pop("self", None)
             about = {"request": request(*args, **kwargs), "person": person(*args, **kwargs)}
             about["input"] = Input(subject, arguments, input_as)
-            audited_call = Call(subject, "model", context, "run" if on_failure == "spool" else "raise", **about)
+            resolved = resolve_functions(context, *args, **kwargs)
+            audited_call = Call(subject, "model", resolved, "run" if on_failure == "spool" else "raise", **about)
             audited_call._record_as = record_as
             return audited_call
 

@@ -1,6 +1,6 @@
-"""Short records of large arrays."""
+"""Hashes of large arrays."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from hashlib import sha256
 from typing import Any
 
@@ -14,80 +14,49 @@ def hash_arrays(value: Any) -> Any:
     It looks into lists, tuples and mappings. Data frames stay as they are, because their labels matter.
     """
     try:
-        return _replace_arrays(value, lambda original, array: _signature(array) | _mask(original))
+        return _replace_arrays(value)
     except Exception:  # Foreign conversions may raise anything. The value is then hashed as it is without `input_as`.
         return value
 
 
-def summarize_array(values: Any, threshold: float = 0.5) -> Any:
-    """Summarizes a numeric array, such as a segmentation mask, or each array in a list, tuple or mapping.
-
-    A value without arrays is returned unchanged.
-    `sha256` covers the bytes in C order, and `positive_fraction` is the share of values above `threshold`.
-    """
-    array = _numeric(values)
-    if array is not None:
-        return _summary(values, array, threshold)
-
-    has_arrays = False
-
-    def summarize(original: Any, nested: Any) -> dict[str, Any]:
-        nonlocal has_arrays
-        has_arrays = True
-        return _summary(original, nested, threshold)
-
-    try:
-        summarized = _replace_arrays(values, summarize)
-    except RecursionError:  # A container holds itself.
-        return values
-    return summarized if has_arrays else values
-
-
-def _replace_arrays(value: Any, replace: Callable[[Any, Any], object]) -> Any:
-    """Copies nested containers. `replace` takes each array twice: as it was given, and as a NumPy array."""
+def _replace_arrays(value: Any) -> Any:
     if isinstance(value, Mapping):
         if is_sparse(value) or has_repeated_keys(value):  # A dict would lose the shape, or some of the values.
             return value
-        return {key: _replace_arrays(item, replace) for key, item in value.items()}
+        return {key: _replace_arrays(item) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [_replace_arrays(item, replace) for item in value]
+        return [_replace_arrays(item) for item in value]
 
     if hasattr(type(value), "columns") or hasattr(type(value), "iloc"):
         return value
     try:
-        array = _numeric(value)
+        array = as_numpy(value)
     except Exception:  # NumPy can't represent every tensor, and that must not affect the arrays next to it.
         return value
-    return value if array is None or array.ndim == 0 else replace(value, array)
+    if array is None or array.ndim == 0 or not is_numeric(array):
+        return value
+    return signature(array) | mask_signature(value)
 
 
-def _summary(values: Any, array: Any, threshold: float) -> dict[str, Any]:
-    mask = _mask(values)
-    shown = values.compressed() if mask else array
-    return {
-        **_signature(array),
-        **mask,
-        "mean_confidence": float(shown.mean()) if shown.size else None,
-        "positive_fraction": int((shown > threshold).sum()) / shown.size if shown.size else None,
-        "threshold": threshold,
-    }
-
-
-def _numeric(value: Any) -> Any:
+def as_numpy(value: Any) -> Any:
+    """Returns `None` for a value that is no array."""
     # Files have a `detach` too, which makes them unusable.
     is_tensor = hasattr(value, "detach") and hasattr(value, "cpu")
     array = value.detach().cpu() if is_tensor else value
-    array = array.__array__() if hasattr(array, "__array__") else None
-    return array if array is not None and array.dtype.kind in "biuf" else None
+    return array.__array__() if hasattr(array, "__array__") else None
 
 
-def _mask(value: Any) -> dict[str, str]:
+def is_numeric(array: Any) -> bool:
+    return array.dtype.kind in "biuf"
+
+
+def mask_signature(value: Any) -> dict[str, str]:
     """Describes the mask of a NumPy masked array, if it hides anything."""
     if not hasattr(value, "compressed") or not value.mask.any():
         return {}
     return {"mask_sha256": sha256(value.mask.tobytes()).hexdigest()}
 
 
-def _signature(array: Any) -> dict[str, Any]:
+def signature(array: Any) -> dict[str, Any]:
     content = array.data if array.flags.c_contiguous else array.tobytes()
     return {"shape": list(array.shape), "dtype": str(array.dtype), "sha256": sha256(content).hexdigest()}

@@ -45,6 +45,10 @@ COMPLETE_REPRS = (
 """Classes whose `repr` identifies a value."""
 
 
+class Partial(dict[str, Any]):
+    """A description that leaves out some of a value's content."""
+
+
 class Input:
     """A snapshot of a call's arguments. Taking it never raises."""
 
@@ -73,6 +77,8 @@ class Input:
             return value
         if type(value) in (list, tuple):
             return [self._convert(item) for item in value]
+        if isinstance(value, Partial):
+            self._note_gap("a value that summarize_array could not summarize")
 
         try:
             content = describe_content(value)
@@ -89,9 +95,9 @@ class Input:
         return converted
 
     def _as_repr(self, value: Any) -> str:
-        if _is_shuffled_set(value) and all(map(_has_complete_repr, value)):
+        if _is_shuffled_set(value) and all(map(has_complete_repr, value)):
             return "{" + ", ".join(sorted(map(repr, value))) + "}"
-        if not _has_complete_repr(value):
+        if not has_complete_repr(value):
             self._note_gap(f"a value of type {type(value).__module__}.{type(value).__qualname__}")
         return described(value)
 
@@ -108,17 +114,17 @@ def has_repeated_keys(mapping: Any) -> bool:
     return hasattr(type(mapping), "getlist") and any(len(mapping.getlist(key)) > 1 for key in mapping)
 
 
-def _has_complete_repr(value: Any) -> bool:
+def has_complete_repr(value: Any) -> bool:
     if value is None or isinstance(value, (str, bytes, int, float)):
         return True
     if isinstance(value, Enum):
-        return _has_complete_repr(value.value)
+        return has_complete_repr(value.value)
     if type(value) in (list, tuple, deque, set, frozenset):
-        return not _is_shuffled_set(value) and all(map(_has_complete_repr, value))
+        return not _is_shuffled_set(value) and all(map(has_complete_repr, value))
     if type(value) is dict:
-        return all(map(_has_complete_repr, value.items()))
+        return all(map(has_complete_repr, value.items()))
     if type(value) is SimpleNamespace:
-        return _has_complete_repr(vars(value))
+        return has_complete_repr(vars(value))
     return is_instance(value, *COMPLETE_REPRS)
 
 

@@ -18,7 +18,7 @@ def main(program: str, ledger: str, directory: Path) -> None:
 
     created = subprocess.run(command("token", "create", "python-private", "--scope", "record"), capture_output=True)
     if created.returncode != 0:
-        sys.exit(_message(created.stdout + created.stderr))
+        sys.exit(error_message(created.stdout + created.stderr))
     token = json.loads(created.stdout)
     try:
         serve = command("serve", "--listen", "127.0.0.1:0", "--access", "tokens", "--log", "warn")
@@ -29,7 +29,7 @@ def main(program: str, ledger: str, directory: Path) -> None:
             report = server.stdout.readline() if server.stdout else b""
             if b'"url"' not in report:
                 server.wait()
-                sys.exit(_message(report + (directory / "log").read_bytes()))
+                sys.exit(error_message(report + (directory / "log").read_bytes()))
             address.write(f"{json.loads(report)['url']} {token['secret']}\n")
         print("ready", flush=True)
         with open(os.devnull, "w") as nowhere:
@@ -47,7 +47,8 @@ def _stop_when_unused(server: "subprocess.Popen[bytes]", directory: Path) -> Non
     server.terminate()
 
 
-def _message(output: bytes) -> str:
+def error_message(output: bytes) -> str:
+    """The message and hint in the output of a command that failed."""
     text = output.decode(errors="replace").strip()
     try:
         error = json.loads(text.splitlines()[-1])["error"]

@@ -17,8 +17,9 @@ from typing import Any
 from uuid import uuid4
 
 from ._question import Question
+from ._retry import send_or_keep
 from ._server import LEASES, Unreachable, ask, timestamp
-from ._spool import Reservation, log, send_or_keep
+from ._spool import Reservation, log
 
 RENEWAL = 5.0
 """Seconds between two renewals."""

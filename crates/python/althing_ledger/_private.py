@@ -3,7 +3,7 @@
 Locks in the state directory coordinate them, so a crash leaves nothing stale:
 
     users    shared by every process that uses the server; it stops when the last one ends
-    start    held while one process starts it
+    start    held while one process starts it, or waits for it to stop
     address  locked by the server, and holds its URL and token
 """
 
@@ -13,7 +13,13 @@ import shutil
 import subprocess
 import sys
 import sysconfig
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
+
+SHUTDOWN_TIMEOUT = 15.0
+"""The most seconds that the last process waits for the server to stop."""
 
 
 class NotStarted(Exception):
@@ -26,22 +32,58 @@ class PrivateServer:
     def __init__(self, ledger: Path, directory: Path) -> None:
         self.ledger, self._directory = ledger, directory
         directory.mkdir(0o700, parents=True, exist_ok=True)
-        self._users = os.open(directory / "users", os.O_RDWR | os.O_CREAT, 0o600)
-        fcntl.flock(self._users, fcntl.LOCK_SH)  # Forked workers inherit the lock.
-
-    def close(self) -> None:
-        os.close(self._users)
+        self._users: list[int] = []  # After `leave`, several threads may join again at once.
+        self._join()
 
     def endpoint(self) -> tuple[str, str]:
         """Returns the URL and the token, and starts the server if it does not run."""
+        if not self._users:
+            self._join()
         if running := self._running():
             return running
+        with self._start_lock():
+            return self._running() or self._start()
+
+    def leave(self) -> None:
+        """Stops using the server. The last process waits for it, since a container's end would cut its anchor short."""
+        if not self._users:
+            return
+        while self._users:
+            os.close(self._users.pop())
+
+        deadline = time.monotonic() + SHUTDOWN_TIMEOUT
+        # One process at a time, because a process that tests the lock looks like a user to the others.
+        with suppress(OSError), self._start_lock():
+            while self._is_stopping() and time.monotonic() < deadline:
+                time.sleep(0.01)
+
+    def _join(self) -> None:
+        users = os.open(self._directory / "users", os.O_RDWR | os.O_CREAT, 0o600)
+        fcntl.flock(users, fcntl.LOCK_SH)  # Forked workers inherit the lock.
+        self._users.append(users)
+
+    @contextmanager
+    def _start_lock(self) -> Iterator[None]:
         with open(self._directory / "start", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
             try:
-                return self._running() or self._start()
+                yield
             finally:
                 fcntl.flock(lock, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
+
+    def _is_stopping(self) -> bool:
+        if self._can_lock_users(fcntl.LOCK_EX):  # Nobody uses the server, but its keeper may not have noticed yet.
+            return self._running() is not None
+        return not self._can_lock_users(fcntl.LOCK_SH)  # Only the keeper locks it exclusively, until it ends.
+
+    def _can_lock_users(self, mode: int) -> bool:
+        with open(self._directory / "users") as users:
+            try:
+                fcntl.flock(users, mode | fcntl.LOCK_NB)
+            except BlockingIOError:
+                return False
+            fcntl.flock(users, fcntl.LOCK_UN)
+            return True
 
     def _running(self) -> tuple[str, str] | None:
         with open(os.open(self._directory / "address", os.O_RDONLY | os.O_CREAT, 0o600)) as address:
@@ -55,7 +97,7 @@ class PrivateServer:
 
     def _start(self) -> tuple[str, str]:
         keeper = Path(__file__).with_name("_keeper.py")
-        command = [sys.executable, "-I", str(keeper), _program(), str(self.ledger), str(self._directory)]
+        command = [sys.executable, "-I", str(keeper), find_program(), str(self.ledger), str(self._directory)]
         # In its own session, Ctrl-C for one worker does not stop the server of the others.
         started = subprocess.run(
             command,
@@ -70,7 +112,7 @@ class PrivateServer:
         raise NotStarted(started.stdout.strip())
 
 
-def _program() -> str:
+def find_program() -> str:
     """Finds the `althing` that was installed with this package, even if its environment is not activated."""
     schemes = (sysconfig.get_default_scheme(), sysconfig.get_preferred_scheme("user"))
     places = [sysconfig.get_path("scripts", scheme) for scheme in schemes] + os.get_exec_path()

@@ -10,8 +10,9 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
+from ._retry import deliver_leases_once, deliver_meanwhile, send_or_keep
 from ._server import NotAllowed, Rejected, Unreachable, ask, state_directory, timestamp
-from ._spool import deliver_leases_once, deliver_meanwhile, log, send_or_keep
+from ._spool import log
 
 MAX_CONTEXTS = 1_000
 """The most denied contexts that are remembered for one model. Further denials apply to the whole model."""

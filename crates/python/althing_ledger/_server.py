@@ -41,25 +41,26 @@ class Rejected(Unreachable):
     """No decision, but no plain outage either, so the model must not run."""
 
 
-def use_ledger(directory: str | os.PathLike[str] | None) -> None:
-    """Uses a ledger directory instead of `ALTHING_URL`, or with `None` stops doing so.
-
-    The package runs `althing serve` on it, for this user only, until the last process that uses it ends.
-    Call this at start-up; any number of workers may. Raises `Unreachable` if the ledger cannot be opened.
-    """
+def select_ledger(ledger: Path | None) -> None:
+    """Switches to a private server on the directory, or with `None` to `ALTHING_URL`."""
     global _private
     previous = _private
-    if directory is None:
+    if ledger is None:
         _private = None
     else:
-        ledger = Path(directory).expanduser().resolve()
         try:
             _private = PrivateServer(ledger, _state() / "private" / sha256(bytes(ledger)).hexdigest())
         except OSError as error:
             raise Rejected(f"set ALTHING_STATE to a writable directory: {error}") from error
     if previous:
-        previous.close()
+        previous.leave()
     _endpoint()
+
+
+def leave_private_server() -> None:
+    """Keeps the directory selected, because an exit handler may still make a call."""
+    if _private:
+        _private.leave()
 
 
 def timestamp() -> str:

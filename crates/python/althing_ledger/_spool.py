@@ -11,11 +11,11 @@ A waiting file that is locked is a `Reservation`, and is not delivered.
 
 import fcntl
 import logging
+import math
 import os
 import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from threading import Thread
 from typing import TextIO
 from uuid import uuid4
 
@@ -23,8 +23,7 @@ from ._server import LEASES, Unreachable, ask, state_directory
 
 log = logging.getLogger("althing_ledger")
 
-_swept: set[Path] = set()
-"""The queues of leases that this process has looked at since it last added to them."""
+QUEUES = ("waiting", "leases")
 
 
 class Refused(Exception):
@@ -54,21 +53,6 @@ def send(target: str, line: str) -> str | None:
     return answer.get("last_hash")
 
 
-def send_or_keep(target: str, line: str, problem: Exception | None = None, queue: str = "waiting") -> str | None:
-    """As `send`, but keeps the line on disk if that fails: at once, if the server is known to have a problem."""
-    if problem is None:
-        try:
-            record_hash = send(target, line)
-            deliver_meanwhile()
-            return record_hash
-        except (Unreachable, Refused) as error:
-            problem = error
-    _keep(target, line, queue)
-    _swept.clear()
-    log.warning("A record was spooled to disk: %s", problem)
-    return None
-
-
 def deliver() -> int:
     """Sends the records that wait on disk, and returns how many still do.
 
@@ -76,29 +60,41 @@ def deliver() -> int:
     """
     with suppress(FileNotFoundError, NotADirectoryError):
         os.listdir(_directory("waiting"))  # A search would take an unreadable directory for an empty one.
-    for queue in ("waiting", "leases"):
-        if _waiting(queue):
+    try:
+        for queue in QUEUES:
             _deliver(fcntl.LOCK_EX, queue)
+    except Unreachable as problem:
+        log.warning("Records remain in the spool: %s", problem)
     return len(_waiting("waiting"))
 
 
-def deliver_leases_once() -> None:
-    """Sends the ends of leases that an outage or a dead process has left."""
-    with suppress(RuntimeError):
-        if (directory := _directory("leases")) not in _swept:
-            _swept.add(directory)
-            deliver_meanwhile("leases")
+def deliver_unless_busy(deadline: float = math.inf) -> None:
+    """Sends what waits, except from a queue that another thread or process is sending. Raises `Unreachable`."""
+    for queue in QUEUES:
+        with suppress(BlockingIOError):
+            _deliver(fcntl.LOCK_EX | fcntl.LOCK_NB, queue, deadline)
 
 
-def deliver_meanwhile(queue: str = "waiting") -> None:
-    """Sends what waits on a thread of its own, unless somebody does already."""
-    with suppress(OSError, RuntimeError), os.scandir(_directory(queue)) as waiting:
-        if any(waiting):
-            Thread(target=_deliver, args=(fcntl.LOCK_EX | fcntl.LOCK_NB, queue), daemon=True).start()
+def has_files(queue: str) -> bool:
+    """A test that is quick enough for every call. It also counts reservations."""
+    with suppress(OSError), os.scandir(_directory(queue)) as files:
+        return any(files)
+    return False
+
+
+def has_work() -> bool:
+    """Whether this user could deliver anything now."""
+    with suppress(OSError):
+        return any(not _is_reserved(record) for queue in QUEUES for record in _waiting(queue))
+    return False
+
+
+def spool_directory() -> Path:
+    return state_directory("spool")
 
 
 def _directory(name: str) -> Path:
-    return state_directory("spool") / name
+    return spool_directory() / name
 
 
 def _waiting(queue: str) -> list[Path]:
@@ -122,7 +118,8 @@ def _write(target: str, line: str, queue: str, is_synced: bool) -> tuple[TextIO,
     return file, directory / name
 
 
-def _keep(target: str, line: str, queue: str) -> None:
+def keep(target: str, line: str, queue: str) -> None:
+    """Adds a waiting record, durably."""
     file, path = _write(target, line, queue, is_synced=True)
     with file:
         fcntl.flock(file, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
@@ -141,25 +138,36 @@ def _is_reserved(record: Path) -> bool:
         return True
 
 
-def _deliver(turn: int, queue: str) -> None:
-    with open(_directory("turn" if queue == "waiting" else f"{queue}-turn"), "w") as lock, suppress(BlockingIOError):
+def _deliver(turn: int, queue: str, deadline: float = math.inf) -> None:
+    if not _waiting(queue):
+        return
+    with open(_directory("turn" if queue == "waiting" else f"{queue}-turn"), "w") as lock:
         fcntl.flock(lock, turn)
         try:
             for record in _waiting(queue):
+                # Another thread may have chosen another ledger, which must not get these records.
+                if time.monotonic() >= deadline or record.parent != _directory(queue):
+                    return
                 if not _is_reserved(record):
                     _deliver_one(record)
-        except Unreachable as problem:
-            log.warning("Records remain in the spool: %s", problem)
         finally:
             fcntl.flock(lock, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
 
 
 def _deliver_one(record: Path) -> None:
     try:
-        send(*record.read_text().split("\n", 1))
+        send(*_read(record))
         record.unlink()
     except Refused as problem:
         refused = _directory("refused")
         refused.mkdir(0o700, exist_ok=True)
         record.rename(refused / record.name)
-        log.error("The server refused a record, which stays in %s: %s", refused / record.name, problem)
+        log.error("A record was refused, and stays in %s: %s", refused / record.name, problem)
+
+
+def _read(record: Path) -> tuple[str, str]:
+    """A power cut can tear a reservation, which must not hold up the records after it."""
+    target, _, line = record.read_text(errors="replace").partition("\n")
+    if not line or not (target + line).isascii():
+        raise Refused("its file is damaged")
+    return target, line

@@ -21,8 +21,9 @@ from urllib.parse import unquote
 from ._leases import Hold
 from ._model_names import deployments_in, erases_model, named_models, parsed
 from ._question import Question, UnknownSubject
+from ._retry import send_or_keep
 from ._server import NotAllowed, Unreachable
-from ._spool import Reservation, send_or_keep
+from ._spool import Reservation
 from ._streams import Watch, close_async
 from ._values import members
 

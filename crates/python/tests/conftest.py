@@ -10,7 +10,17 @@ from pathlib import Path
 
 import pytest
 
+import althing_ledger as althing
+
 MODEL, AGENT = "did:example:sepsis-warning", "did:example:booker"
+
+
+def wait_for(condition):
+    for _ in range(6_000):
+        if condition():
+            return
+        time.sleep(0.01)
+    raise TimeoutError
 
 
 class Ledger:
@@ -52,8 +62,8 @@ class Ledger:
             time.sleep(0.01)
         raise TimeoutError("the server does not start")
 
-    def kill(self) -> None:
-        self.server.send_signal(signal.SIGKILL)
+    def kill(self, how: signal.Signals = signal.SIGKILL) -> None:
+        self.server.send_signal(how)
         self.server.wait()
 
 
@@ -73,3 +83,33 @@ def ledger(founded: Ledger, monkeypatch: pytest.MonkeyPatch, tmp_path: Path):
     founded.start()
     yield founded
     founded.kill()
+
+
+class Machine:
+    """A machine on which nothing is set up."""
+
+    def __init__(self, home: Path) -> None:
+        self.ledger = home / "althing-ledger"
+        self.log = self.ledger / "records/ledger/00000000000000000001.jsonl"
+
+    def attempt(self, *arguments: str) -> subprocess.CompletedProcess:
+        return subprocess.run(["althing", *arguments, "--no-input", "--json"], capture_output=True, text=True)
+
+    def run(self, *arguments: str) -> list[dict]:
+        done = self.attempt(*arguments)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return [json.loads(line) for line in done.stdout.splitlines()]
+
+    def chain(self) -> list[dict]:
+        return [json.loads(line) for line in self.log.read_text().splitlines()]
+
+
+@pytest.fixture
+def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    monkeypatch.setenv("PATH", f"{Path(os.environ.get('ALTHING', 'althing')).parent}:{os.environ['PATH']}")
+    monkeypatch.setenv("HOME", str(tmp_path))
+    for name in ("ALTHING_LEDGER", "ALTHING_KEYS", "ALTHING_STATE", "XDG_DATA_HOME", "XDG_STATE_HOME"):
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.chdir(tmp_path)
+    yield Machine(tmp_path)
+    althing.use_ledger(None)

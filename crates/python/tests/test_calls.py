@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
 from hashlib import sha256
+from operator import itemgetter
 from uuid import uuid4
 
 import numpy as np
@@ -221,3 +222,32 @@ circle.append(circle)
 )
 def test_every_value_becomes_json(value, expected):
     assert to_json(value) == expected
+
+
+def test_a_function_in_the_context_is_called_for_each_call(ledger):
+    @althing.audited(MODEL, version=lambda case: case["version"], environment=itemgetter("stage"), on_failure="raise")
+    def predict(case):
+        return 1
+
+    predict({"version": "4.0", "stage": "prod"})
+    [record] = ledger.records("--request", althing.last_request())
+    assert (record["version"], record["judgement"]["reason"]) == ("4.0", "granted")
+    with pytest.raises(althing.NotAllowed, match="5.0"):
+        predict({"version": "5.0", "stage": "prod"})
+
+
+def test_functions_are_called_for_a_block_too(ledger):
+    with althing.allowed(AGENT, tool=lambda: "refill", request=lambda: "lazy", person=lambda: "Lazy Lu"):
+        pass
+    [record] = ledger.records("--person", "Lazy Lu")
+    assert (record["request"], record["judgement"]["reason"]) == ("lazy", "granted")
+
+
+def test_a_model_in_the_context_is_not_run(ledger):
+    class Model:
+        __call__ = staticmethod(pytest.fail)
+
+        def __str__(self):
+            return "4.0"
+
+    assert althing.audited(MODEL, version=Model(), environment="prod", on_failure="raise")(lambda: 1)() == 1

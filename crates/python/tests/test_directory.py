@@ -7,15 +7,13 @@ import shutil
 import signal
 import subprocess
 import sys
-import time
-from hashlib import sha256
 from pathlib import Path
 from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import numpy
 import pytest
-from conftest import Ledger
+from conftest import Ledger, wait_for
 
 import althing_ledger as althing
 from althing_ledger import _server, _spool
@@ -40,14 +38,6 @@ if child:
 def segmenter(version="1"):
     options = {"input_as": althing.hash_arrays, "record_as": althing.summarize_array, "on_failure": "raise"}
     return althing.audited("forest", version=version, **options)(lambda tile: MASK)
-
-
-def wait_for(condition):
-    for _ in range(6_000):
-        if condition():
-            return
-        time.sleep(0.01)
-    raise TimeoutError
 
 
 @pytest.fixture(scope="module")
@@ -88,55 +78,6 @@ def segment_file(ledger):
 
 def chain(ledger):
     return [json.loads(line) for line in segment_file(ledger).read_text().splitlines()]
-
-
-def test_the_first_record_follows_a_hash_of_zeros(own):
-    segmenter()(TILE)
-    [line] = chain(own)
-    assert (line["prev_hash"], line["entry_hash"]) == ("0" * 64, althing.last_record_hash())
-
-
-def test_each_record_names_the_hash_that_the_call_before_it_returned(own):
-    returned = []
-    for version in "112":
-        segmenter(version)(TILE)
-        returned.append(althing.last_record_hash())
-    assert [line["prev_hash"] for line in chain(own)[1:]] == returned[:2]
-    assert json.loads(own.run("records", "verify"))["head"] == returned[2]
-
-
-def test_an_altered_version_fails_verification(own):
-    segmenter("1")(TILE)
-    segmenter("2")(TILE)
-    stop(own)
-    segment_file(own).write_text(segment_file(own).read_text().replace('"version":"1"', '"version":"9"'))
-    with pytest.raises(subprocess.CalledProcessError) as failure:
-        own.run("records", "verify")
-    assert failure.value.returncode == 10
-
-
-def test_a_later_run_continues_the_chain(own):
-    segmenter()(TILE)
-    first = althing.last_record_hash()
-    stop(own)
-    althing.use_ledger(own.directory / "ledger")
-    segmenter()(TILE)
-    assert [line["prev_hash"] for line in chain(own)] == ["0" * 64, first]
-
-
-def test_a_function_records_into_the_chosen_directory_without_any_logger_object(own):
-    assert segmenter("unet-3")(TILE) is MASK
-    [record] = own.records()
-    assert (record["version"], record["judgement"]["reason"]) == ("unet-3", "granted")
-    signature = {"shape": [4, 16, 16], "dtype": "float32", "sha256": sha256(TILE.tobytes()).hexdigest()}
-    assert record["input"] == sha256(json.dumps({"tile": signature}).encode()).hexdigest()
-
-
-def test_dictionaries_work_as_input_and_output(own):
-    althing.audited("forest", input_as=althing.hash_arrays)(lambda area: {"lost_km2": 12.5})({"west": -3, "year": 2026})
-    [record] = own.records()
-    assert json.loads(record["output"]) == {"lost_km2": 12.5}
-    assert record["input"] == sha256(b'{"area": {"west": -3, "year": 2026}}').hexdigest()
 
 
 def test_workers_share_one_server_and_one_chain(own):

@@ -271,27 +271,8 @@ def test_a_failing_input_as_marks_the_record(record_of):
     assert (record["marks"], record["input"]) == (MARKED, expected_hash({"input_as_error": "ValueError"}))
 
 
-def test_arrays_inside_a_dict_are_summarized():
-    mask = np.array([0.2, 0.9])
-    result = {"mask": mask, "more": [{"mask": mask}], "score": np.float32(0.5)}
-    summary = althing.summarize_array(mask, 0.1)
-    assert althing.summarize_array(result, 0.1) == {"mask": summary, "more": [{"mask": summary}], "score": 0.5}
-    assert result["mask"] is mask
-
-    without_arrays = {"box": (1, 2)}
-    assert althing.summarize_array(without_arrays) is without_arrays
-
-
-def test_a_summary_passes_over_what_it_cannot_convert():
-    class Tensor:
-        def __array__(self):
-            raise TypeError
-
-    tensor = Tensor()
-    assert althing.summarize_array([tensor, np.ones(2)]) == [tensor, althing.summarize_array(np.ones(2))]
-    circle = []
-    circle.append(circle)
-    assert althing.summarize_array(circle) is circle
+def test_an_argument_that_a_summary_leaves_out_marks_the_record(record_of):
+    assert record_of(np.array(["a"]), input_as=althing.summarize_array)["marks"] == MARKED
 
 
 def test_a_person_in_the_context_warns_once(record_of, caplog):

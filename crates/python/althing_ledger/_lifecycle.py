@@ -1,0 +1,44 @@
+"""Choosing a ledger directory at start-up, and leaving nothing behind at exit."""
+
+import atexit
+import os
+from pathlib import Path
+
+from ._founding import found_if_new
+from ._private import NotStarted
+from ._retry import deliver_before_leaving, deliver_meanwhile
+from ._server import Rejected, leave_private_server, select_ledger
+
+
+def init_ledger(directory: str | os.PathLike[str], *, model: str, member: str = "owner") -> None:
+    """Sets up a group of one that allows `model`, if the directory is new or empty. Then does what `use_ledger` does.
+
+    `member` is your name in the group, and the name of your key, which is created if you have none of that name.
+    An existing ledger is used as it is: nothing is approved in it, so a revoked model stays revoked.
+    Any number of workers may call this at once. Raises `Unreachable` if the ledger cannot be set up or opened.
+    """
+    ledger = Path(directory).expanduser().resolve()
+    try:
+        found_if_new(ledger, model, member)
+    except (NotStarted, OSError) as error:
+        raise Rejected(f"the ledger in {ledger} cannot be set up: {error}") from error
+    use_ledger(ledger)
+
+
+def use_ledger(directory: str | os.PathLike[str] | None) -> None:
+    """Uses a ledger directory instead of `ALTHING_URL`, or with `None` stops doing so.
+
+    The package runs `althing serve` on it, for this user only, until the last process that uses it ends or stops.
+    That process waits while the server anchors the new records.
+    Call this at start-up; any number of workers may. Raises `Unreachable` if the ledger cannot be opened.
+    """
+    deliver_before_leaving()
+    select_ledger(None if directory is None else Path(directory).expanduser().resolve())
+    if directory is not None:
+        deliver_meanwhile()
+
+
+@atexit.register
+def _at_exit() -> None:
+    deliver_before_leaving()
+    leave_private_server()

@@ -1,0 +1,137 @@
+"""Short records of results that hold large arrays.
+
+The caller has asked not to store the arrays, so only values that are known to hold none are passed on.
+"""
+
+import sys
+from collections import deque
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import fields, is_dataclass
+from enum import Enum
+from hashlib import sha256
+from types import ModuleType
+from typing import Any
+
+from ._arrays import as_numpy, is_numeric, mask_signature, signature
+from ._content import describe_content, is_instance
+from ._inputs import Partial, has_complete_repr
+
+MAX_DEPTH = 32
+
+
+def summarize_array(values: Any, threshold: float = 0.5) -> Any:
+    """Summarizes a numeric array, such as a segmentation mask, or each array in a list, mapping or object.
+
+    `sha256` covers the bytes in C order, and `positive_fraction` is the share of values above `threshold`.
+    Plain numbers and text stay as they are. Bytes, files, images and sparse matrices are hashed.
+    What can't be summarized is replaced by `{"not_summarized": ITS_TYPE}`.
+    """
+    return _Summarizer(threshold).summarize(values)
+
+
+class _Summarizer:
+    def __init__(self, threshold: float) -> None:
+        self._threshold = threshold
+        self._parents: list[int] = []
+
+    def summarize(self, value: Any) -> Any:
+        """Returns the value itself if it has nothing to replace."""
+        if value is None or isinstance(value, (str, int, float, Enum)):
+            return value
+        if id(value) in self._parents or len(self._parents) >= MAX_DEPTH:
+            return _placeholder(value)
+
+        self._parents.append(id(value))
+        try:
+            return self._summarize_by_type(value)
+        except Exception:  # Foreign conversions may raise anything, which must not affect the values next to this one.
+            return _placeholder(value)
+        finally:
+            self._parents.pop()
+
+    def _summarize_by_type(self, value: Any) -> Any:
+        if isinstance(value, (bytes, bytearray)):
+            return {"bytes": len(value), "sha256": sha256(value).hexdigest()}
+        if (content := describe_content(value)) is not None:
+            return content
+        if isinstance(value, Mapping):
+            return self._summarize_fields(value, value)
+        if isinstance(value, (list, tuple, set, frozenset, deque)):
+            items = [self.summarize(item) for item in value]
+            return value if all(new is old for new, old in zip(items, value, strict=True)) else items
+
+        if hasattr(value, "__array__"):
+            is_nested_scalar = len(self._parents) > 1 and getattr(value, "ndim", None) == 0
+            if is_nested_scalar and isinstance(value.item(), (str, int, float)):
+                return value.item()
+            return self._summarize_array(value)
+        if has_complete_repr(value):
+            return value
+        return self._summarize_object(value)
+
+    def _summarize_object(self, value: Any) -> Any:
+        if is_dataclass(value):
+            return self._summarize_fields(value, {field.name: getattr(value, field.name) for field in fields(value)})
+        if hasattr(type(value), "model_dump"):  # Pydantic, whose models can exclude fields.
+            return self._summarize_fields(value, value.model_dump())
+        if callable(value) or isinstance(value, ModuleType):  # A result may refer to its model.
+            return _placeholder(value)
+
+        # Never the object itself, whose `repr` or `tolist` may show a private array.
+        attributes = {name: self.summarize(item) for name, item in _public_attributes(value).items()}
+        return Partial(attributes) if attributes else _placeholder(value)
+
+    def _summarize_fields(self, value: Any, content: Mapping[Any, Any]) -> Any:
+        pairs = list(content.items())
+        summarized = {key: self.summarize(item) for key, item in pairs}
+        return value if all(summarized[key] is item for key, item in pairs) else summarized
+
+    def _summarize_array(self, value: Any) -> dict[str, Any]:
+        identity, numbers = _read_array(value)
+        mask = mask_signature(value)
+        shown = value.compressed() if mask else numbers
+        return {
+            **identity,
+            **mask,
+            "mean_confidence": float(shown.mean()) if shown.size else None,
+            "positive_fraction": int((shown > self._threshold).sum()) / shown.size if shown.size else None,
+            "threshold": self._threshold,
+        }
+
+
+def _read_array(value: Any) -> tuple[dict[str, Any], Any]:
+    """Returns an array's signature, and its values in a type that NumPy can compute with.
+
+    NumPy lacks bfloat16 and the 8-bit floats. They are hashed as stored, and float32 holds their values exactly.
+    """
+    if is_instance(value, "torch.Tensor") and value.is_floating_point():
+        torch = sys.modules["torch"]
+        if value.dtype not in (torch.float16, torch.float32, torch.float64):
+            tensor = value.detach().cpu()
+            stored = tensor.flatten().clone(memory_format=torch.contiguous_format).view(torch.uint8).numpy()
+            dtype = str(tensor.dtype).removeprefix("torch.")
+            return signature(stored) | {"shape": list(tensor.shape), "dtype": dtype}, tensor.float().numpy()
+
+    array = as_numpy(value)
+    if array.dtype.type.__module__ == "ml_dtypes" and "complex" not in str(array.dtype):  # JAX and TensorFlow
+        stored = array.ravel().view("uint8")
+        return signature(stored) | {"shape": list(array.shape), "dtype": str(array.dtype)}, array.astype("float32")
+    if not is_numeric(array):
+        raise TypeError(f"expected real numbers, found {array.dtype}")
+    return signature(array), array
+
+
+def _public_attributes(value: object) -> dict[str, Any]:
+    names = list(getattr(value, "__dict__", ()))
+    for kind in type(value).__mro__:
+        slots = vars(kind).get("__slots__", ())
+        names += [slots] if isinstance(slots, str) else slots
+    return {name: getattr(value, name) for name in names if not name.startswith("_") and hasattr(value, name)}
+
+
+def _placeholder(value: Any) -> Partial:
+    described = Partial(not_summarized=f"{type(value).__module__}.{type(value).__qualname__}")
+    with suppress(Exception):
+        described["shape"] = [int(length) for length in value.shape]
+    return described

@@ -1,0 +1,108 @@
+"""Records that wait after an outage are delivered although no further call is made."""
+
+import os
+import signal
+import subprocess
+import sys
+
+import pytest
+from conftest import MODEL, wait_for
+
+import althing_ledger as althing
+from althing_ledger import _retry, _spool
+
+SERVICE = f"""
+import os, sys
+import althing_ledger as althing
+from althing_ledger import _retry
+
+_retry.INTERVAL = float(sys.argv[1])
+predict = althing.audited("{MODEL}", request=lambda case: case, version="4.0", environment="prod")(lambda case: 1)
+for line in sys.stdin:
+    if line != "fork\\n":
+        predict(line.strip())
+    elif os.fork():
+        os._exit(0)  # As when a service becomes a daemon. The timer's thread ends with the parent.
+    print("done", flush=True)
+"""
+
+NEVER = 3600
+
+
+@pytest.fixture
+def start():
+    services = []
+
+    def start_service(interval, *steps):
+        command = [sys.executable, "-c", SERVICE, str(interval)]
+        service = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        services.append(service)
+        for step in steps:
+            print(step, file=service.stdin, flush=True)
+            assert service.stdout.readline() == "done\n"
+        return service
+
+    yield start_service
+    for service in services:
+        service.stdin.close()
+        service.stdout.read()
+        service.wait()
+
+
+def waiting(state):
+    return list(state.glob("spool/*/waiting/[0-9]*"))
+
+
+@pytest.mark.parametrize("steps", [["idle"], ["parent", "fork", "child"]])
+def test_an_idle_service_delivers_after_the_outage(ledger, start, tmp_path, steps):
+    ledger.kill()
+    start(0.05, *steps)
+    ledger.start()
+    wait_for(lambda: not waiting(tmp_path))
+    assert len(ledger.records("--request", steps[-1])) == 1
+
+
+def test_a_restarted_service_delivers_what_a_killed_one_left(ledger, start, tmp_path):
+    ledger.kill()
+    start(NEVER, "left").send_signal(signal.SIGKILL)
+    start(0.05)
+    ledger.start()
+    wait_for(lambda: not waiting(tmp_path))
+    assert len(ledger.records("--request", "left")) == 1
+
+
+def test_a_service_delivers_when_it_exits(ledger, start):
+    ledger.kill()
+    service = start(NEVER, "at exit")
+    ledger.start()
+    service.stdin.close()
+    assert service.wait() == 0
+    assert len(ledger.records("--request", "at exit")) == 1
+
+
+def test_a_service_exits_during_an_outage_and_its_records_stay(ledger, start, tmp_path):
+    ledger.kill()
+    service = start(NEVER, "stays")
+    service.stdin.close()
+    assert (service.wait(), len(waiting(tmp_path))) == (0, 1)
+
+
+def test_records_do_not_follow_a_process_to_another_server(ledger, monkeypatch):
+    for line in ("first", "second"):
+        _spool.keep("/target", line, "waiting")
+    sent = []
+
+    def send_and_switch(_, line):
+        sent.append(line)
+        monkeypatch.setenv("ALTHING_URL", os.environ["ALTHING_URL"] + "/other")
+
+    monkeypatch.setattr(_spool, "send", send_and_switch)
+    althing.deliver()
+    assert sent == ["first"]
+
+
+def test_a_torn_file_holds_up_no_other_record(ledger, tmp_path):
+    _retry.send_or_keep("/v1/records/follow-up", '{"about": "torn"}', althing.Unreachable())
+    waiting(tmp_path)[0].with_name("1-torn").write_bytes(b"\0" * 9)
+    assert althing.deliver() == 0
+    assert [file.name for file in tmp_path.glob("spool/*/refused/*")] == ["1-torn"]
