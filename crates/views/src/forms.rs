@@ -189,7 +189,7 @@ impl ProposalForm {
             return Ok(draft);
         }
         let near = althing::names::suggestion(state, subject);
-        let advice = near.map_or("Choose it under Models & agents.".to_owned(), |near| {
+        let advice = near.map_or("Choose it under Inventory.".to_owned(), |near| {
             format!("Did you mean {near}?")
         });
         Err(self.problem(

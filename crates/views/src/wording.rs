@@ -6,6 +6,7 @@
 pub mod answers;
 mod changes;
 pub mod consequences;
+pub mod effect;
 pub mod margin;
 pub mod members;
 pub mod model_files;

@@ -264,7 +264,7 @@ def a_lone_founder_must_save_the_key(site):
     old.click("#old-passkey a")
     old.click("#new-passkey")
     old.set_input_files("#gate-file", download(old, "#gate-save", site.dir / "new.pem"))
-    says(old, "In the ledger: your new key")
+    says(old, "Recorded: your new key")
     check(keys not in json.dumps(site.run("node", "list")), "the key from the passkey alone no longer votes")
     site.forget_older_passkeys(old)
     old.click("text=Log out")

@@ -27,7 +27,7 @@ def visitor_votes_in_the_demo(site):
     page = site.person(report["url"])
     says(page, "last 30 days")
     site.inspect(page, "today")
-    page.click("nav >> text=Models & agents")
+    page.click("nav >> text=Inventory")
     says(page, "never proposed", "tr:has-text('meeting-notes')")
     site.inspect(page, "inventory")
     page.click("text=Triage assistant")

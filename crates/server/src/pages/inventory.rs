@@ -1,4 +1,4 @@
-//! Models & agents: the inventory, filtered, sorted and cut into pages.
+//! The inventory, filtered, sorted and cut into pages.
 
 use super::content::{ROWS, part};
 use super::{Content, PageContent, PageSource, switch_off, system};

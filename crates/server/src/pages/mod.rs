@@ -112,6 +112,8 @@ struct PageContent {
     /// The place where programs find the same.
     twin: Option<String>,
     body: Markup,
+    /// Whether the body lays out its own title, such as with buttons beside it.
+    has_own_title: bool,
 }
 
 impl PageContent {
@@ -128,6 +130,14 @@ impl PageContent {
             item,
             twin: None,
             body,
+            has_own_title: false,
+        }
+    }
+
+    fn with_own_title(self) -> Self {
+        Self {
+            has_own_title: true,
+            ..self
         }
     }
 }
@@ -375,7 +385,12 @@ async fn show(
             name,
             warning: authorizer.health().warning(),
         };
-        Ok(pages::served_to(&reader, &shell, &content.body))
+        let body = if content.has_own_title {
+            content.body
+        } else {
+            pages::titled(&shell, &content.body)
+        };
+        Ok(pages::served_to(&reader, &shell, &body))
     });
     Ok(html_of(html.await?))
 }

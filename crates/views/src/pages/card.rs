@@ -289,7 +289,7 @@ impl Card {
         html! {
             (self.head(&parts::said(&self.heading)))
             @if let Some(conditions) = self.conditions() { p { (parts::prose(&conditions)) } }
-            @if !self.view.description.is_empty() { div.case { (markdown(&self.view.description)) } }
+            @if !self.view.description.is_empty() { div.prose { (markdown(&self.view.description)) } }
             div.standing { (self.tally()) }
             @for (decision, label) in [(Decision::Approve, "For"), (Decision::Reject, "Against"), (Decision::Abstain, "Abstained")] {
                 @let names = voters(decision);

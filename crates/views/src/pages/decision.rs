@@ -99,7 +99,7 @@ pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> 
 pub fn case(description: &str, parameters: &Map<String, Value>, links: LinkStyle) -> Markup {
     html! {
         (facts(&SystemFacts::of(parameters)))
-        @if !description.is_empty() { div.case { (markdown(description)) } }
+        @if !description.is_empty() { div.prose { (markdown(description)) } }
         @for citation in Citation::all(parameters) {
             div.notice data-sha256=(citation.sha256) {
                 p {

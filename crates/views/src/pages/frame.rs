@@ -8,13 +8,15 @@ use sha2::{Digest as _, Sha256};
 use super::links::{self, LinkStyle, NavItem};
 use super::verify::{LineSource, VerifyPage};
 use super::{
-    LedgerDocument, authorizations, evidence, nodes, parts, proposals, timeline, today, verify,
+    LedgerDocument, authorizations, evidence, icons, nodes, parts, proposals, timeline, today,
+    verify,
 };
 
 /// The style of all pages.
 pub const STYLE: &str = concat!(
     include_str!("assets/page.css"),
-    include_str!("assets/board.css")
+    include_str!("assets/forms.css"),
+    include_str!("assets/audit.css")
 );
 
 /// The script of all pages, which none of them needs.
@@ -62,7 +64,7 @@ pub fn file(document: &LedgerDocument) -> String {
     let body = html! {
         @for place in NavItem::ALL {
             section id=(place.name()) aria-labelledby={ (place.name()) "-title" } {
-                h2 id={ (place.name()) "-title" } { (place.title()) }
+                div.title { h2 id={ (place.name()) "-title" } { (place.title()) } }
                 @if place == NavItem::Timeline { (links::audit_pages(None, links)) }
                 (page(place, document, links))
             }
@@ -117,24 +119,28 @@ fn frame(document: &LedgerDocument, body: &Markup, links: LinkStyle) -> Markup {
                 meta name="color-scheme" content="light dark";
                 meta name="referrer" content="no-referrer";
                 meta name="generator" content={ "althing " (env!("CARGO_PKG_VERSION")) };
-                title { (crate::text::escaped(name)) " – governance ledger" }
+                title { (crate::text::escaped(name)) " – governance history" }
                 style { (PreEscaped(STYLE)) }
             }
             body {
                 a.skip href="#main" { "Skip to the content" }
-                header {
-                    p.kicker { @if document.simulation.is_some() { "Simulation" } @else { "Governance ledger" } }
-                    h1 { (parts::said(name)) }
-                    p.quiet { (document.state.entries) " entries, as of " (parts::utc(document.state.at)) }
-                    @if let Some(outcome) = &document.simulation {
-                        ul.plain { @for line in outcome { li { (parts::said(line)) } } }
+                header.top {
+                    h1 { (icons::logo()) (parts::said(name)) }
+                    nav aria-label="Sections" { ol { (links::places(None, links)) } }
+                }
+                main #main {
+                    div.notice {
+                        p {
+                            strong { @if document.simulation.is_some() { "Simulation" } @else { "Governance history" } } ": "
+                            (document.state.entries) " entries, as of " (parts::utc(document.state.at))
+                        }
+                        @if let Some(outcome) = &document.simulation {
+                            ul.plain { @for line in outcome { li { (parts::said(line)) } } }
+                        }
                     }
+                    (body)
                 }
-                nav aria-label="Sections" {
-                    ol { (links::places(None, links)) }
-                }
-                main #main { (body) }
-                footer { p { "Made by althing " (env!("CARGO_PKG_VERSION")) " from the ledger's own lines. Times are UTC." } }
+                footer { p { "Made by althing " (env!("CARGO_PKG_VERSION")) " from the group's signed history. Times are UTC." } }
                 script { (PreEscaped(SCRIPT)) }
             }
         }

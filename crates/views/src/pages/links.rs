@@ -66,7 +66,7 @@ impl NavItem {
         match self {
             Self::Today => ("today", "Today"),
             Self::Proposals => ("proposals", "Decisions"),
-            Self::Authorizations => ("authorizations", "Models & agents"),
+            Self::Authorizations => ("authorizations", "Inventory"),
             Self::Nodes => ("nodes", "Members"),
             Self::Timeline => ("timeline", "Timeline"),
             Self::Evidence => ("evidence", "Conflicts"),
@@ -93,7 +93,7 @@ pub(super) fn places(here: Option<NavItem>, links: LinkStyle) -> Markup {
 /// The pages of the audit.
 pub(super) fn audit_pages(here: Option<NavItem>, links: LinkStyle) -> Markup {
     html! {
-        nav.pages aria-label="Audit" {
+        nav.pages.tabs aria-label="Audit" {
             @for place in NavItem::ALL.into_iter().filter(|it| it.is_audit()) {
                 a href=(links.place(place)) aria-current=[(here == Some(place)).then_some("page")] { (place.title()) }
             }

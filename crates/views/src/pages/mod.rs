@@ -22,9 +22,13 @@ pub mod card;
 #[doc(hidden)]
 pub mod decision;
 mod document;
+#[doc(hidden)]
+pub mod effect;
 pub mod evidence;
 mod figure;
 mod frame;
+#[doc(hidden)]
+pub mod icons;
 mod inputs;
 pub mod links;
 pub mod lists;
@@ -58,4 +62,4 @@ pub use links::{LinkStyle, NavItem};
 pub use maud::Markup;
 pub use served::{LedgerHeading, PageShell, content_security_policy, login, problem, served};
 #[doc(hidden)]
-pub use served::{Reader, served_to};
+pub use served::{Reader, served_to, titled};

@@ -2,11 +2,13 @@
 
 use maud::{Markup, PreEscaped, html};
 
+use super::icons::Icon;
 use super::links::LinkStyle;
 use crate::forms::ProposalForm;
 use crate::model::outcome::Outcome;
 use crate::nodes::NodeName;
 use crate::text::{self, escaped, escaped_lines};
+use crate::wording::words;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::Preview;
 use althing::values::display_text;
@@ -33,14 +35,41 @@ pub fn hash(digest: &Digest) -> Markup {
     html! { code.hash { (digest) } }
 }
 
-/// An instant, to the second.
-pub(super) fn time(at: Timestamp) -> Markup {
-    html! { time datetime=(at) { (text::time(at)) } }
+/// "11 Jan 2027".
+pub fn day(at: Timestamp) -> Markup {
+    html! { time datetime=(at) { (words::day(at)) } }
 }
 
-/// An instant with its zone. A script adds the reader's own time as a tooltip.
+/// "11 Jan 2027, 09:42:07", for logs.
+pub(super) fn time(at: Timestamp) -> Markup {
+    let text = text::time(at);
+    let (_, clock) = text.split_once(' ').unwrap_or_default();
+    html! { time datetime=(at) { (words::day(at)) ", " (clock) } }
+}
+
+/// "11 Jan 2027, 09:42 UTC", for deadlines and stops. A script adds the reader's own time as a tooltip.
 pub fn utc(at: Timestamp) -> Markup {
-    html! { time.utc datetime=(at) { (text::time(at)) " UTC" } }
+    html! { time.utc datetime=(at) { (words::moment(at)) } }
+}
+
+/// A page's title, and what stands beside it, such as a badge or buttons.
+pub fn title(text: &str, beside: &Markup) -> Markup {
+    html! { div.title { h2 #title { (said(text)) } (beside) } }
+}
+
+/// A row of a `div.cards.folded` that opens to show details.
+pub fn folded(summary: &str, details: &Markup) -> Markup {
+    html! { details { summary { span { (escaped(summary)) } (Icon::Chevron) } div { (details) } } }
+}
+
+/// The block that says whether something is running.
+pub fn state(tone: &str, icon: Icon, heading: &str, text: &Markup) -> Markup {
+    html! { p class={ "state " (tone) } { (icon) span { strong { (heading) } " " (text) } } }
+}
+
+/// A [`badge`] with an icon.
+pub fn marked(tone: &str, icon: Icon, word: &str) -> Markup {
+    html! { span class={ "badge " (tone) } { (icon) (word) } }
 }
 
 /// A member by its name, leading to what is known of it.
@@ -166,11 +195,12 @@ pub fn join(parts: impl IntoIterator<Item = Markup>) -> Markup {
 
 /// How a vote ended.
 pub fn outcome(outcome: Outcome) -> Markup {
-    let tone = match outcome {
-        Outcome::Passed => "good",
-        Outcome::Open => "open",
-        Outcome::Rejected | Outcome::Failed => "bad",
-        Outcome::Lapsed | Outcome::Withdrawn | Outcome::Superseded => "over",
+    let (tone, icon) = match outcome {
+        Outcome::Passed => ("good", Icon::Passed),
+        Outcome::Open => ("allows", Icon::HalfDone),
+        Outcome::Rejected => ("over", Icon::Rejected),
+        Outcome::Failed => ("bad", Icon::Warning),
+        Outcome::Lapsed | Outcome::Withdrawn | Outcome::Superseded => ("over", Icon::Missing),
     };
-    badge(tone, outcome.name())
+    marked(tone, icon, &words::capitalized(outcome.name()))
 }

@@ -2,6 +2,7 @@
 
 use maud::{DOCTYPE, Markup, html};
 
+use super::icons::{self, Icon};
 use super::links::{self, LinkStyle, NavItem};
 use super::parts;
 use crate::text::escaped;
@@ -59,7 +60,18 @@ pub const fn content_security_policy(fetches: bool) -> &'static str {
 /// A page of a server.
 #[must_use]
 pub fn served(shell: &PageShell<'_>, body: &Markup) -> String {
-    served_to(&Reader::default(), shell, body)
+    served_to(&Reader::default(), shell, &titled(shell, body))
+}
+
+/// A body below the shell's title, for a page that does not lay out its own [title](parts::title).
+#[doc(hidden)]
+pub fn titled(shell: &PageShell<'_>, body: &Markup) -> Markup {
+    let here = shell.place.filter(|place| place.title() == shell.title);
+    html! {
+        (parts::title(shell.title, &html! {}))
+        @if shell.place.is_some_and(NavItem::is_audit) { (links::audit_pages(here, LinkStyle::Paths)) }
+        (body)
+    }
 }
 
 /// What the frame tells one reader.
@@ -83,20 +95,14 @@ pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> Strin
                 (header(shell, reader))
                 main #main tabindex="-1" {
                     @if let Some(warning) = &reader.warning { p.notice.bad #health role="alert" { (escaped(warning)) } }
-                    section id=[shell.place.map(NavItem::name)] aria-labelledby="title" {
-                        div.title {
-                            h2 #title { (escaped(shell.title)) }
-                        }
-                        @if shell.place.is_some_and(NavItem::is_audit) { (links::audit_pages(shell.place.filter(|place| place.title() == shell.title), LinkStyle::Paths)) }
-                        (body)
-                    }
+                    section id=[shell.place.map(NavItem::name)] aria-labelledby="title" { (body) }
                 }
                 footer { p { @if let Some(ledger) = &shell.ledger { (ledger.entries) (if ledger.entries == 1 { " entry" } else { " entries" }) ", as of " (parts::utc(ledger.at)) ". " }
                         "Served by althing " (env!("CARGO_PKG_VERSION")) ". All times are UTC. "
                     a href="/feed.atom" { "Feed" } ", " a href="/calendar.ics" { "calendar" } "." }
-                    details {
+                    details.more {
                         summary { "For programs" }
-                        @if let Some(twin) = &shell.twin { a.twin href=(twin) type="application/json" { "This page as JSON" } " · " }
+                        @if let Some(twin) = &shell.twin { a href=(twin) type="application/json" { "This page as JSON" } " · " }
                         a href="/openapi.json" { "API" }
                     }
                 }
@@ -108,9 +114,7 @@ pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> Strin
 
 fn head(shell: &PageShell<'_>) -> Markup {
     let [style, script, icon] = shell.assets;
-    let name = shell
-        .ledger
-        .map_or("governance ledger", |ledger| ledger.name);
+    let name = shell.ledger.map_or("Althing", |ledger| ledger.name);
     html! {
         head {
             meta charset="utf-8";
@@ -132,15 +136,18 @@ fn head(shell: &PageShell<'_>) -> Markup {
 fn header(shell: &PageShell<'_>, reader: &Reader) -> Markup {
     html! {
         header.top {
-            h1 { (parts::said(shell.ledger.map_or("Althing", |ledger| ledger.name))) }
+            h1 { (icons::logo()) (parts::said(shell.ledger.map_or("Althing", |ledger| ledger.name))) }
             @if shell.ledger.is_some() {
                 nav.sections aria-label="Sections" { ol { (links::places(shell.place, LinkStyle::Paths)) } }
                 form.search role="search" method="get" action="/search" {
-                    input type="search" name="q" aria-label="Search" autocomplete="off" autocapitalize="none" spellcheck="false"
-                        placeholder="Search models, people, decisions";
+                    label.box {
+                        (Icon::Search)
+                        input type="search" name="q" aria-label="Search" autocomplete="off" autocapitalize="none" spellcheck="false"
+                            placeholder="Search";
+                    }
                 }
                 div.reader {
-                    @if let Some(name) = &reader.name { span { span.unseen { "Logged in as " } (parts::said(name)) } }
+                    @if let Some(name) = &reader.name { strong { span.unseen { "Logged in as " } (parts::said(name)) } }
                     @if shell.can_leave {
                         form method="post" action="/logout" { button.plain type="submit" { "Log out" } }
                     } @else if reader.name.is_none() { a href="/login" { "Log in" } }

@@ -101,7 +101,7 @@ fn a_card_has_the_name_the_effect_and_objections_first() {
     let card = card(&group, id);
     assert_eq!(
         card.effect,
-        "The model Früherkennung (Kinder) may run everywhere, until 31 March 2027."
+        "The model Früherkennung (Kinder) may run everywhere, until 31 Mar 2027."
     );
     let text = card.text();
     assert!(text.contains("1 for, 1 against · 3 of 5 needed"), "{text}");

@@ -140,7 +140,7 @@ pub(crate) fn prevailing_reason(vote: &VoteBrief) -> Option<&str> {
     reasons.find(|reason| !reason.trim().is_empty())
 }
 
-/// "The group froze triage on 3 April 2027 (3f2a91c0)".
+/// "The group froze triage on 3 Apr 2027 (3f2a91c0)".
 pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
     let verb = match (vote.status, vote.kind) {
         (ProposalStatus::Rejected, _) => "rejected a proposal for".to_owned(),

@@ -35,26 +35,43 @@ const MONTHS: [&str; 12] = [
     "December",
 ];
 
-/// "31 March 2027", in UTC.
-pub fn day(at: Timestamp) -> String {
+/// The year, the month's name and the day of the month, in UTC.
+fn calendar_date(at: Timestamp) -> (usize, &'static str, usize) {
     let text = time(at);
     let mut parts = text.split(['-', ' ']).map(|part| part.parse().unwrap_or(1));
     let [year, month, day] = [(); 3].map(|()| parts.next().unwrap_or(1_usize));
-    format!("{day} {} {year}", MONTHS[(month + 11) % 12])
+    (year, MONTHS[(month + 11) % 12], day)
+}
+
+/// "31 Mar 2027", in UTC.
+pub fn day(at: Timestamp) -> String {
+    let (year, month, day) = calendar_date(at);
+    format!("{day} {month:.3} {year}")
 }
 
 /// "31 Mar", where the year is plain.
 pub(crate) fn short_day(at: Timestamp) -> String {
-    let day = day(at);
-    let (number, month) = day.split_once(' ').unwrap_or_default();
-    format!("{number} {month:.3}")
+    let (_, month, day) = calendar_date(at);
+    format!("{day} {month:.3}")
+}
+
+/// "March 2027".
+pub fn month(at: Timestamp) -> String {
+    let (year, month, _) = calendar_date(at);
+    format!("{month} {year}")
+}
+
+/// A signed date such as `2027-03-31` as a [`day`]. Any other text stays as it is.
+pub fn stated_day(text: &str) -> String {
+    let midnight = format!("{text}T00:00:00.000000Z").parse();
+    midnight.map_or_else(|_| text.to_owned(), day)
 }
 
 /// The day, and the time unless it is midnight.
 pub fn moment(at: Timestamp) -> String {
     match time(at).get(11..16) {
         Some("00:00") | None => day(at),
-        Some(clock) => format!("{} at {clock} UTC", day(at)),
+        Some(clock) => format!("{}, {clock} UTC", day(at)),
     }
 }
 

@@ -1,13 +1,11 @@
 
-// Served pages: readable times, a stop in progress, and the result of the last signature.
+// Served pages: the reader's own time as a tooltip, a stop in progress, and the result of the last signature.
 (() => {
   const style = { weekday: "short", year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", timeZoneName: "short" };
-  const utc = new Intl.DateTimeFormat("en-GB", { ...style, timeZone: "UTC" });
   const local = new Intl.DateTimeFormat("en-GB", style);
   // Sentences, dates and mail are in UTC, so a time in the reader's zone would seem to contradict them.
-  for (const time of document.querySelector(".report") ? [] : document.querySelectorAll("time.utc")) {
+  for (const time of document.querySelectorAll("time.utc")) {
     time.title = local.format(new Date(time.dateTime));
-    time.textContent = utc.format(new Date(time.dateTime));
   }
 
   if (document.querySelector("[data-stopping]")) {
@@ -15,9 +13,9 @@
     for (const action of ["input", "submit"]) addEventListener(action, () => clearTimeout(reload));
   }
 
-  for (const [item, tone, start] of [["recorded", "good", "In the ledger: "], ["kept", "plain", "Not in the ledger yet. "], ["failed", "bad", ""]]) {
+  for (const [item, tone, start] of [["recorded", "good", "Recorded: "], ["kept", "plain", "Not recorded yet. "], ["failed", "bad", ""]]) {
     const text = sessionStorage.getItem(item);
     sessionStorage.removeItem(item);
-    if (text) document.querySelector("main section > .title").after(Object.assign(notice(tone, start + text), { role: "status" }));
+    if (text) document.querySelector("main section").prepend(Object.assign(notice(tone, start + text), { role: "status" }));
   }
 })();

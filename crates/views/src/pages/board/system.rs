@@ -125,7 +125,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     let sole_use = if is_shared { None } else { page.rows.first() };
 
     html! {
-        p.crumbs { a href="/authorizations" { "Models & agents" } " / " (system_kind(kind))
+        p.crumbs { a href="/authorizations" { "Inventory" } " / " (system_kind(kind))
             @if names.system(subject.as_str()) != name { " " code.hash { (short_name(subject.as_str())) } } }
         @if is_shared { (page.still_running) (system_uses::list(state, names, page.rows, page.chosen)) }
         p #standing { (sole_use.map_or_else(|| table::status(status), table::statuses)) " " (story.lead()) }

@@ -1,6 +1,6 @@
 //! The terms that differ between the review board and a terminal.
 //!
-//! Both show the same warnings and notices. Board members read "approval" and "31 March 2027", while a terminal has
+//! Both show the same warnings and notices. Board members read "approval" and "31 Mar 2027", while a terminal has
 //! the names and formats that its commands take.
 
 use super::Names;

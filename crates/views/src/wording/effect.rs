@@ -1,0 +1,438 @@
+//! A proposal's effect as a verb, a name and a term, such as "Approve", "Clinical scribe" and "for 1 year".
+//!
+//! The verb and the term are computed from the signed action. Nothing that a proposer types can take their place.
+
+use super::consequences::covers;
+use super::names::{Names, PersonName};
+use super::{shared_model, words};
+use crate::layout::duration;
+use crate::model::facts::{SystemFacts, member_name, system_name};
+use crate::model::inventory::{short_name, system_kind};
+use crate::model::register::keeps_terms;
+use crate::model::standing::{KINDS, end_through_parent};
+use crate::model::subjects::subject_for;
+use crate::model::system_uses::{Use, was_live};
+use crate::text::plural;
+use althing::rules::action::{FreezeTarget, RevocationTerms};
+use althing::rules::state::ProposalState;
+use althing::values::time::Seconds;
+use althing::{Action, GrantKind, GrantTerms, ProposalStatus, State, Subject};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Verb {
+    Approve,
+    /// Replaces an approval by one with the same limits and another term.
+    Renew,
+    /// Changes only the facts.
+    Continue,
+    /// Replaces an approval by a narrower one.
+    Limit,
+    /// Replaces an approval by one that allows something else.
+    Replace,
+    Revoke,
+    Freeze,
+    Unfreeze,
+    Admit,
+    Remove,
+    Change,
+}
+
+impl Verb {
+    pub const fn label(self) -> &'static str {
+        match self {
+            Self::Approve => "Approve",
+            Self::Renew => "Renew",
+            Self::Continue => "Continue",
+            Self::Limit => "Limit",
+            Self::Replace => "Replace",
+            Self::Revoke => "Revoke",
+            Self::Freeze => "Freeze",
+            Self::Unfreeze => "Unfreeze",
+            Self::Admit => "Admit",
+            Self::Remove => "Remove",
+            Self::Change => "Change",
+        }
+    }
+}
+
+/// What a use, a system or a member is called.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Label {
+    pub name: String,
+    /// The identifier, unless the name spells it. A name therefore can't hide what is meant.
+    pub tag: Option<String>,
+}
+
+impl Label {
+    /// The label of a use with this name, which may be empty, of the subject `id`.
+    pub fn of_use(names: &Names<'_>, kind: GrantKind, id: &str, name: &str) -> Self {
+        let kind = system_kind(kind);
+        let short = short_name(id);
+        let name = if name.is_empty() { short } else { name };
+
+        // A model's approval for an agent's identifier must not pass for the model of that name.
+        let is_misfiled = short != id && !id.starts_with(&format!("urn:{kind}:"));
+        let spells_it = name == short || subject_for(name, kind).is_ok_and(|it| it.as_str() == id);
+        let tag = if is_misfiled {
+            Some(id.to_owned())
+        } else if names.is_shared(name) {
+            Some(format!("{kind} {short}"))
+        } else if spells_it {
+            None
+        } else {
+            Some(short.to_owned())
+        };
+        Self {
+            name: name.to_owned(),
+            tag,
+        }
+    }
+
+    fn plain(name: impl Into<String>) -> Self {
+        Self {
+            name: name.into(),
+            tag: None,
+        }
+    }
+}
+
+/// A sentence with one part that stands out.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Sentence {
+    pub start: String,
+    pub stressed: String,
+    pub end: String,
+}
+
+#[derive(Debug, Clone)]
+pub struct Effect {
+    pub verb: Verb,
+    pub label: Label,
+    /// For a list: "for 1 year, with limits".
+    pub term: String,
+    /// For a ballot: the term with every limit.
+    pub sentence: Sentence,
+    /// What it means for other uses and approvals. Voters must see these.
+    pub notes: Vec<String>,
+    /// The facts of its use, as they are if it passes.
+    pub facts: SystemFacts,
+}
+
+impl Effect {
+    pub fn of(state: &State, names: &Names<'_>, vote: &ProposalState) -> Self {
+        let action = &vote.content.action;
+        if let Some((kind, terms)) = action.grants() {
+            return Self::of_approval(state, names, vote, kind, terms);
+        }
+        if let Some((kind, terms)) = action.revokes() {
+            return Self::of_revocation(state, names, vote, kind, terms);
+        }
+
+        match action {
+            Action::EmergencyFreeze {
+                target,
+                duration_seconds,
+            } => {
+                let mut effect = Self::on_target(names, Verb::Freeze, target);
+                effect.term = format!("for {}", length(*duration_seconds));
+                effect.sentence = Sentence {
+                    start: "Paused for ".to_owned(),
+                    stressed: length(*duration_seconds),
+                    end: " from the decision.".to_owned(),
+                };
+                if let FreezeTarget::Subject(subject) = target {
+                    effect.note(shared_model::every_use(state, names, subject, Some(vote)));
+                }
+                effect
+            }
+            Action::LiftFreeze { target } => {
+                let mut effect = Self::on_target(names, Verb::Unfreeze, target);
+                effect.term = "at once".to_owned();
+                effect.sentence.stressed = "The freeze ends".to_owned();
+                effect.sentence.end = " with the decision.".to_owned();
+                effect
+            }
+            _ => Self::on_group(state, names, vote),
+        }
+    }
+
+    fn new(verb: Verb, label: Label) -> Self {
+        Self {
+            verb,
+            label,
+            term: String::new(),
+            sentence: Sentence::default(),
+            notes: Vec::new(),
+            facts: SystemFacts::default(),
+        }
+    }
+
+    fn note(&mut self, note: String) {
+        if !note.is_empty() {
+            self.notes.push(note.trim().to_owned());
+        }
+    }
+
+    fn on_use(names: &Names<'_>, verb: Verb, kind: GrantKind, found: &Use) -> Self {
+        let label = Label::of_use(names, kind, found.subject.as_str(), &found.facts.name);
+        Self {
+            facts: found.facts.clone(),
+            ..Self::new(verb, label)
+        }
+    }
+
+    /// A system with several uses goes by its identifier, so that none of them passes for the whole.
+    fn on_subject(names: &Names<'_>, verb: Verb, kinds: &[GrantKind], subject: &Subject) -> Self {
+        let mut all = Vec::new();
+        for kind in kinds {
+            let uses = names.uses(*kind, subject);
+            all.extend(uses.all().iter().take(2).map(|it| (*kind, it.clone())));
+        }
+        match &all[..] {
+            [(kind, only)] => Self::on_use(names, verb, *kind, only),
+            _ => Self::new(verb, Label::plain(names.system(subject.as_str()))),
+        }
+    }
+
+    fn on_target(names: &Names<'_>, verb: Verb, target: &FreezeTarget) -> Self {
+        match target {
+            FreezeTarget::Everything => Self::new(verb, Label::plain("All models and agents")),
+            FreezeTarget::Subject(subject) => Self::on_subject(names, verb, &KINDS, subject),
+        }
+    }
+
+    /// A change of the members or the policy has no term, so its whole sentence takes that place.
+    fn on_group(state: &State, names: &Names<'_>, vote: &ProposalState) -> Self {
+        let person = |node| Label::plain(names.person(node));
+        let mut effect = match &vote.content.action {
+            Action::AddNode(new) => {
+                let label = match member_name(&vote.content.parameters) {
+                    Some(shown) => Label {
+                        name: shown.to_string(),
+                        tag: (!PersonName::spells(&shown, &new.name)).then(|| new.name.to_string()),
+                    },
+                    None => Label::plain(new.name.as_str()),
+                };
+                Self::new(Verb::Admit, label)
+            }
+            Action::RemoveNode { node } => Self::new(Verb::Remove, person(*node)),
+            Action::ChangeNode(change) => Self::new(Verb::Change, person(change.node)),
+            Action::ReplaceKey { keys } => Self::new(Verb::Change, person(keys.node)),
+            _ => Self::new(Verb::Change, Label::plain("The policy")),
+        };
+        effect.term = words::effect(state, names, vote);
+        effect.sentence.start.clone_from(&effect.term);
+        effect
+    }
+
+    fn of_approval(
+        state: &State,
+        names: &Names<'_>,
+        vote: &ProposalState,
+        kind: GrantKind,
+        terms: &GrantTerms,
+    ) -> Self {
+        let action = &vote.content.action;
+        let parameters = &vote.content.parameters;
+        let verb = verb_of_approval(state, vote, terms);
+        let own = names.use_of_vote(vote);
+        let mut effect = match &own {
+            Some(found) => Self::on_use(names, verb, kind, found),
+            None => {
+                let name = system_name(parameters).unwrap_or_default();
+                Self::new(
+                    verb,
+                    Label::of_use(names, kind, terms.subject.as_str(), name),
+                )
+            }
+        };
+        effect.facts.update(SystemFacts::of(parameters));
+        (effect.term, effect.sentence) = term_of_approval(state, vote, verb, kind, terms);
+
+        if let Action::Delegation { parent, .. } = action {
+            effect.note(format!("It acts for {}.", names.grant(*parent)));
+        }
+        // The verb already says that it replaces an approval of its own use.
+        for id in &terms.replaces {
+            if own.as_ref().is_none_or(|own| !own.grants.contains(id)) {
+                let other = names.grant(*id);
+                effect.note(format!("This replaces an earlier approval of {other}."));
+            }
+        }
+        if verb != Verb::Continue {
+            let overlaps = [shared_model::overlap, shared_model::overlap_with_open_votes];
+            for overlap in overlaps {
+                effect.note(
+                    overlap(state, names, action, parameters, Some(vote)).unwrap_or_default(),
+                );
+            }
+        }
+        effect
+    }
+
+    fn of_revocation(
+        state: &State,
+        names: &Names<'_>,
+        vote: &ProposalState,
+        kind: GrantKind,
+        terms: &RevocationTerms,
+    ) -> Self {
+        let mut effect = match names.use_of_vote(vote) {
+            Some(found) => Self::on_use(names, Verb::Revoke, kind, &found),
+            None => Self::on_subject(names, Verb::Revoke, &[kind], &terms.subject),
+        };
+
+        let (term, extent) = match terms.grant_id {
+            None if kind == GrantKind::Delegation => {
+                ("every delegation, at once", "to act for others".to_owned())
+            }
+            None => {
+                effect.note(shared_model::every_use(
+                    state,
+                    names,
+                    &terms.subject,
+                    Some(vote),
+                ));
+                ("every use, at once", "for every use".to_owned())
+            }
+            Some(id) => {
+                let content = &vote.content;
+                let overlap = shared_model::overlap(
+                    state,
+                    names,
+                    &content.action,
+                    &content.parameters,
+                    Some(vote),
+                );
+                effect.note(overlap.unwrap_or_default());
+
+                let own = names
+                    .use_of_grant(id)
+                    .map(|own| own.grants)
+                    .unwrap_or_default();
+                if own
+                    .iter()
+                    .any(|other| *other != id && was_live(state, *other, Some(vote)))
+                {
+                    effect.note("This use keeps another approval.".to_owned());
+                    let limits = state
+                        .grants
+                        .get(id)
+                        .map(|grant| words::limits(&grant.terms.scope));
+                    ("one of its approvals", limits.unwrap_or_default())
+                } else {
+                    ("only this use", "for this use only".to_owned())
+                }
+            }
+        };
+
+        effect.term = term.to_owned();
+        let (stressed, when) = match &vote.ended {
+            Some(end) if vote.status == ProposalStatus::Passed => (
+                "Its approval ended",
+                format!(", on {}", words::moment(end.at)),
+            ),
+            Some(_) => ("Its approval ends", String::new()),
+            None => (
+                "Its approval ends",
+                ", as soon as this vote passes".to_owned(),
+            ),
+        };
+        effect.sentence.stressed = stressed.to_owned();
+        effect.sentence.end = format!(" {extent}{when}.");
+        effect
+    }
+}
+
+fn verb_of_approval(state: &State, vote: &ProposalState, terms: &GrantTerms) -> Verb {
+    if keeps_terms(state, &vote.content.action, Some(vote.id)) {
+        return Verb::Continue;
+    }
+    let replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    let old = Vec::from_iter(replaced.map(|grant| &grant.terms.scope));
+
+    if old.is_empty() {
+        Verb::Approve
+    } else if old.iter().all(|old| **old == terms.scope) {
+        Verb::Renew
+    } else if old.iter().any(|old| covers(old, &terms.scope)) {
+        Verb::Limit
+    } else {
+        Verb::Replace
+    }
+}
+
+/// The short term and the full sentence.
+fn term_of_approval(
+    state: &State,
+    vote: &ProposalState,
+    verb: Verb,
+    kind: GrantKind,
+    terms: &GrantTerms,
+) -> (String, Sentence) {
+    let parent_end = end_through_parent(state, &vote.content.action, Some(vote));
+    let end = parent_end.map(|(_, end)| end).or(terms.expires_at);
+    let (mut term, link, stressed, mut rest) = match (end, terms.duration_seconds) {
+        (Some(end), _) => (
+            format!("until {}", words::day(end)),
+            "until",
+            words::moment(end),
+            String::new(),
+        ),
+        (None, Some(seconds)) => (
+            format!("for {}", length(seconds)),
+            "for",
+            length(seconds),
+            " from the decision".to_owned(),
+        ),
+        (None, None) => (
+            "no end date".to_owned(),
+            "with",
+            "no end date".to_owned(),
+            String::new(),
+        ),
+    };
+
+    if parent_end.is_some() {
+        rest += ", when the approval that it is delegated from ends";
+    }
+    if let Some(start) = terms.not_before {
+        term += &format!(", from {}", words::day(start));
+        rest += &format!(", but not before {}", words::moment(start));
+    }
+    let is_limited = !terms.scope.is_unrestricted();
+    rest += if is_limited { ", only " } else { ", " };
+    rest += &words::limits(&terms.scope);
+    if let Some(age) = terms.fresh_within {
+        rest += &format!(", if it is checked at least every {}", duration(age));
+    }
+
+    let does = if kind == GrantKind::Model {
+        "run"
+    } else {
+        "act"
+    };
+    let mut start = format!("May {does} {link} ");
+    if verb == Verb::Continue {
+        term += ", as before";
+        start = format!("Only the facts change. As before, it may {does} {link} ");
+    } else if is_limited {
+        term += ", with limits";
+    }
+
+    let sentence = Sentence {
+        start,
+        stressed,
+        end: rest + ".",
+    };
+    (term, sentence)
+}
+
+/// As [`duration`], with whole years as such.
+fn length(seconds: Seconds) -> String {
+    let year = Seconds::days(365).get();
+    match usize::try_from(seconds.get() / year) {
+        Ok(years) if years > 0 && seconds.get().is_multiple_of(year) => plural(years, "year"),
+        _ => duration(seconds),
+    }
+}
