@@ -530,7 +530,8 @@ fn read_member_roles(text: &str) -> Result<BTreeSet<Slug>, String> {
 }
 
 /// Reads limits. A line of the form `key="value"` is taken literally.
-pub(crate) fn read_scope(text: &str) -> Result<Scope, String> {
+#[doc(hidden)]
+pub fn read_scope(text: &str) -> Result<Scope, String> {
     let mut scope = Scope::unrestricted();
     let mut allow =
         |key: &str, value: &str| scope.allow(key, value).map_err(|error| error.to_string());

@@ -14,7 +14,8 @@ pub fn time(text: &str) -> Result<Timestamp, String> {
 }
 
 /// Whether a column's dates with slashes put the day first, if all that can be told apart agree.
-pub(crate) fn is_day_first<'a>(dates: impl Iterator<Item = &'a String>) -> Option<bool> {
+#[doc(hidden)]
+pub fn is_day_first<'a>(dates: impl Iterator<Item = &'a String>) -> Option<bool> {
     let mut orders = dates.filter_map(|date| {
         let mut parts = date.trim().split('/').map(|part| part.parse::<u8>().ok());
         match (parts.next()??, parts.next()??) {
@@ -46,7 +47,8 @@ fn without_month_name(date: &str) -> Option<String> {
     Some(format!("{day}.{}.{year}", month + 1))
 }
 
-pub(crate) fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, String> {
+#[doc(hidden)]
+pub fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, String> {
     let text = text.trim();
     if let Ok(time) = Timestamp::parse_typed(text) {
         return Ok(time);

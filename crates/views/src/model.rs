@@ -2,10 +2,7 @@
 //!
 //! It is derived from the library's state and contains no HTML, so that the terminal, the pages and mail can share it.
 
-pub mod columns;
 pub mod facts;
-pub mod header;
-pub mod import;
 pub mod integrity;
 pub mod inventory;
 pub mod notices;
@@ -13,7 +10,7 @@ pub mod outcome;
 pub mod register;
 pub mod review;
 pub mod standing;
-pub(crate) mod subjects;
+pub mod subjects;
 pub mod switch_off;
 pub mod system_uses;
 pub mod timeline;

@@ -14,11 +14,11 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::plan::Intent;
 use althing::{Subject, Timestamp};
+use althing_app::import::columns::{Field, Mapping, Register};
+use althing_app::import::{Change, ImportPlan, ImportTerms};
 use althing_logs::Workbook;
 use althing_views::layout::{self, Column, Table, Text, escaped};
-use althing_views::model::columns::{Field, Mapping, Register};
 use althing_views::model::facts::{FactChange, SystemFacts};
-use althing_views::model::import::{Change, ImportPlan, ImportTerms};
 use althing_views::uses::date;
 use althing_views::wording::words::shortened;
 

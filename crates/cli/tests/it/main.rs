@@ -21,6 +21,7 @@ mod gate;
 mod guesses;
 mod harness;
 mod hostile;
+mod import_headers;
 mod mistakes;
 mod model_files;
 mod operations;

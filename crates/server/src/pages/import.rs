@@ -12,9 +12,9 @@ use crate::service::Asker;
 use althing::authorization::Authorizer;
 use althing::ledger::signing::ProposalDraft;
 use althing::{Digest, NodeId, Timestamp};
+use althing_app::import::columns::{Field, Mapping, Register};
+use althing_app::import::{Change, ImportPlan, ImportTerms, PlannedRow};
 use althing_views::SettledState;
-use althing_views::model::columns::{Field, Mapping, Register};
-use althing_views::model::import::{Change, ImportPlan, ImportTerms, PlannedRow};
 use althing_views::pages::Markup;
 use althing_views::pages::board::import::{self as markup, NO_COLUMN};
 use althing_views::pages::signing::Signing;
@@ -150,15 +150,11 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 }
 
 fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Markup {
-    let answers = markup::Answers {
-        file: &choice.file,
-        mapping: &choice.mapping,
-        scope: &choice.scope,
-        review_by: &choice.review_by,
-    };
+    let answers = answers(choice, register);
     if let Err(problem) = register.check(&choice.mapping) {
-        return markup::unclear_columns(&answers, register, &problem);
+        return markup::unclear_columns(&answers, &problem);
     }
+
     let now = source.state.at;
     let answered = choice.terms(now);
     let terms = match &answered {
@@ -166,28 +162,72 @@ fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Mar
         _ => choice.open_terms(now),
     };
     let plan = ImportPlan::new(&source.state, source.member, now, register, &terms);
+    let preview = preview(&plan);
+
     let last_step = match answered {
-        Err(problem) => markup::invalid_terms(&problem.detail),
-        Ok(None) if plan.has(Change::New) => markup::unanswered(),
-        Ok(_) => markup::ready(&plan, &terms, &signing(source, choice, &plan)),
+        Err(problem) => parts::join([
+            markup::rows(&preview),
+            markup::invalid_terms(&problem.detail),
+        ]),
+        Ok(None) if plan.has(Change::New) => {
+            parts::join([markup::rows(&preview), markup::unanswered()])
+        }
+        Ok(_) => markup::ready(&plan.notice(&terms), &signing(source, choice, &preview)),
     };
     parts::join([
-        markup::columns(&answers, register, Some(&plan)),
-        markup::preview(&plan, &last_step),
+        markup::columns(&answers, &plan.unknown_statuses),
+        markup::preview(&preview, &last_step),
     ])
 }
 
-/// The form that signs the previewed rows, or that leaves them for a member.
-fn signing(source: &PageSource<'_>, choice: &Choice, plan: &ImportPlan) -> Markup {
-    let rows = markup::row_fields(plan.today.iter().map(token));
+fn answers<'a>(choice: &'a Choice, register: &'a Register) -> markup::Answers<'a> {
+    let header = &register.header;
+    let fields = Field::ALL.map(|field| markup::FieldChoice {
+        name: field.name(),
+        label: field.label(),
+        column: header.positions.get(&field).copied(),
+        is_unclear: header.unclear.contains_key(&field),
+    });
+    markup::Answers {
+        file: &choice.file,
+        sheet: &register.sheet,
+        other_sheets: &register.other_sheets,
+        headings: Vec::from_iter(header.headings.iter().map(|heading| heading.label.as_str())),
+        fields: fields.into(),
+        in_use: &choice.mapping.in_use,
+        scope: &choice.scope,
+        review_by: &choice.review_by,
+    }
+}
+
+fn preview(plan: &ImportPlan) -> markup::Preview<'_> {
+    let rows = plan.today.iter().map(|row| markup::PreviewRow {
+        token: token(row),
+        subject: &row.subject,
+        change: row.change.name(),
+        changes: &row.changes,
+        facts: &row.facts,
+    });
+    markup::Preview {
+        summary: plan.summary(),
+        problems: &plan.problems,
+        skipped: &plan.skipped,
+        rows: rows.collect(),
+    }
+}
+
+/// The form that signs the ticked rows, or that leaves them for a member.
+fn signing(source: &PageSource<'_>, choice: &Choice, preview: &markup::Preview<'_>) -> Markup {
+    let rows = markup::rows_to_tick(preview);
     if source.is_secretary() {
         return Signing::hand_over(&choice.link("/drafts/import", &[]), &rows);
     }
+
+    // A browser that signs adds the ticked rows to this link.
     let mut signing = source.signing();
-    let mut wanted = Vec::from_iter(source.member.map(|member| ("member", member.to_string())));
-    wanted.extend(plan.today.iter().map(|row| ("row", token(row))));
-    signing.proposals_from = Some(choice.link("/inventory/proposals", &wanted));
-    let fields = markup::signing_fields(&rows, source.signer.is_some());
+    let member = Vec::from_iter(source.member.map(|member| ("member", member.to_string())));
+    signing.proposals_from = Some(choice.link("/inventory/proposals", &member));
+    let fields = markup::signing_fields(&rows);
     signing.form(&choice.link("/inventory/import", &[]), &fields, "propose")
 }
 
@@ -206,6 +246,11 @@ async fn requested(
     let authorizer = asker.service.authorizer().await?;
     let choice = Choice::take(parameters, authorizer.now())?;
     let tokens = parameters.all("row");
+    if tokens.is_empty() {
+        return Err(
+            HttpError::bad_request("inventory.rows", "no row is ticked").hint("tick at least one")
+        );
+    }
     let rows = asker
         .read(move || choice.previewed(&authorizer, member, &tokens))
         .await?;

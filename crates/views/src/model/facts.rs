@@ -124,7 +124,7 @@ impl fmt::Display for FactChange {
     }
 }
 
-pub(crate) fn system_name(parameters: &Map<String, Value>) -> Option<&str> {
+pub fn system_name(parameters: &Map<String, Value>) -> Option<&str> {
     parameters
         .get(SYSTEM)?
         .get("name")?

@@ -177,7 +177,7 @@ pub(crate) fn last_failure<'a>(
 }
 
 /// The newest of a use's grants that has not ended.
-pub(crate) fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
+pub fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
     let standings = Standings::of(state);
     let is_live = |id: &GrantId| {
         standings

@@ -5,7 +5,7 @@ use unicode_normalization::UnicodeNormalization as _;
 use althing::{Digest, GrantKind, Subject, SubjectName};
 
 /// Subjects are ASCII without spaces. Percent-encoding keeps names in other scripts distinct.
-pub(crate) fn slug(name: &str) -> String {
+pub fn slug(name: &str) -> String {
     // An inventory compares thousands of names, and most need neither normalizing nor encoding.
     if name
         .bytes()
@@ -31,7 +31,10 @@ pub(crate) fn slug(name: &str) -> String {
 }
 
 /// The subject for a name as people write it: `gpt-4o` keeps its spelling, `Bed Planner` becomes `bed-planner`.
-pub(crate) fn subject_of(name: &str, kind: GrantKind) -> Result<Subject, String> {
+///
+/// # Errors
+/// A message for the user.
+pub fn subject_of(name: &str, kind: GrantKind) -> Result<Subject, String> {
     let parsed = name.parse::<SubjectName>().or_else(|error| {
         match name.contains(':') && !name.contains(": ") {
             true => Err(error),
@@ -42,7 +45,10 @@ pub(crate) fn subject_of(name: &str, kind: GrantKind) -> Result<Subject, String>
 }
 
 /// As [`subject_of`], but a name that is too long or too odd for a subject gets its start and a hash.
-pub(crate) fn subject_for(name: &str, kind: GrantKind) -> Result<Subject, String> {
+///
+/// # Errors
+/// A message for the user.
+pub fn subject_for(name: &str, kind: GrantKind) -> Result<Subject, String> {
     subject_of(name, kind).or_else(|_| {
         let words = name.split(|letter: char| !letter.is_ascii_alphanumeric());
         let start = Vec::from_iter(words.filter(|word| !word.is_empty())).join("-");

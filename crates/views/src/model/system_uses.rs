@@ -117,7 +117,7 @@ impl Uses {
     }
 
     /// The use that has, or once had, this name.
-    pub(crate) fn named(&self, name: &str) -> Option<&Use> {
+    pub fn named(&self, name: &str) -> Option<&Use> {
         self.all.get(*self.by_name.get(&slug(name))?)
     }
 

@@ -5,7 +5,6 @@ mod board;
 mod cards;
 mod crossing;
 mod forms;
-mod headers;
 mod history;
 mod margins;
 mod pages;

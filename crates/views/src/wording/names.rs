@@ -194,7 +194,7 @@ fn given_name<'a>(names: &Names<'a>, subject: &Subject) -> Option<&'a str> {
 /// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
 ///
 /// ASCII letters stand for themselves, which keeps this fast for a page that compares all names.
-pub(crate) fn appearance(name: &str) -> Cow<'_, str> {
+pub fn appearance(name: &str) -> Cow<'_, str> {
     if name.is_ascii() {
         return match name.bytes().any(|byte| byte.is_ascii_uppercase()) {
             true => name.to_ascii_lowercase().into(),

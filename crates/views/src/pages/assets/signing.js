@@ -188,7 +188,11 @@
           return request();
         });
         await loggedIn(() => refuseUnseenObjections(panel));
-        if (source && !proposals.length) proposals.push(...(await loggedIn(() => postJson(source, "{}"))).proposals);
+        if (source) {
+          // The ticked rows of an import may have changed since the last attempt.
+          const rows = new FormData(form).getAll("row").map((row) => `&row=${row}`).join("");
+          proposals.splice(0, proposals.length, ...(await loggedIn(() => postJson(source + rows, "{}"))).proposals);
+        }
         const member = members[key.fingerprint];
         if (!member) throw new Error("This key belongs to no current member. Its admission may still be open, or the group has replaced it. If you have several passkeys, choose the newest.");
 

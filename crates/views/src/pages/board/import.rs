@@ -1,24 +1,59 @@
 //! Importing a spreadsheet: its columns, and the preview.
 
+use std::collections::BTreeSet;
+
 use maud::{Markup, html};
 
-use crate::model::columns::{Field, Mapping, Register};
-use crate::model::import::{ImportPlan, ImportTerms};
+use crate::model::facts::{FactChange, SystemFacts};
 use crate::pages::parts;
 use crate::text::{escaped, plural};
 use crate::wording::words::shortened;
+use althing::Subject;
 
 /// The value that chooses no column.
 pub const NO_COLUMN: &str = "-";
 
 const LISTED: usize = 50;
 
-/// What the reader has entered so far.
+/// How the spreadsheet is read, and what the reader has entered so far.
 pub struct Answers<'a> {
     pub file: &'a str,
-    pub mapping: &'a Mapping,
+    pub sheet: &'a str,
+    pub other_sheets: &'a [String],
+    /// The heading of each column.
+    pub headings: Vec<&'a str>,
+    pub fields: Vec<FieldChoice>,
+    /// The statuses that the reader has marked as meaning "in use".
+    pub in_use: &'a [String],
     pub scope: &'a str,
     pub review_by: &'a str,
+}
+
+/// The column that one field is read from.
+pub struct FieldChoice {
+    pub name: &'static str,
+    pub label: &'static str,
+    pub column: Option<usize>,
+    /// Several columns fit, so the reader has to choose.
+    pub is_unclear: bool,
+}
+
+/// What an import would do.
+pub struct Preview<'a> {
+    pub summary: String,
+    pub problems: &'a [String],
+    pub skipped: &'a [String],
+    pub rows: Vec<PreviewRow<'a>>,
+}
+
+/// A row that leads to a proposal.
+pub struct PreviewRow<'a> {
+    /// Names the row, with exactly these terms, when it is signed.
+    pub token: String,
+    pub subject: &'a Subject,
+    pub change: &'static str,
+    pub changes: &'a [FactChange],
+    pub facts: &'a SystemFacts,
 }
 
 pub fn page(preview: &Markup) -> Markup {
@@ -38,13 +73,13 @@ pub fn unreadable(problem: &str) -> Markup {
     html! { p.notice.bad role="alert" { "Nothing was imported: " (parts::prose(problem)) "." } }
 }
 
-pub fn unclear_columns(choice: &Answers<'_>, register: &Register, problem: &str) -> Markup {
+pub fn unclear_columns(choice: &Answers<'_>, problem: &str) -> Markup {
     html! {
         p.notice.open role="alert" {
-            @if register.header.unclear.is_empty() { "Choose the column that has the systems' names." }
+            @if !choice.fields.iter().any(|field| field.is_unclear) { "Choose the column that has the systems' names." }
             @else { "Choose below, because " (escaped(problem)) "." }
         }
-        (columns(choice, register, None))
+        (columns(choice, &BTreeSet::new()))
     }
 }
 
@@ -58,17 +93,14 @@ pub fn unanswered() -> Markup {
     }
 }
 
-pub fn ready(plan: &ImportPlan, terms: &ImportTerms, signing: &Markup) -> Markup {
-    html! { p.notice.open { (escaped(&plan.notice(terms))) } (signing) }
+/// The last step: the rows inside the form that signs them.
+pub fn ready(notice: &str, signing: &Markup) -> Markup {
+    html! { p.notice.open { (escaped(notice)) } (signing) }
 }
 
-pub fn columns(choice: &Answers<'_>, register: &Register, plan: Option<&ImportPlan>) -> Markup {
-    let unknown = plan
-        .into_iter()
-        .flat_map(|plan| &plan.unknown_statuses)
-        .take(LISTED);
+pub fn columns(choice: &Answers<'_>, unknown_statuses: &BTreeSet<String>) -> Markup {
+    let unknown = unknown_statuses.iter().take(LISTED);
     let statuses = choice
-        .mapping
         .in_use
         .iter()
         .map(|value| (value, true))
@@ -76,11 +108,11 @@ pub fn columns(choice: &Answers<'_>, register: &Register, plan: Option<&ImportPl
     // A browser would change a heading's line breaks, and matching ignores them.
     let one_line = |heading: &str| Vec::from_iter(heading.split_whitespace()).join(" ");
     html! {
-        @if !register.other_sheets.is_empty() {
+        @if !choice.other_sheets.is_empty() {
             form.filters.wide method="get" action="/inventory/import" aria-label="Sheet" {
                 input type="hidden" name="file" value=(choice.file);
                 label { "Sheet" select name="sheet" {
-                    @for sheet in [&register.sheet].into_iter().chain(&register.other_sheets) { option value=(sheet) { (escaped(sheet)) } }
+                    @for sheet in [choice.sheet].into_iter().chain(choice.other_sheets.iter().map(String::as_str)) { option value=(sheet) { (escaped(sheet)) } }
                 } }
                 span.do { button.second type="submit" { "Read this sheet" } }
             }
@@ -88,16 +120,15 @@ pub fn columns(choice: &Answers<'_>, register: &Register, plan: Option<&ImportPl
         form.card #columns method="get" action="/inventory/import" aria-label="Columns" {
             h3.label { "Your columns" }
             input type="hidden" name="file" value=(choice.file);
-            input type="hidden" name="sheet" value=(register.sheet);
+            input type="hidden" name="sheet" value=(choice.sheet);
             div.mapping {
-                @for field in Field::ALL {
-                    @let is_unclear = register.header.unclear.contains_key(&field);
-                    label.field { (field.label()) select name=(field.name()) required[is_unclear] {
-                        @if is_unclear { option value="" { "choose…" } }
+                @for field in &choice.fields {
+                    label.field { (field.label) select name=(field.name) required[field.is_unclear] {
+                        @if field.is_unclear { option value="" { "choose…" } }
                         option value=(NO_COLUMN) { "none" }
-                        @for (index, heading) in register.header.headings.iter().enumerate().filter(|(_, heading)| !heading.label.is_empty()).take(200) {
-                            @let label = one_line(&heading.label);
-                            option value=(label) selected[register.header.positions.get(&field) == Some(&index)] { (escaped(&shortened(&label, 60))) }
+                        @for (index, heading) in choice.headings.iter().enumerate().filter(|(_, heading)| !heading.is_empty()).take(200) {
+                            @let label = one_line(heading);
+                            option value=(label) selected[field.column == Some(index)] { (escaped(&shortened(&label, 60))) }
                         }
                     } }
                 }
@@ -121,21 +152,11 @@ pub fn columns(choice: &Answers<'_>, register: &Register, plan: Option<&ImportPl
     }
 }
 
-pub fn preview(plan: &ImportPlan, last_step: &Markup) -> Markup {
-    let rows = html! {
-        @for row in &plan.today {
-            @let facts = &row.facts;
-            tr {
-                th scope="row" { (parts::said(&facts.name)) details.terms { summary { "Identifier" } code.hash { (row.subject) } } }
-                td { (row.change.name()) @for change in &row.changes { br; small { (escaped(&change.to_string())) } } }
-                @for cell in [&facts.owner, &facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
-            }
-        }
-    };
+pub fn preview(preview: &Preview<'_>, last_step: &Markup) -> Markup {
     html! {
         div.card #preview-rows {
-            p.lead #plan { (plan.summary()) }
-            @for (notes, what, is_open) in [(&plan.problems, "could not be read", true), (&plan.skipped, "left out", false)] {
+            p.lead #plan { (preview.summary) }
+            @for (notes, what, is_open) in [(preview.problems, "could not be read", true), (preview.skipped, "left out", false)] {
                 @if !notes.is_empty() {
                     details.more open[is_open && notes.len() <= 10] {
                         summary { (plural(notes.len(), "row")) " " (what) }
@@ -144,21 +165,49 @@ pub fn preview(plan: &ImportPlan, last_step: &Markup) -> Markup {
                     }
                 }
             }
-            @if !plan.today.is_empty() {
-                (parts::table("Proposals", &["Name", "Change", "Owner", "Purpose", "Risk class", "Review date"], &rows))
-                (last_step)
-            }
+            @if !preview.rows.is_empty() { (last_step) }
         }
     }
 }
 
-pub fn row_fields(tokens: impl Iterator<Item = String>) -> Markup {
-    html! { @for token in tokens { input type="hidden" name="row" value=(token); } }
+/// The rows, while they can't be signed yet.
+pub fn rows(preview: &Preview<'_>) -> Markup {
+    table(preview, |row| parts::said(&row.facts.name))
 }
 
-pub fn signing_fields(rows: &Markup, server_signs: bool) -> Markup {
+/// The rows as fields of the form that signs them. A row that is unticked is not sent, and so not proposed.
+pub fn rows_to_tick(preview: &Preview<'_>) -> Markup {
+    let rows = table(preview, |row| {
+        html! { label { input type="checkbox" name="row" value=(row.token) checked; " " (parts::said(&row.facts.name)) } }
+    });
+    html! { p { "Untick any row that is not a system, such as a total." } (rows) }
+}
+
+fn table(preview: &Preview<'_>, name: impl Fn(&PreviewRow<'_>) -> Markup) -> Markup {
+    let rows = html! {
+        @for row in &preview.rows {
+            @let facts = row.facts;
+            tr {
+                th scope="row" { (name(row)) details.terms { summary { "Identifier" } code.hash { (row.subject) } } }
+                td { (row.change) @for change in row.changes { br; small { (escaped(&change.to_string())) } } }
+                @for cell in [&facts.owner, &facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
+            }
+        }
+    };
+    let headings = [
+        "Name",
+        "Change",
+        "Owner",
+        "Purpose",
+        "Risk class",
+        "Review date",
+    ];
+    parts::table("Proposals", &headings, &rows)
+}
+
+pub fn signing_fields(rows: &Markup) -> Markup {
     html! {
-        @if server_signs { (rows) }
+        (rows)
         p { label { input type="checkbox" name="approve" checked; " Also vote for them" } }
     }
 }

@@ -1,6 +1,6 @@
 //! Which column of a spreadsheet each field is read from.
 
-use crate::model::columns::{Field, Mapping, Register};
+use althing_app::import::columns::{Field, Mapping, Register};
 
 /// "field=column" for each field, or the question that is asked instead.
 fn read(sheet: &str, chosen: &[(Field, &str)]) -> String {

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use super::columns::{Field, Mapping, Rows, plain};
-use crate::input;
-use crate::wording::words::shortened;
+use althing_views::input;
+use althing_views::wording::words::shortened;
 
 /// How many rows may stand above the header.
 const TITLE_ROWS: usize = 20;

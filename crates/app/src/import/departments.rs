@@ -4,14 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{History, Row};
-use crate::model::columns::Stage;
-use crate::model::facts::{SystemFacts, system_name};
-use crate::model::subjects::slug;
-use crate::model::system_uses::{Use, is_same_name};
-use crate::wording::words::shortened;
-use althing::rules::state::ProposalState;
-use althing::{ProposalStatus, Subject};
+use super::history::History;
+use super::row::Row;
+use super::stage::Stage;
+use althing::Subject;
+use althing_views::model::facts::SystemFacts;
+use althing_views::model::subjects::slug;
+use althing_views::model::system_uses::is_same_name;
+use althing_views::wording::words::shortened;
 
 /// What a spreadsheet lists for each subject, whatever its capitals.
 pub(super) struct Departments(BTreeMap<String, Listing>);
@@ -85,47 +85,5 @@ impl Departments {
             row.facts.name = qualified;
         }
         row
-    }
-}
-
-impl<'a> History<'a> {
-    /// The approved use that a row stands for.
-    pub(super) fn use_of(&self, row: &Row) -> Option<Use> {
-        let uses = self.known.uses(row.kind, &row.subject);
-        if row.is_one_of_several {
-            return uses.named(&row.facts.name).cloned();
-        }
-        uses.all().first().cloned()
-    }
-
-    /// The latest proposal to grant or revoke a row's use.
-    pub(super) fn latest_about(&self, row: &Row) -> Option<&'a ProposalState> {
-        if !row.is_one_of_several {
-            return self.latest.get(&row.subject).copied();
-        }
-        let Some(own) = self.use_of(row) else {
-            return self.proposed_as(&row.subject, &row.facts.name);
-        };
-
-        let concerns_it = |vote: &&ProposalState| match self.known.use_of_vote(vote) {
-            Some(found) => found.id == own.id,
-            None => vote.content.action.revokes().is_some(),
-        };
-        let votes = self.state.proposals.about(row.subject.as_str());
-        votes
-            .filter(|vote| vote.status != ProposalStatus::Withdrawn)
-            .filter(concerns_it)
-            .last()
-    }
-
-    fn proposed_as(&self, subject: &Subject, name: &str) -> Option<&'a ProposalState> {
-        let has_name = |vote: &&ProposalState| {
-            system_name(&vote.content.parameters).is_some_and(|stated| is_same_name(stated, name))
-        };
-        let votes = self.state.proposals.described_about(subject.as_str());
-        votes
-            .filter(|vote| vote.status != ProposalStatus::Withdrawn)
-            .filter(has_name)
-            .last()
     }
 }

@@ -1,0 +1,307 @@
+//! Turns the rows of a spreadsheet into proposals.
+//!
+//! The ledger itself says which rows are done, so an import can be repeated or resumed from any machine.
+
+pub mod columns;
+mod departments;
+pub mod header;
+mod history;
+mod row;
+mod stage;
+mod terms;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use self::columns::{Field, Register};
+use self::departments::Departments;
+use self::history::{History, Outcome};
+use self::row::{MAX_CELL_CHARS, Row, one_line};
+use self::stage::Stage;
+pub use self::terms::{Change, ImportTerms};
+use althing::ledger::signing::ProposalDraft;
+use althing::values::label::Prose;
+use althing::{NodeId, State, Subject, Timestamp};
+use althing_views::input;
+use althing_views::model::facts::{FactChange, SystemFacts, parameters};
+use althing_views::model::subjects::slug;
+use althing_views::text::{escaped, plural};
+use althing_views::uses::date;
+use althing_views::wording::words::shortened;
+
+/// Daily statements that an import leaves unused, so that the member can still act in an incident.
+const RESERVE: u32 = 20;
+/// A member's daily statements, for an import whose signer is not known yet.
+const DAILY_STATEMENTS: u32 = 100;
+
+/// How many proposals an import may make today, if `member` signs them.
+pub fn daily_allowance(state: &State, member: Option<NodeId>, now: Timestamp) -> usize {
+    let left = match member {
+        Some(node) => state
+            .members
+            .present(node)
+            .map_or(0, |member| member.statements_left(now)),
+        None => DAILY_STATEMENTS,
+    };
+    left.saturating_sub(RESERVE) as usize
+}
+
+/// A row that leads to a proposal.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlannedRow {
+    pub change: Change,
+    pub subject: Subject,
+    pub facts: SystemFacts,
+    pub changes: Vec<FactChange>,
+    pub draft: ProposalDraft,
+}
+
+/// What an import would do.
+#[derive(Debug, Default)]
+pub struct ImportPlan {
+    /// The rows to propose now.
+    pub today: Vec<PlannedRow>,
+    /// The number of rows beyond today's limit.
+    pub deferred: usize,
+    /// The number of rows that the ledger has already.
+    pub known: usize,
+    /// Rows that are deliberately not proposed, each with its place and the reason.
+    pub skipped: Vec<String>,
+    /// Rows that can't be read, each with its place and the cause.
+    pub problems: Vec<String>,
+    /// Values of the status column that are not understood.
+    pub unknown_statuses: BTreeSet<String>,
+    /// How the spreadsheet was read.
+    reading: String,
+}
+
+impl ImportPlan {
+    /// Plans an import that `member` signs, or that is prepared for any member.
+    pub fn new(
+        state: &State,
+        member: Option<NodeId>,
+        now: Timestamp,
+        register: &Register,
+        terms: &ImportTerms,
+    ) -> Self {
+        let dates = register.header.positions.get(&Field::ReviewDate);
+        let day_first = input::is_day_first(
+            register
+                .rows
+                .iter()
+                .filter_map(|(_, cells)| cells.get(*dates?)),
+        );
+        let allowance = daily_allowance(state, member, now);
+        let mut history = History::of(state, now);
+        let mut seen = BTreeMap::<String, (String, Option<SystemFacts>)>::new();
+        let mut plan = Self {
+            reading: reading(register),
+            ..Self::default()
+        };
+        for number in &register.lower_header_rows {
+            let place = register.place(*number);
+            plan.skipped
+                .push(format!("{place}: it is read as part of the header"));
+        }
+        let mut rows = Vec::from_iter(
+            register
+                .rows
+                .iter()
+                .map(|(number, cells)| (register.stage(cells), register.place(*number), cells)),
+        );
+        // A retired row must not revoke a system that another row lists as in use, even an unreadable one.
+        let mut unreadable = BTreeMap::new();
+        rows.sort_by_cached_key(|((stage, _), _, cells)| {
+            *stage == Stage::Retired && register.doubt(cells).is_none()
+        });
+        let read = Vec::from_iter(rows.iter().map(|(_, _, cells)| {
+            Row::read(register, cells, day_first).map(|row| history.identify(register, row))
+        }));
+        let departments = Departments::of(
+            rows.iter()
+                .zip(&read)
+                .filter_map(|(((stage, _), ..), row)| Some((*stage, row.as_ref().ok()?))),
+        );
+
+        for (((stage, said), place, cells), row) in rows.into_iter().zip(read) {
+            let status = shortened(said, 40);
+            let row =
+                row.map(|row| history.drop_outdated_review(departments.assign(&history, row)));
+            let names =
+                [Field::Name, Field::Subject].map(|field| slug(register.cell(cells, field)));
+            let mut names = names.into_iter().filter(|name| !name.is_empty());
+            if let Some(doubt) = register.doubt(cells) {
+                unreadable.extend(names.map(|name| (name, place.clone())));
+                let standing = row.as_ref().map_or("", |row| history.standing(row));
+                plan.skipped.push(format!(
+                    "{place}: {doubt}{}",
+                    standing.replacen(", but", "; meanwhile", 1)
+                ));
+                continue;
+            }
+            if row.is_err() && stage != Stage::Retired {
+                unreadable.extend(names.clone().map(|name| (name, place.clone())));
+            }
+            let mut row = match (row, stage) {
+                (Ok(row), Stage::InUse | Stage::Retired) => row,
+                (Err(problem), Stage::InUse) => {
+                    plan.problems.push(format!("{place}: {problem}"));
+                    continue;
+                }
+                (row, _) => {
+                    if stage == Stage::Unknown {
+                        plan.unknown_statuses.insert(said.to_owned());
+                    }
+                    let standing = row.as_ref().map_or("", |row| history.standing(row));
+                    if let Ok(row) = row {
+                        seen.entry(row.key()).or_insert((place.clone(), None));
+                    }
+                    plan.skipped
+                        .push(format!("{place}: its status is “{status}”{standing}"));
+                    continue;
+                }
+            };
+            let earlier = seen.get(&row.key());
+            let outcome = match (earlier, stage) {
+                (_, Stage::Retired) => {
+                    let first = earlier.map(|(first, _)| first);
+                    match first.or_else(|| names.find_map(|name| unreadable.get(&name))) {
+                        Some(first) => Some(Outcome::Skip(format!(
+                            "its status is “{status}”, but {first} has the same name"
+                        ))),
+                        None if register.revokes(cells) => history.retire(&row),
+                        None => history.retire(&row).map(|_| {
+                            Outcome::Skip(format!(
+                                "a column suggests “{status}”, but it stays approved; only a status column that is \
+                                 certain revokes, so choose that column, or propose the revocation yourself"
+                            ))
+                        }),
+                    }
+                }
+                (Some((first, Some(facts))), _) => {
+                    if *facts != row.facts {
+                        plan.problems.push(format!(
+                            "{place}: {first} has the same name with other facts; rename one, or give each its own owner"
+                        ));
+                    }
+                    continue;
+                }
+                _ => match history.lookalike(&row) {
+                    Some(other) if register.cell(cells, Field::Subject).is_empty() => {
+                        Some(Outcome::Skip(format!(
+                            "its name looks like “{other}”, but has other letters; retype it, or give it a subject"
+                        )))
+                    }
+                    _ => Some(history.update(&row, &terms.scope)),
+                },
+            };
+            history.note_name(&row.facts.name);
+            seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
+            match outcome.unwrap_or_else(|| {
+                Outcome::Skip(format!(
+                    "its status is “{status}”{}",
+                    history.standing(&row)
+                ))
+            }) {
+                Outcome::Known => plan.known += 1,
+                Outcome::Skip(reason) => plan.skipped.push(format!("{place}: {reason}")),
+                Outcome::Propose(..) if plan.today.len() >= allowance => plan.deferred += 1,
+                Outcome::Propose(change, action, changes) => {
+                    let mut facts = std::mem::take(&mut row.facts);
+                    if matches!(change, Change::New | Change::Again) && facts.review_date.is_empty()
+                    {
+                        facts.review_date = date(terms.review_date);
+                    }
+                    let parameters = if change == Change::Retired {
+                        Default::default()
+                    } else {
+                        parameters(&facts, &[])
+                    };
+                    let draft = ProposalDraft {
+                        action,
+                        title: row.title,
+                        description: Prose::default(),
+                        parameters,
+                    };
+                    plan.today.push(PlannedRow {
+                        change,
+                        subject: row.subject,
+                        facts,
+                        changes,
+                        draft,
+                    });
+                }
+            }
+        }
+        plan
+    }
+
+    /// What to know before signing. Under an unknown heading such as "Type", agents would silently become models.
+    pub fn notice(&self, terms: &ImportTerms) -> String {
+        let changes = [Change::New, Change::Again, Change::Facts, Change::Retired].into_iter();
+        let present = changes.filter(|change| self.has(*change));
+        let mut sentences: Vec<String> = present.map(|change| change.effect(terms)).collect();
+        sentences.push(self.reading.clone());
+        sentences.join(" ")
+    }
+
+    pub fn has(&self, change: Change) -> bool {
+        self.today.iter().any(|row| row.change == change)
+    }
+
+    pub fn summary(&self) -> String {
+        let mut text = format!(
+            "{}, {} already in the inventory.",
+            plural(self.today.len(), "new proposal"),
+            plural(self.known, "row")
+        );
+        for (rows, what) in [
+            (&self.skipped, "left out"),
+            (&self.problems, "could not be read"),
+        ] {
+            if !rows.is_empty() {
+                text += &format!(" {} {what}.", plural(rows.len(), "row"));
+            }
+        }
+        if self.deferred > 0 {
+            text += &format!(
+                " {} must wait, to leave {RESERVE} of your daily signatures unused: import the same file again after midnight UTC.",
+                plural(self.deferred, "more row")
+            );
+        }
+        text
+    }
+}
+
+/// Which columns are read for what, and which are not.
+fn reading(register: &Register) -> String {
+    let short = |heading: &str| escaped(&shortened(&one_line(heading), 60));
+    let read = Field::ALL.into_iter().filter_map(|field| {
+        Some(format!(
+            "{} from “{}”",
+            field.name(),
+            short(&register.heading(field)?.label)
+        ))
+    });
+    let mut text = format!("It reads {}.", Vec::from_iter(read).join(", "));
+    if !register.other_sheets.is_empty() {
+        text += &format!(" Only the sheet “{}” is read.", short(&register.sheet));
+    }
+    let header = &register.header;
+    let unread = header.headings.iter().enumerate();
+    let unread =
+        unread.filter(|(column, heading)| !heading.label.is_empty() && !header.is_read(*column));
+    let unread = Vec::from_iter(unread.map(|(_, heading)| short(&heading.label))).join(", ");
+    if !unread.is_empty() {
+        text += &format!(" These columns are ignored: {}.", shortened(&unread, 200));
+    }
+    let mut cells = register.rows.iter().flat_map(|(_, cells)| {
+        header
+            .positions
+            .values()
+            .filter_map(|column| cells.get(*column))
+    });
+    if cells.any(|cell| cell.chars().count() > MAX_CELL_CHARS) {
+        text += &format!(" Cells are cut after {MAX_CELL_CHARS} characters.");
+    }
+    text
+}

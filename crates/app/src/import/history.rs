@@ -1,0 +1,289 @@
+//! Compares a row with what the group has decided about its system.
+
+use std::collections::BTreeMap;
+
+use super::columns::{Field, Register};
+use super::row::Row;
+use super::terms::Change;
+use althing::guards::Hazard;
+use althing::rules::action::RevocationTerms;
+use althing::rules::state::ProposalState;
+use althing::{
+    Action, Grant, GrantId, GrantKind, GrantTerms, ProposalStatus, Scope, State, Subject, Timestamp,
+};
+use althing_views::model::facts::{FactChange, SystemFacts, parameters, system_name};
+use althing_views::model::inventory::{short_name, system_kind};
+use althing_views::model::outcome::Outcome as VoteOutcome;
+use althing_views::model::register::same_again;
+use althing_views::model::review;
+use althing_views::model::subjects::slug;
+use althing_views::model::system_uses::{Use, is_same_name};
+use althing_views::wording::names::{Names, appearance};
+
+/// What becomes of a row.
+pub(super) enum Outcome {
+    Propose(Change, Action, Vec<FactChange>),
+    Known,
+    Skip(String),
+}
+
+/// What the group has done about each system so far.
+pub(super) struct History<'a> {
+    state: &'a State,
+    now: Timestamp,
+    /// Every spelling under which a system was proposed.
+    spellings: BTreeMap<String, Vec<(GrantKind, &'a Subject)>>,
+    /// The latest proposal to grant or revoke. A withdrawn one may be corrected and imported again.
+    pub(super) latest: BTreeMap<&'a Subject, &'a ProposalState>,
+    /// The first name of each [`appearance`], in the ledger or in the rows so far.
+    names: BTreeMap<String, String>,
+    pub(super) known: Names<'a>,
+}
+
+impl<'a> History<'a> {
+    pub(super) fn of(state: &'a State, now: Timestamp) -> Self {
+        let mut history = Self {
+            state,
+            now,
+            spellings: BTreeMap::new(),
+            latest: BTreeMap::new(),
+            names: BTreeMap::new(),
+            known: Names::of(state),
+        };
+        for proposal in state
+            .proposals
+            .iter()
+            .filter(|proposal| proposal.status != ProposalStatus::Withdrawn)
+        {
+            let action = &proposal.content.action;
+            if let Some((_, terms)) = action.revokes() {
+                history.latest.insert(&terms.subject, proposal);
+            }
+            if let Some((kind, terms)) = action.grants() {
+                history.latest.insert(&terms.subject, proposal);
+                let id = terms.subject.as_str().to_lowercase();
+                let local = id.splitn(3, ':').last().unwrap_or_default().to_owned();
+                let name = SystemFacts::of(&proposal.content.parameters).name;
+                history.note_name(if name.is_empty() { &local } else { &name });
+                for spelling in [id, local, slug(&name)] {
+                    let subjects = history.spellings.entry(spelling).or_default();
+                    subjects.push((kind, &terms.subject));
+                }
+            }
+        }
+        history
+    }
+
+    pub(super) fn note_name(&mut self, name: &str) {
+        let looks = appearance(name).replace(' ', "-");
+        self.names.entry(looks).or_insert_with(|| name.to_owned());
+    }
+
+    /// The name that a new system could pass for, such as `Scribe` for the same word with a Cyrillic letter.
+    pub(super) fn lookalike(&self, row: &Row) -> Option<&str> {
+        let name = &row.facts.name;
+        let other = self.names.get(&appearance(name).replace(' ', "-"))?;
+        let is_new = !self.latest.contains_key(&row.subject);
+        (is_new && slug(other) != slug(name)).then_some(other)
+    }
+
+    /// Gives a row the subject under which the group knows it, if it does.
+    pub(super) fn identify(&self, register: &Register, mut row: Row) -> Row {
+        let has = |field| register.header.positions.contains_key(&field);
+        let names = [
+            Some(row.key()),
+            (!has(Field::Subject)).then(|| slug(&row.facts.name)),
+        ];
+        let known = names
+            .iter()
+            .flatten()
+            .filter_map(|name| self.spellings.get(name))
+            .flatten();
+        let fitting = known.filter(|(kind, _)| !has(Field::Kind) || system_kind(*kind) == row.kind);
+        if let Some((kind, subject)) = fitting.min_by_key(|(_, subject)| **subject != row.subject) {
+            (row.kind, row.subject) = (*kind, (*subject).clone());
+        }
+        row
+    }
+
+    /// What a row that is left out does not change.
+    pub(super) fn standing(&self, row: &Row) -> &'static str {
+        let mut open = self
+            .state
+            .proposals
+            .open()
+            .filter_map(|vote| vote.content.action.grants());
+        if self.grant_to_change(row).is_some() {
+            ", but it stays approved"
+        } else if open.any(|(_, terms)| terms.subject == row.subject) {
+            ", but the vote to approve it is still open"
+        } else {
+            ""
+        }
+    }
+
+    /// A spreadsheet that has not followed a review still has the date that the review replaced.
+    pub(super) fn drop_outdated_review(&self, mut row: Row) -> Row {
+        let grants = self.use_of(&row).map(|own| own.grants).unwrap_or_default();
+        let dates = grants
+            .iter()
+            .filter_map(|id| self.state.proposals.get(*id))
+            .map(|vote| SystemFacts::of(&vote.content.parameters).review_date);
+        let dates = Vec::from_iter(dates.filter(|date| !date.is_empty()));
+        if dates.contains(&row.facts.review_date) && dates.last() > Some(&row.facts.review_date) {
+            row.facts.review_date.clear();
+        }
+        row
+    }
+
+    /// The rules refuse a grant that would end before its vote does.
+    fn outlasts_vote(&self, action: &Action) -> bool {
+        let rules = self.state.constitution.rules(&self.state.policy, action);
+        let end = action.grants().and_then(|(_, terms)| terms.expires_at);
+        end.is_none_or(|end| {
+            rules
+                .iter()
+                .all(|rule| end > self.now.saturating_add(rule.voting))
+        })
+    }
+
+    /// The newest live grant of a row's own kind. A spreadsheet never changes a delegation.
+    fn grant_to_change(&self, row: &Row) -> Option<(GrantId, &Grant)> {
+        let mut own = self.use_of(row)?;
+        own.grants.retain(|id| {
+            self.state
+                .grants
+                .get(*id)
+                .is_some_and(|grant| grant.kind == row.kind)
+        });
+        let id = review::newest_live(self.state, &own, self.now)?;
+        Some((id, self.state.grants.get(id)?))
+    }
+
+    pub(super) fn retire(&self, row: &Row) -> Option<Outcome> {
+        let (grant, _) = self.grant_to_change(row)?;
+        let latest = self.latest_about(row)?;
+        if latest.content.action.revokes().is_some()
+            && (latest.ended.is_none() || is_voted_down(latest))
+        {
+            return None;
+        }
+        let terms = RevocationTerms {
+            grant_id: row.is_one_of_several.then_some(grant),
+            subject: row.subject.clone(),
+        };
+        let action = match row.kind {
+            GrantKind::Model => Action::RevokeModel(terms),
+            GrantKind::Agent => Action::RevokeAgent(terms),
+            GrantKind::Delegation => Action::RevokeDelegation(terms),
+        };
+        Some(Outcome::Propose(Change::Retired, action, Vec::new()))
+    }
+
+    pub(super) fn update(&self, row: &Row, scope: &Scope) -> Outcome {
+        let Some(latest) = self.latest_about(row) else {
+            let terms = GrantTerms {
+                scope: scope.clone(),
+                ..GrantTerms::unlimited(row.subject.clone())
+            };
+            let action = match row.kind {
+                GrantKind::Model => Action::AuthorizeModel(terms),
+                _ => Action::AuthorizeAgent(terms),
+            };
+            return Outcome::Propose(Change::New, action, Vec::new());
+        };
+        let proposed = SystemFacts::of(&latest.content.parameters);
+        if latest.ended.is_none() {
+            let mut expected = self.use_of(row).map(|own| own.facts).unwrap_or_default();
+            expected.update(proposed);
+            return match expected.replaced_by(&row.facts).first() {
+                Some(change) => Outcome::Skip(format!(
+                    "it changed while its vote is open ({change}); import it again afterwards"
+                )),
+                None => Outcome::Known,
+            };
+        }
+        if let Some((id, grant)) = self.grant_to_change(row) {
+            let mut approved = self.use_of(row).map(|own| own.facts).unwrap_or_default();
+            if approved.name.is_empty() {
+                short_name(row.subject.as_str()).clone_into(&mut approved.name);
+            }
+            return match approved.changes_to(&row.facts) {
+                changes if changes.is_empty() => Outcome::Known,
+                _ if is_voted_down(latest) && proposed == row.facts => {
+                    Outcome::Skip("the group rejected this change".to_owned())
+                }
+                changes => {
+                    let action = same_again(id, grant);
+                    match Hazard::check_draft(self.state, &action, &parameters(&row.facts, &[])) {
+                        Ok(()) if !self.outlasts_vote(&action) => Outcome::Skip(
+                            "it changed, but its approval ends before a vote would; renew it first"
+                                .to_owned(),
+                        ),
+                        Ok(()) => Outcome::Propose(Change::Facts, action, changes),
+                        Err(hazard) => {
+                            Outcome::Skip(format!("{hazard}; import it again afterwards"))
+                        }
+                    }
+                }
+            };
+        }
+        let action = &latest.content.action;
+        let was_approved = self.use_of(row).is_some();
+        if VoteOutcome::of(latest) == VoteOutcome::Lapsed
+            && self.outlasts_vote(action)
+            && !was_approved
+        {
+            return Outcome::Propose(Change::Again, action.clone(), Vec::new());
+        }
+        Outcome::Skip(
+            "the group rejected it, or its approval has ended; propose it on its own page"
+                .to_owned(),
+        )
+    }
+
+    /// The approved use that a row stands for.
+    pub(super) fn use_of(&self, row: &Row) -> Option<Use> {
+        let uses = self.known.uses(row.kind, &row.subject);
+        if row.is_one_of_several {
+            return uses.named(&row.facts.name).cloned();
+        }
+        uses.all().first().cloned()
+    }
+
+    /// The latest proposal to grant or revoke a row's use.
+    fn latest_about(&self, row: &Row) -> Option<&'a ProposalState> {
+        if !row.is_one_of_several {
+            return self.latest.get(&row.subject).copied();
+        }
+        let Some(own) = self.use_of(row) else {
+            return self.proposed_as(&row.subject, &row.facts.name);
+        };
+
+        let concerns_it = |vote: &&ProposalState| match self.known.use_of_vote(vote) {
+            Some(found) => found.id == own.id,
+            None => vote.content.action.revokes().is_some(),
+        };
+        let votes = self.state.proposals.about(row.subject.as_str());
+        votes
+            .filter(|vote| vote.status != ProposalStatus::Withdrawn)
+            .filter(concerns_it)
+            .last()
+    }
+
+    pub(super) fn proposed_as(&self, subject: &Subject, name: &str) -> Option<&'a ProposalState> {
+        let has_name = |vote: &&ProposalState| {
+            system_name(&vote.content.parameters).is_some_and(|stated| is_same_name(stated, name))
+        };
+        let votes = self.state.proposals.described_about(subject.as_str());
+        votes
+            .filter(|vote| vote.status != ProposalStatus::Withdrawn)
+            .filter(has_name)
+            .last()
+    }
+}
+
+/// Whether objections defeated it, rather than too few votes.
+fn is_voted_down(proposal: &ProposalState) -> bool {
+    VoteOutcome::of(proposal) == VoteOutcome::Rejected
+}

@@ -1,0 +1,112 @@
+//! Reads one row of a spreadsheet.
+
+use super::columns::{Field, Register};
+use althing::values::display_text;
+use althing::values::label::Title;
+use althing::{GrantKind, Subject};
+use althing_views::input;
+use althing_views::model::facts::SystemFacts;
+use althing_views::model::subjects::{slug, subject_for, subject_of};
+use althing_views::uses::date;
+use althing_views::wording::words::shortened;
+
+pub(super) const MAX_CELL_CHARS: usize = 2_000;
+
+/// A row as it was read.
+pub(super) struct Row {
+    pub(super) kind: GrantKind,
+    pub(super) subject: Subject,
+    pub(super) facts: SystemFacts,
+    pub(super) title: Title,
+    /// Whether its subject has other uses, so that its name says which one it is.
+    pub(super) is_one_of_several: bool,
+}
+
+/// Without line breaks and the invisible characters that pasted text brings along.
+pub(super) fn one_line(text: &str) -> String {
+    let visible = text.replace(
+        |letter: char| {
+            !letter.is_whitespace() && !display_text::is_plain(letter.encode_utf8(&mut [0; 4]))
+        },
+        "",
+    );
+    Vec::from_iter(visible.split_whitespace()).join(" ")
+}
+
+/// Without the apostrophes that an export puts before anything like a formula.
+fn unguarded(line: &str) -> String {
+    let words = line.split_inclusive([' ', ';']).map(|word| {
+        let rest = word.strip_prefix('\'');
+        rest.filter(|rest| rest.starts_with(['=', '+', '-', '@']) && !rest.contains('\''))
+            .unwrap_or(word)
+    });
+    words.collect()
+}
+
+impl Row {
+    pub(super) fn read(
+        register: &Register,
+        cells: &[String],
+        day_first: Option<bool>,
+    ) -> Result<Self, String> {
+        let cell = |field| {
+            shortened(
+                &unguarded(&one_line(register.cell(cells, field))),
+                MAX_CELL_CHARS,
+            )
+        };
+        let facts = SystemFacts {
+            name: cell(Field::Name),
+            owner: cell(Field::Owner),
+            purpose: cell(Field::Purpose),
+            risk: cell(Field::Risk).to_lowercase(),
+            conditions: String::new(),
+            review_date: match cell(Field::ReviewDate).as_str() {
+                "" => String::new(),
+                text => date(
+                    input::time_in_order(text, day_first)
+                        .map_err(|problem| format!("review date: {problem}"))?,
+                ),
+            },
+        };
+        if !facts.name.contains(char::is_alphanumeric) {
+            return Err("the name is missing".to_owned());
+        }
+        let id = cell(Field::Subject);
+        let kind = match cell(Field::Kind).to_lowercase().as_str() {
+            "agent" => GrantKind::Agent,
+            "" if [&id, &facts.name]
+                .iter()
+                .any(|text| text.starts_with("urn:agent:")) =>
+            {
+                GrantKind::Agent
+            }
+            "model" | "" => GrantKind::Model,
+            other => return Err(format!("kind: expected model or agent, found {other}")),
+        };
+        let subject = match id.as_str() {
+            "" => subject_for(&facts.name, kind),
+            id => subject_of(id, kind),
+        };
+        // 60 characters fit a title in any script.
+        let title = facts
+            .name
+            .parse()
+            .or_else(|_| shortened(&facts.name, 60).parse::<Title>());
+        Ok(Self {
+            kind,
+            subject: subject.map_err(|problem| format!("subject: {problem}"))?,
+            title: title.map_err(|error| format!("name: {error}"))?,
+            facts,
+            is_one_of_several: false,
+        })
+    }
+
+    pub(super) fn key(&self) -> String {
+        let subject = self.subject.as_str().to_lowercase();
+        if self.is_one_of_several {
+            return format!("{subject} {}", slug(&self.facts.name));
+        }
+        subject
+    }
+}

@@ -1,0 +1,102 @@
+//! What the words in a status column mean.
+
+use super::columns::plain;
+
+/// What a status column says about a system.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Stage {
+    InUse,
+    Planned,
+    Retired,
+    Unknown,
+}
+
+impl Stage {
+    const RETIRED: &str = "retired|decommissioned|discontinued|inactive|not in use|no longer|no longer in use|\
+        out of use|archived|cancelled|canceled|buiten gebruik|außer betrieb";
+    const PLANNED: &str = "planned|planning|pre deployment|in development|development|under development|initiated|\
+        acquisition|implementation and assessment|proposed|idea|in ontwikkeling|geplant|in entwicklung";
+    const REFUSED: &str = "rejected|denied|refused|not approved|revoked|withdrawn|suspended";
+    const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
+        operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
+
+    /// Only values that are known to mean "in use" lead to an approval. "Pilot ended" starts well and is unknown.
+    pub(crate) fn of(status: &str, in_use: &[String]) -> Self {
+        if status.is_empty() || in_use.iter().any(|value| plain(value) == plain(status)) {
+            return Self::InUse;
+        }
+        let text = words(status);
+        let is_start = |phrase: &str| text.starts_with(&format!("{phrase} "));
+        Self::named(status).unwrap_or_else(|| match () {
+            () if Self::RETIRED.split('|').any(is_start) => Self::Retired,
+            () if Self::PLANNED.split('|').any(is_start) => Self::Planned,
+            () => Self::Unknown,
+        })
+    }
+
+    /// The stage, and its name, that a yes or no under a heading such as "Retired" or "In use?" gives.
+    pub(super) fn answered(heading: &str, cell: &str) -> Option<(Self, &'static str)> {
+        let is_yes = match cell.trim().to_lowercase().as_str() {
+            "yes" | "y" | "true" | "x" | "1" | "ja" => true,
+            "no" | "n" | "false" | "0" | "nee" | "nein" => false,
+            _ => return None,
+        };
+        let heading = words(&heading.replace('?', ""));
+        let asks_use = ["in use", "active", "in gebruik", "in betrieb"].contains(&heading.as_str());
+        match (Self::named(&heading)?, is_yes) {
+            (Self::Retired, true) => Some((Self::Retired, "retired")),
+            (Self::Planned, true) => Some((Self::Planned, "planned")),
+            (_, false) if asks_use => Some((Self::Retired, "not in use")),
+            _ => None,
+        }
+    }
+
+    /// Whether a yes or no under this heading would say that a system is out of use.
+    pub(super) fn is_asked_by(heading: &str) -> bool {
+        ["yes", "no"]
+            .into_iter()
+            .any(|answer| Self::answered(heading, answer).is_some())
+    }
+
+    /// The cell or heading, if it suggests that a system is not in use.
+    pub(super) fn doubt<'a>(heading: &'a str, cell: &'a str) -> Option<&'a str> {
+        let has_any = |wanted: &[&str]| {
+            let heading = plain(heading);
+            wanted.iter().any(|word| heading.contains(word))
+        };
+        let is_refusal = || Self::REFUSED.split('|').any(|phrase| phrase == words(cell));
+        if Self::named(cell) == Some(Self::Retired)
+            || cell.len() < 20 && is_refusal() && has_any(&["status", "approv", "decision"])
+        {
+            return Some(cell);
+        }
+        let is_date = cell.len() < 30 && cell.bytes().filter(u8::is_ascii_digit).count() >= 4;
+        (is_date && has_any(&["retired", "decommissioned", "discontinued"])).then_some(heading)
+    }
+
+    /// The stage whose name is all that a cell says.
+    pub(super) fn named(cell: &str) -> Option<Self> {
+        // A form's lettered option explains itself after a dash: "c) Deployed – The use case is …".
+        let option = cell
+            .split_once(" – ")
+            .filter(|_| cell.get(1..2) == Some(")"));
+        let cell = option.map_or(cell, |(label, _)| label);
+        let text = (cell.len() < 50).then(|| words(cell))?;
+        let known = [
+            (Self::RETIRED, Self::Retired),
+            (Self::PLANNED, Self::Planned),
+            (Self::IN_USE, Self::InUse),
+        ];
+        let is_listed = |phrases: &str| phrases.split('|').any(|phrase| phrase == text);
+        let found = known.into_iter().find(|(phrases, _)| is_listed(phrases));
+        found.map(|(_, stage)| stage)
+    }
+}
+
+/// In lower case, without punctuation or a list marker such as "a)".
+fn words(cell: &str) -> String {
+    let cell = cell.to_lowercase();
+    let words = cell.split(|letter: char| !letter.is_alphanumeric() && letter != '?');
+    let words = words.filter(|word| !word.is_empty());
+    Vec::from_iter(words.skip_while(|word| word.len() == 1)).join(" ")
+}
