@@ -53,6 +53,10 @@ pub struct PlannedRow {
     pub facts: SystemFacts,
     pub changes: Vec<FactChange>,
     pub draft: ProposalDraft,
+    /// The owner's mail address, which is kept beside the ledger.
+    pub address: Option<String>,
+    /// The cells that were not taken as written, and what was done instead.
+    pub notes: Vec<String>,
 }
 
 /// What an import would do.
@@ -207,10 +211,12 @@ impl ImportPlan {
                 Outcome::Propose(..) if plan.today.len() >= allowance => plan.deferred += 1,
                 Outcome::Propose(change, action, changes) => {
                     let mut facts = std::mem::take(&mut row.facts);
-                    if matches!(change, Change::New | Change::Again) && facts.review_date.is_empty()
-                    {
+                    let gets_default = matches!(change, Change::New | Change::Again)
+                        && facts.review_date.is_empty();
+                    if gets_default {
                         facts.review_date = date(terms.review_date);
                     }
+                    let notes = row.notes(gets_default.then_some(&facts.review_date));
                     let parameters = if change == Change::Retired {
                         Default::default()
                     } else {
@@ -228,6 +234,8 @@ impl ImportPlan {
                         facts,
                         changes,
                         draft,
+                        address: row.address,
+                        notes,
                     });
                 }
             }

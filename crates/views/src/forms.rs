@@ -1,15 +1,20 @@
 //! Proposal forms, one for each kind.
 
 mod fields;
+mod limits;
 #[doc(hidden)]
 pub mod request;
 pub(crate) mod rows;
+mod term;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::str::FromStr;
 
 pub use fields::{FieldInput, FormField, fields, invitation};
+use limits::lines;
+#[doc(hidden)]
+pub use limits::read_scope;
 
 use super::authorizations::GrantView;
 use super::pages::links;
@@ -22,13 +27,12 @@ use althing::ledger::signing::{ClaimedKey, ProposalDraft};
 use althing::rules::action::{FreezeTarget, MemberChange, NewMember, RevocationTerms};
 use althing::rules::preview::duration;
 use althing::values::label::Prose;
-use althing::values::scope::ScopeDimension;
 use althing::values::slug::Slug;
 
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
 use althing::{
-    Action, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, Scope, State, Subject,
+    Action, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, State, Subject,
     Timestamp, Weight,
 };
 
@@ -152,9 +156,9 @@ impl ProposalForm {
         let mut draft = self.draft()?;
         if let Some((_, terms)) = draft.action.grants()
             && !self.value(NARROWS).is_empty()
-            && !is_narrower(state, terms)
+            && !self.is_narrower(state, terms)
         {
-            let problem = "to limit it, add a limit such as ward=icu, tighten one, or choose an earlier end. Loosen nothing.";
+            let problem = "to limit it, add a condition in words or a limit such as ward=icu, or choose an earlier end. Loosen nothing.";
             return Err(self.problem("scope", problem));
         }
         // The rules know no display names and refuse an empty change, so the member's name is restated.
@@ -198,6 +202,23 @@ impl ProposalForm {
         ))
     }
 
+    /// What the preview has to say about text that is not signed where it was typed.
+    pub(crate) fn remarks(&self) -> Vec<String> {
+        let mut remarks = Vec::from_iter(self.limits_in_words().map(|line| {
+            format!(
+                "“{line}” is recorded as a condition, which no software enforces. A limit that programs check looks like ward=icu."
+            )
+        }));
+        let owner = input::mailbox(self.value("owner"));
+        if owner
+            .address
+            .is_some_and(|address| address != owner.label())
+        {
+            remarks.push("The owner's mail address is left out, because the history is permanent. Add it on the use's page.".to_owned());
+        }
+        remarks
+    }
+
     fn facts(&self) -> Result<SystemFacts, FormProblem> {
         let typed = self.value("subject");
         let is_respelled =
@@ -208,12 +229,12 @@ impl ProposalForm {
                 name if self.kind.grants().is_some() => name.to_owned(),
                 _ => String::new(),
             },
-            owner: self.value("owner").to_owned(),
+            owner: input::mailbox(self.value("owner")).label().to_owned(),
             purpose: self.value("purpose").to_owned(),
             risk: self.value("risk").to_lowercase(),
-            conditions: self.value("conditions").to_owned(),
+            conditions: self.conditions(),
             review_date: self
-                .typed("review_date", input::time)?
+                .typed("review_date", |text| input::review_date(text, None))?
                 .map(date)
                 .unwrap_or_default(),
         })
@@ -241,7 +262,9 @@ impl ProposalForm {
             },
             Kind::RevokeDelegation => Action::RevokeDelegation(self.revocation()?),
             Kind::EmergencyFreeze => Action::EmergencyFreeze {
-                duration_seconds: self.read("duration")?.unwrap_or(Seconds::days(3)),
+                duration_seconds: self
+                    .typed("duration", input::duration)?
+                    .unwrap_or(Seconds::days(3)),
                 target: self.need("target")?,
             },
             Kind::LiftFreeze => Action::LiftFreeze {
@@ -268,11 +291,12 @@ impl ProposalForm {
     }
 
     fn terms(&self) -> Result<GrantTerms, FormProblem> {
-        let scope = self.typed("scope", read_scope)?.unwrap_or_default();
+        let scope = self.scope()?;
+        let (duration_seconds, expires_at) = self.end()?;
         Ok(GrantTerms {
-            duration_seconds: self.read("duration")?,
-            expires_at: self.typed("expires_at", input::time)?,
-            fresh_within: self.read("fresh_within")?,
+            duration_seconds,
+            expires_at,
+            fresh_within: self.typed("fresh_within", input::duration)?,
             not_before: self.typed("not_before", input::time)?,
             replaces: self.list("replaces")?.unwrap_or_default(),
             scope,
@@ -501,20 +525,6 @@ impl ProposalForm {
     }
 }
 
-/// Whether the terms allow less than a grant that they replace, and nothing that it does not.
-fn is_narrower(state: &State, terms: &GrantTerms) -> bool {
-    let lasting = terms
-        .duration_seconds
-        .map(|duration| state.now.saturating_add(duration));
-    let end = terms.expires_at.or(lasting).unwrap_or(Timestamp::MAX);
-    let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
-    replaced.any(|old| {
-        let old_end = old.expires_at.unwrap_or(Timestamp::MAX);
-        let is_within = terms.scope.is_within(&old.terms.scope) && end <= old_end;
-        is_within && (terms.scope != old.terms.scope || end < old_end)
-    })
-}
-
 /// Reads a member's roles. `Junior Doctor` is one role, as on the command line, so it does not confer `doctor`.
 fn read_member_roles(text: &str) -> Result<BTreeSet<Slug>, String> {
     let mut roles = Vec::new();
@@ -527,56 +537,4 @@ fn read_member_roles(text: &str) -> Result<BTreeSet<Slug>, String> {
         }
     }
     roles.into_iter().map(input::name).collect()
-}
-
-/// Reads limits. A line of the form `key="value"` is taken literally.
-#[doc(hidden)]
-pub fn read_scope(text: &str) -> Result<Scope, String> {
-    let mut scope = Scope::unrestricted();
-    let mut allow =
-        |key: &str, value: &str| scope.allow(key, value).map_err(|error| error.to_string());
-    for line in text
-        .lines()
-        .map(|line| line.trim().trim_end_matches([',', ';']))
-        .filter(|line| !line.is_empty())
-    {
-        let (key, value) = line
-            .split_once('=')
-            .ok_or("expected KEY=VALUE, such as environment=prod")?;
-        let quoted = value
-            .trim()
-            .strip_prefix('"')
-            .and_then(|value| value.strip_suffix('"'));
-        if let Some(value) = quoted.filter(|value| !value.contains("=\"")) {
-            allow(&key.trim().to_ascii_lowercase(), value)?;
-            continue;
-        }
-        for (key, value) in input::pairs(line)? {
-            // As one value, "prod, test" would escape every requirement for prod.
-            if value.contains([',', ';', '"', '“', '”']) {
-                return Err(format!(
-                    "{key}={value} is ambiguous. For several values, repeat the key: {key}=a, {key}=b. For one, give it a line of its own: {key}=\"a, b\""
-                ));
-            }
-            allow(&key, value)?;
-        }
-    }
-    Ok(scope)
-}
-
-/// A scope as people fill it in.
-fn lines(scope: &Scope) -> String {
-    let pairs = scope.dimensions().flat_map(|(key, dimension)| {
-        let values = match dimension {
-            ScopeDimension::Limit(limit) => vec![limit.to_string()],
-            ScopeDimension::Values(values) => values.iter().cloned().collect(),
-        };
-        values.into_iter().map(move |value| {
-            match value.contains([',', ';', '=', '"']) || value.trim() != value {
-                true => format!("{key}=\"{value}\""),
-                false => format!("{key}={value}"),
-            }
-        })
-    });
-    pairs.collect::<Vec<_>>().join("\n")
 }

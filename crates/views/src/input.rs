@@ -2,6 +2,16 @@
 //!
 //! Signed statements have exactly one spelling, so the types' own parsers stay strict.
 
+#[doc(hidden)]
+mod mailbox;
+#[doc(hidden)]
+mod term;
+
+#[doc(hidden)]
+pub use mailbox::{Mailbox, mailbox};
+#[doc(hidden)]
+pub use term::{Length, Term, duration, length, review_date, term};
+
 use althing::Timestamp;
 use althing::values::slug::Slug;
 
@@ -28,23 +38,42 @@ pub fn is_day_first<'a>(dates: impl Iterator<Item = &'a String>) -> Option<bool>
     orders.all(|order| order == first).then_some(first)
 }
 
-/// Rewrites `31 March 2027`, `31-Mar-2027` or `March 31, 2027` with numbers.
+const MONTHS: &str =
+    "january february march april may june july august september october november december";
+const WEEKDAYS: &str = "monday tuesday wednesday thursday friday saturday sunday";
+
+/// The position, from 1, of a lower-case name or its abbreviation in a list.
+fn number_in(names: &str, word: &str) -> Option<u32> {
+    let mut numbered = names.split(' ').zip(1..);
+    let found = numbered.find(|(name, _)| word.len() >= 3 && name.starts_with(word));
+    found.map(|(_, number)| number)
+}
+
+/// Rewrites `31 March 2027`, `31-Mar-2027` or `Wednesday, March 31st, 2027` with numbers.
 fn without_month_name(date: &str) -> Option<String> {
-    const MONTHS: &str =
-        "january february march april may june july august september october november december";
     let date = date.to_ascii_lowercase();
+    let is_filler =
+        |word: &str| ["", "the", "of"].contains(&word) || number_in(WEEKDAYS, word).is_some();
     let words = date
-        .split([' ', ',', '.', '-'])
-        .filter(|word| !word.is_empty());
+        .split(|letter: char| letter.is_whitespace() || ",.-/".contains(letter))
+        .filter(|word| !is_filler(word));
     let (names, numbers): (Vec<_>, Vec<_>) =
         words.partition(|word| word.starts_with(char::is_alphabetic));
-    let ([name], [day, year]) = (&names[..], &numbers[..]) else {
+    let ([name], [first, second]) = (&names[..], &numbers[..]) else {
         return None;
     };
-    let month = MONTHS
-        .split(' ')
-        .position(|month| name.len() >= 3 && month.starts_with(name))?;
-    Some(format!("{day}.{}.{year}", month + 1))
+
+    let is_year = |number: &str| number.len() == 4 && number.parse::<u16>().is_ok();
+    let (day, year) = if is_year(first) {
+        (second, first)
+    } else {
+        (first, second)
+    };
+    let mut endings = ["st", "nd", "rd", "th"].into_iter();
+    let day = endings
+        .find_map(|ending| day.strip_suffix(ending))
+        .unwrap_or(day);
+    Some(format!("{day}.{}.{year}", number_in(MONTHS, name)?))
 }
 
 #[doc(hidden)]
@@ -130,7 +159,8 @@ mod tests {
     #[test]
     fn dates_are_read_unless_ambiguous() {
         let spellings = "2027-03-31|31.03.2027| 31. 3. 2027 |31/03/2027|3/31/2027|2027/3/31|31-Mar-2027|March 31, 2027|2027-03-31 00:00:00";
-        for text in spellings.split('|') {
+        let in_words = "31st March 2027|the 31st of March, 2027|Wed, 31 Mar 2027|2027-Mar-31|31/Mar/2027|31\u{a0}March\u{a0}2027";
+        for text in spellings.split('|').chain(in_words.split('|')) {
             assert_eq!(
                 time(text).unwrap().to_string(),
                 "2027-03-31T00:00:00.000000Z"

@@ -1,4 +1,4 @@
-//! Looking for a name, a title, a subject, an id, a hash or a number.
+//! Looking for a name, a title, a reason, a subject, an id, a hash or a number.
 
 use std::collections::BTreeMap;
 
@@ -122,6 +122,10 @@ fn has_all(text: &str, words: &str) -> bool {
 
 /// In lower case and without accents, which not every keyboard has.
 fn folded(text: &str) -> String {
+    // Descriptions are long, and most need no normalizing.
+    if text.is_ascii() {
+        return text.to_ascii_lowercase();
+    }
     let letters = text.nfd().filter(|letter| !is_combining_mark(*letter));
     String::from_iter(letters).to_lowercase()
 }
@@ -141,12 +145,20 @@ fn found(sort: &'static str, link: String, text: String) -> FoundItem {
     }
 }
 
+/// What a decision is found by, including the case for it and the reasons that voters gave.
 fn words_of(proposal: &ProposalState) -> String {
     let content = &proposal.content;
     let subject = content.action.subject().unwrap_or_default();
     let kind = content.action.kind();
-    format!(
-        "{} {kind} {subject} {} {}",
-        content.title, proposal.id, proposal.hash
-    )
+    let mut words = format!(
+        "{} {kind} {subject} {} {} {}",
+        content.title, proposal.id, proposal.hash, content.description
+    );
+
+    let voters = proposal.electorate.values();
+    for vote in voters.flat_map(|voter| voter.vote.iter().chain(&voter.late_vote)) {
+        words.push(' ');
+        words.push_str(vote.ballot.content().rationale.as_str());
+    }
+    words
 }

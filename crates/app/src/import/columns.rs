@@ -27,6 +27,7 @@ const FORMULA_ERRORS: [&str; 8] = [
 pub enum Field {
     Name,
     Owner,
+    OwnerMail,
     Purpose,
     Risk,
     Status,
@@ -36,9 +37,10 @@ pub enum Field {
 }
 
 impl Field {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::Name,
         Self::Owner,
+        Self::OwnerMail,
         Self::Purpose,
         Self::Risk,
         Self::Status,
@@ -55,13 +57,28 @@ impl Field {
         self.words().1
     }
 
-    pub(crate) fn usual_headings(self) -> impl Iterator<Item = &'static str> {
-        self.words().2.split(' ')
+    /// The headings that this field is read from, the best first.
+    pub(crate) fn known_headings(self) -> impl Iterator<Item = &'static str> {
+        self.words()
+            .2
+            .split(' ')
+            .chain(self.common_words().split_whitespace())
     }
 
-    /// Whether a [`plain`] heading is a usual one for this field.
+    /// Headings that are common as values too, such as the kind "model". A row that has them need not be a header.
+    const fn common_words(self) -> &'static str {
+        match self {
+            Self::Name => "tool product application app solution model software",
+            Self::Owner => "team unit",
+            Self::OwnerMail => "email mail",
+            Self::Purpose => "use usage",
+            _ => "",
+        }
+    }
+
+    /// Whether a [`plain`] text is a usual heading for this field, and unlikely to be a value.
     pub(crate) fn is_usual(self, heading: &str) -> bool {
-        self.usual_headings().any(|usual| usual == heading)
+        self.words().2.split(' ').any(|usual| usual == heading)
     }
 
     pub(crate) fn any_is_usual(heading: &str) -> bool {
@@ -74,24 +91,35 @@ impl Field {
             Self::Name => (
                 "name",
                 "Name",
-                "name systemname system modelname usecasename aiusecasename algorithmname aiusecase usecase naam title",
+                "name systemname system modelname usecasename aiusecasename algorithmname aiusecase usecase naam title \
+                 aisystemname aisystem nameofsystem nameofaisystem nameoftheaisystem aitoolname toolname aitool \
+                 productname aiproduct applicationname aiapplication aisolution aimodel toolproduct producttool \
+                 systemtool toolsystem",
             ),
             Self::Owner => (
                 "owner",
                 "Owner",
                 "owner systemowner businessowner bureaucomponent agencybureau bureau department afdeling \
-                 organization organisation organisatie agency",
+                 organization organisation organisatie agency ownername productowner serviceowner owningteam \
+                 responsible responsibleteam responsibleperson accountable businessunit dept",
+            ),
+            Self::OwnerMail => (
+                "owner-mail",
+                "Owner's mail address",
+                "ownermail owneremail ownersmail ownersemail ownermailaddress owneremailaddress ownersmailaddress \
+                 ownersemailaddress systemowneremail businessowneremail emailaddress mailaddress",
             ),
             Self::Purpose => (
                 "purpose",
                 "Purpose",
                 "purpose problemsolved whatproblemistheaiintendedtosolve purposebenefits descriptionshort \
-                 korteomschrijving summary description goal doel",
+                 korteomschrijving summary description goal doel intendeduse intendedpurpose usedfor whatitdoes",
             ),
             Self::Risk => (
                 "risk",
                 "Risk class",
-                "risk riskclass risklevel riskcategory ishighimpact istheaiusecasehighimpact impacttype publicatiecategorie",
+                "risk riskclass risklevel riskcategory ishighimpact istheaiusecasehighimpact impacttype publicatiecategorie \
+                 riskrating risktier riskclassification",
             ),
             Self::Status => (
                 "status",
@@ -101,7 +129,7 @@ impl Field {
             Self::ReviewDate => (
                 "review-date",
                 "Review date",
-                "reviewdate review nextreview nextreviewdate",
+                "reviewdate review nextreview nextreviewdate reviewdue reviewduedate nextreviewdue dateofnextreview",
             ),
             Self::Kind => ("kind", "Model or agent", "kind"),
             Self::Subject => ("subject", "Name that programs use", "subject"),

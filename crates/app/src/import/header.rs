@@ -53,7 +53,8 @@ impl Heading {
     fn is_about_someone_else(&self, field: Field) -> bool {
         self.groups().iter().any(|group| {
             let is_party = PARTIES.split(' ').any(|party| group.starts_with(party));
-            is_party || field != Field::Owner && Field::Owner.is_usual(group)
+            let is_about_owner = matches!(field, Field::Owner | Field::OwnerMail);
+            is_party || !is_about_owner && Field::Owner.is_usual(group)
         })
     }
 }
@@ -180,7 +181,7 @@ impl Header {
     }
 
     fn by_own_heading(&self, field: Field) -> Option<Match> {
-        field.usual_headings().find_map(|usual| {
+        field.known_headings().find_map(|usual| {
             Match::among(self.columns(|it| it.is(usual) && !it.is_about_someone_else(field)))
         })
     }
@@ -237,7 +238,7 @@ fn fields_in(cells: &[String], mapping: &Mapping) -> BTreeMap<Field, usize> {
     let found = Field::ALL.into_iter().filter_map(|field| {
         let column = match mapping.columns.get(&field) {
             Some(chosen) => position(&plain(chosen.as_ref()?)),
-            None => field.usual_headings().find_map(position),
+            None => field.known_headings().find_map(position),
         };
         Some((field, column?))
     });

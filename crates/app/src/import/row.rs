@@ -20,6 +20,12 @@ pub(super) struct Row {
     pub(super) title: Title,
     /// Whether its subject has other uses, so that its name says which one it is.
     pub(super) is_one_of_several: bool,
+    /// The owner's mail address, which is never signed.
+    pub(super) address: Option<String>,
+    /// What the mail column has in place of an address.
+    unread_mail: Option<String>,
+    /// What the review column has in place of a date, such as "TBD".
+    undated_review: Option<String>,
 }
 
 /// Without line breaks and the invisible characters that pasted text brings along.
@@ -43,7 +49,41 @@ fn unguarded(line: &str) -> String {
     words.collect()
 }
 
+/// The date in a cell, or nothing if it names none. A date that is ambiguous or impossible is an error.
+fn read_review_date(text: &str, day_first: Option<bool>) -> Result<String, String> {
+    // "12 months" would be another date at every import.
+    let has_digits = text.contains(|letter: char| letter.is_ascii_digit());
+    if !has_digits || input::length(text).is_ok() {
+        return Ok(String::new());
+    }
+    let day = input::review_date(text, day_first);
+    day.map(date)
+        .map_err(|problem| format!("review date: {problem}"))
+}
+
 impl Row {
+    /// The cells that were not taken as written. `default_review` is the date that the row gets if it has none.
+    pub(super) fn notes(&self, default_review: Option<&str>) -> Vec<String> {
+        let mut notes = Vec::new();
+        if let Some(said) = &self.undated_review {
+            let result = match default_review {
+                Some(date) => format!("its review is set for {date}"),
+                None => "its review date is not changed".to_owned(),
+            };
+            notes.push(format!(
+                "“{}” is not a date, so {result}",
+                shortened(said, 40)
+            ));
+        }
+        if let Some(said) = &self.unread_mail {
+            notes.push(format!(
+                "“{}” is not one mail address, so none is stored",
+                shortened(said, 60)
+            ));
+        }
+        notes
+    }
+
     pub(super) fn read(
         register: &Register,
         cells: &[String],
@@ -55,19 +95,23 @@ impl Row {
                 MAX_CELL_CHARS,
             )
         };
+        let owner = cell(Field::Owner);
+        let owner = input::mailbox(&owner);
+        let mail = cell(Field::OwnerMail);
+        let address = input::mailbox(&mail).address.or(owner.address);
+        let unread_mail = (address.is_none() && !mail.is_empty()).then(|| mail.clone());
+
+        let review = cell(Field::ReviewDate);
+        let review_date = read_review_date(&review, day_first)?;
+        let undated_review = (review_date.is_empty() && !review.is_empty()).then_some(review);
+
         let facts = SystemFacts {
             name: cell(Field::Name),
-            owner: cell(Field::Owner),
+            owner: owner.label().to_owned(),
             purpose: cell(Field::Purpose),
             risk: cell(Field::Risk).to_lowercase(),
             conditions: String::new(),
-            review_date: match cell(Field::ReviewDate).as_str() {
-                "" => String::new(),
-                text => date(
-                    input::time_in_order(text, day_first)
-                        .map_err(|problem| format!("review date: {problem}"))?,
-                ),
-            },
+            review_date,
         };
         if !facts.name.contains(char::is_alphanumeric) {
             return Err("the name is missing".to_owned());
@@ -99,6 +143,9 @@ impl Row {
             title: title.map_err(|error| format!("name: {error}"))?,
             facts,
             is_one_of_several: false,
+            address: address.map(str::to_owned),
+            unread_mail,
+            undated_review,
         })
     }
 

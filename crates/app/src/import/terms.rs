@@ -35,12 +35,15 @@ impl ImportTerms {
         }
     }
 
-    /// Reads a review date.
+    /// Reads a review date, or the time until then.
     ///
     /// # Errors
     /// A message for the user, also if the date has passed.
     pub fn read_review_date(text: &str, now: Timestamp) -> Result<Timestamp, String> {
-        let day = input::time(text)?;
+        let day = match input::length(text) {
+            Ok(length) => now.saturating_add(length.counted_from(now)),
+            Err(_) => input::review_date(text, None)?,
+        };
         if date(day) < date(now) {
             return Err(format!("{} has passed already", date(day)));
         }

@@ -284,14 +284,8 @@ impl DemoStage<'_> {
     /// This program with a command's arguments, and the places that the story leaves out.
     fn althing(&self, command: &str) -> io::Result<Command> {
         let words = words(command);
-        let mut althing = Command::new(std::env::current_exe()?);
+        let mut althing = process::althing()?;
         althing.current_dir(self.dir).stdin(Stdio::null());
-        // The user's own settings are for another ledger, and their paths would start from another directory.
-        for (name, _) in std::env::vars_os() {
-            if name.to_string_lossy().starts_with("ALTHING_") {
-                althing.env_remove(name);
-            }
-        }
 
         // The demo's own output removes the colours where they are not wanted.
         althing.args(["--no-input", "--color", "always"]);

@@ -28,7 +28,7 @@ const LISTED: usize = 10;
 pub const EXAMPLES: &str = help!(
     "  althing inventory import systems.xlsx --as clinic --dry-run
   althing inventory import systems.csv --scope environment=prod --as clinic --approve
-  althing inventory import register.xlsx --column name=Tool --column owner=Team --skip-invalid
+  althing inventory import register.xlsx --column name=Asset --column owner=Lead --skip-invalid
 
 Only a column of names is required. Usual headings are recognized; --column names the others.
 Rows marked retired or planned are not proposed for approval. Importing again proposes what
@@ -50,7 +50,7 @@ pub enum InventoryCommand {
 pub struct InventoryImportArgs {
     /// An .xlsx workbook or a CSV file, up to 16 MiB
     file: PathBuf,
-    /// Your heading for name, owner, purpose, risk, status, review-date, kind or subject; empty to read none
+    /// Your heading for name, owner, owner-mail, purpose, risk, status, review-date, kind or subject; empty to read none
     #[arg(long = "column", value_name = "FIELD=HEADING", value_parser = parse_column)]
     columns: Vec<(Field, Option<String>)>,
     /// The sheet to read [default: the longest with a column of names, unless it is called retired or planned]
@@ -84,6 +84,7 @@ struct ImportedRow<'a> {
     subject: &'a Subject,
     change: &'static str,
     changes: &'a [FactChange],
+    notes: &'a [String],
     #[serde(flatten)]
     facts: &'a SystemFacts,
 }
@@ -127,10 +128,18 @@ fn listed(notes: &[String]) -> Vec<String> {
         .collect()
 }
 
-/// The rows that are not proposed, and why.
+/// The rows that are not proposed as they were written, and why.
 fn notes(plan: &ImportPlan) -> Text {
+    let adjusted = plan.today.iter().flat_map(|row| {
+        row.notes
+            .iter()
+            .map(|note| format!("{}: {note}", row.facts.name))
+    });
+    let adjusted = Vec::from_iter(adjusted);
+
     let mut text = Text::new();
     for (heading, notes) in [
+        ("Not taken as written:", &adjusted),
         ("Left out:", &plan.skipped),
         ("Could not be read:", &plan.problems),
     ] {
@@ -223,7 +232,7 @@ fn read(import: &InventoryImportArgs) -> Result<Register, CliError> {
                 "choose with --column '{0}=HEADING', or read no column with --column {0}=",
                 field.name()
             ),
-            None => "name your own heading, such as --column name=Tool".to_owned(),
+            None => "name your own heading, such as --column name=Asset".to_owned(),
         };
         unusable(problem).hint(hint)
     })?;
@@ -349,6 +358,7 @@ pub fn run(
         subject: &system.subject,
         change: system.change.name(),
         changes: &system.changes,
+        notes: &system.notes,
         facts: &system.facts,
     });
     output.report(&ImportReport {

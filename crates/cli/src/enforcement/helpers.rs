@@ -38,9 +38,15 @@ pub(super) fn helper(role: &str) -> io::Result<Command> {
 
 /// A process that turns into `command`, as the leader of a new process group.
 pub(super) fn launcher(command: &[OsString]) -> io::Result<Command> {
+    let mut launcher = tied_to_this_thread()?;
+    launcher.args(command).process_group(0);
+    Ok(launcher)
+}
+
+/// A process that turns into the command in its arguments. Linux kills it when the thread that started it ends.
+pub fn tied_to_this_thread() -> io::Result<Command> {
     let mut launcher = helper(LAUNCHER)?;
     launcher.arg(std::process::id().to_string());
-    launcher.args(command).process_group(0);
     Ok(launcher)
 }
 

@@ -43,8 +43,8 @@ fn a_faulty_spreadsheet_proposes_nothing() {
     let place = Place::founded();
     for (text, expected) in [
         (
-            "tool,owner\na,b\n",
-            "\"name\" is missing: found tool, owner",
+            "thing,owner\na,b\n",
+            "\"name\" is missing: found thing, owner",
         ),
         (
             "name,purpose\nö,b\nO\u{308},x\n",
@@ -197,6 +197,51 @@ fn imported(place: &Place, options: &str) -> String {
         notes.map(move |note| format!("{list} {}", text(note).split(':').next().unwrap()))
     });
     Vec::from_iter(proposed.chain(others)).join(", ")
+}
+
+#[test]
+fn a_row_without_a_review_date_is_kept_and_its_address_is_never_signed() {
+    let place = Place::founded();
+    place.file(
+        "list.csv",
+        "AI System,Owner,Owner e-mail,Next review\n\
+         Scribe,Dora Nagy <dora@clinic.example>,,TBD\n\
+         Porter,Ward,ask Bo,Q2 2027\n\
+         Sorter,Lab,lab@clinic.example,03/04/2027\n",
+    );
+    let report =
+        place.json("inventory import list.csv --as ada --skip-invalid --review-by 'in two years'");
+    let rows = report["proposed"].as_array().unwrap().iter();
+    let rows =
+        Vec::from_iter(rows.map(|row| json!([row["owner"], row["review_date"], row["notes"]])));
+    assert_eq!(
+        rows,
+        [
+            json!([
+                "Dora Nagy",
+                "2022-05-04",
+                ["“TBD” is not a date, so its review is set for 2022-05-04"]
+            ]),
+            json!([
+                "Ward",
+                "2027-04-01",
+                ["“ask Bo” is not one mail address, so none is stored"]
+            ]),
+        ]
+    );
+    let ambiguous = report["invalid"][0].as_str().unwrap();
+    assert!(
+        ambiguous.ends_with("write 2027-04-03 or 2027-03-04"),
+        "{ambiguous}"
+    );
+    assert!(
+        !std::fs::read_to_string(place.segment())
+            .unwrap()
+            .contains("clinic.example")
+    );
+
+    place.wait_days(1);
+    assert_eq!(imported(&place, "list.csv --skip-invalid"), "invalid row 4");
 }
 
 #[test]

@@ -76,9 +76,9 @@ fn an_unclear_column_is_asked_for_and_the_answer_works() {
             "name=0 status=3 review-date=4",
         ),
         (
-            "Vendor,,Product,\nName,Country,Tool,Status\nAcme,US,Alpha,in use",
+            "Vendor,,Product,\nName,Country,Label,Status\nAcme,US,Alpha,in use",
             "name may be in “Vendor / Name”",
-            (Field::Name, "Product / Tool"),
+            (Field::Name, "Product / Label"),
             "name=2 status=3",
         ),
         (
@@ -100,5 +100,30 @@ fn an_unclear_column_is_asked_for_and_the_answer_works() {
             "{asked}"
         );
         assert_eq!(read(sheet, &[answer]), expected, "{sheet}");
+    }
+}
+
+#[test]
+fn ordinary_headings_are_recognized() {
+    for (sheet, expected) in [
+        (
+            "AI System,Responsible,Owner E-mail\nAlpha,o,a@x",
+            "name=0 owner=1 owner-mail=2",
+        ),
+        (
+            "Vendor,Tool,Team,Email\nAcme,Alpha,o,a@x",
+            "name=1 owner=2 owner-mail=3",
+        ),
+        (
+            "Product,Intended use,Risk rating,Review due\nAlpha,p,low,TBD",
+            "name=0 purpose=1 risk=2 review-date=3",
+        ),
+        ("Product,Name\nGPT,Scribe", "name=1"),
+        (
+            "Name,Owner,,Vendor,\n,Team,Email,Contact,Email\nAlpha,o,a@x,v,v@x",
+            "name=0 owner=1 owner-mail=2",
+        ),
+    ] {
+        assert_eq!(read(sheet, &[]), expected, "{sheet}");
     }
 }

@@ -15,6 +15,8 @@ mod authorization;
 mod board;
 mod consortium;
 mod daily;
+#[cfg(target_os = "linux")]
+mod demo_board;
 mod enforcement;
 mod first_release;
 mod gate;

@@ -36,7 +36,7 @@ pub(crate) struct Endpoint {
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 51] = [
+const PARAMETERS: [(&str, &str, &str); 54] = [
     (
         "about",
         "about",
@@ -199,7 +199,22 @@ const PARAMETERS: [(&str, &str, &str); 51] = [
         "1",
         "The number of entries of the tree; all by default",
     ),
-    ("status", "open", "Only proposals of this status"),
+    (
+        "status",
+        "open",
+        "Only proposals, or rows of the inventory, of this status",
+    ),
+    ("risk", "high", "Only rows of this risk class"),
+    (
+        "sort",
+        "owner",
+        "The column to sort by, after a minus sign for descending order",
+    ),
+    (
+        "words",
+        "radiology",
+        "Only rows whose name or facts have all of these words",
+    ),
     (
         "subject",
         "urn:model:triage",

@@ -310,7 +310,7 @@ fn service() -> Vec<Endpoint> {
             .gives_text(feeds::CSV),
         get("getInventory", "/inventory.csv", feeds::inventory, Read)
             .says("One row for each model or agent, as CSV")
-            .takes("lapsed by")
+            .takes("lapsed by words kind status risk sort")
             .gives_text(feeds::CSV),
         get("getUses", "/uses.csv", feeds::uses, Read)
             .says("What the member used by day, and whether the group had allowed it")

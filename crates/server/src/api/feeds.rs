@@ -12,6 +12,7 @@ use althing_app::switch_off::Unenforced;
 use althing_views::model::inventory;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
+use althing_views::pages::table;
 use althing_views::status::StatusView;
 use althing_views::wording::names::Names;
 use althing_views::{SettledState, authorizations, feeds, uses};
@@ -81,9 +82,18 @@ pub(crate) async fn inventory(
         Some("use") => true,
         Some(_) => return Err(bad("by", "expected use")),
     };
+    let selection = crate::pages::inventory::selection(&mut parameters)?;
     parameters.end()?;
     let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
     let table = asker.read(move || {
+        let select = |rows: &mut Vec<inventory::System<'_>>| {
+            rows.retain(|row| selection.matches(row));
+            if !selection.sort.is_empty() {
+                let (column, is_descending) = selection.order();
+                table::sort(authorizer.state(), rows, column, is_descending);
+            }
+        };
+
         let uses = reader.uses().transpose()?;
         if is_by_use {
             let state = SettledState::of(&authorizer);
@@ -99,9 +109,11 @@ pub(crate) async fn inventory(
 
             let mut rows = inventory::by_use(&authorizer, &names, uses.as_deref(), state.at, None);
             inventory::mark_running(&mut rows, &unenforced.in_force(None), state.at);
+            select(&mut rows);
             return Ok(inventory::csv_by_use(&state, &rows, tells_lapsed));
         }
-        let systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
+        let mut systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
+        select(&mut systems);
         Ok(inventory::csv(authorizer.state(), &systems, tells_lapsed))
     });
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())

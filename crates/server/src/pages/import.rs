@@ -207,6 +207,8 @@ fn preview(plan: &ImportPlan) -> markup::Preview<'_> {
         change: row.change.name(),
         changes: &row.changes,
         facts: &row.facts,
+        address: row.address.as_deref(),
+        notes: &row.notes,
     });
     markup::Preview {
         summary: plan.summary(),

@@ -2,29 +2,35 @@
 
 use super::content::{ROWS, part};
 use super::{Content, PageContent, PageSource, switch_off, system};
+use crate::error::HttpError;
 use crate::http::parameters::Parameters;
 use althing_views::model::inventory::{by_use, mark_running};
 use althing_views::pages::NavItem;
 use althing_views::pages::board::inventory as markup;
 use althing_views::pages::table::{self};
 
-pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
-    if parameters.has("grant") || parameters.has("subject") {
-        return system::page(source, parameters);
-    }
-    let from = parameters.take::<usize>("from")?.unwrap_or(0);
+/// The filter and the order that a request asks for, on the page or in the download.
+pub(crate) fn selection(parameters: &mut Parameters) -> Result<markup::Selection, HttpError> {
     let mut take = |name| {
         parameters
             .take::<String>(name)
             .map(Option::unwrap_or_default)
     };
-    let selection = markup::Selection {
+    Ok(markup::Selection {
         words: take("words")?,
         kind: take("kind")?,
         status: take("status")?,
         risk: take("risk")?,
         sort: take("sort")?,
-    };
+    })
+}
+
+pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    if parameters.has("grant") || parameters.has("subject") {
+        return system::page(source, parameters);
+    }
+    let from = parameters.take::<usize>("from")?.unwrap_or(0);
+    let selection = selection(parameters)?;
     let uses = source.asker.uses().and_then(Result::ok);
     let mut systems = by_use(
         source.authorizer,

@@ -9,7 +9,7 @@ pub(crate) mod drafts;
 pub(crate) mod founders;
 mod hosting;
 mod import;
-mod inventory;
+pub(crate) mod inventory;
 mod join;
 mod key_login;
 mod login;

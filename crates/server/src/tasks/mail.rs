@@ -58,14 +58,9 @@ impl FromStr for MailAddress {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let is_plain = |c: char| c.is_ascii_graphic() && !",;:<>()\"\\".contains(c);
-        let is_address = text
-            .split_once('@')
-            .is_some_and(|(name, host)| !name.is_empty() && !host.is_empty());
-        if is_address && text.chars().all(is_plain) && !text.starts_with('-') {
-            return Ok(Self(text.to_owned()));
-        }
-        Err("expected an address such as board@clinic.example")
+        let address = althing_views::input::mailbox(text).address;
+        let address = address.ok_or("expected an address such as board@clinic.example")?;
+        Ok(Self(address.to_owned()))
     }
 }
 

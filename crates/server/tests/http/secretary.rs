@@ -175,6 +175,70 @@ fn a_draft_is_signed_once_and_never_undoes_a_later_decision() {
     );
 }
 
+/// Uploads a register, and returns the query that previews it and the tokens of its rows.
+fn preview_import(person: &Person<'_>, register: &str) -> (String, Vec<String>) {
+    use base64::Engine as _;
+
+    let content = base64::engine::general_purpose::STANDARD.encode(register);
+    let upload = person.post(
+        "/inventory/upload",
+        &json!({"content": content}).to_string(),
+    );
+    let query = format!(
+        "file={}&scope=everywhere",
+        upload.is(200).json()["file"].as_str().unwrap()
+    );
+    let page = person
+        .get(&format!("/inventory/import?{query}"))
+        .is(200)
+        .text();
+    let rows = page
+        .split("type=\"checkbox\" name=\"row\" value=\"")
+        .skip(1);
+    (query, rows.map(|rest| rest[..16].to_owned()).collect())
+}
+
+#[test]
+fn only_ticked_rows_are_imported_and_the_download_obeys_the_filter() {
+    let group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let register = "Tool,Owner,Risk\nScribe,Ward,high\nMenus,Kitchen,low\nTotal,2,\n";
+    let (query, rows) = preview_import(&chair, register);
+    assert_eq!(rows.len(), 3);
+
+    let (token, import) = (
+        group.token(&[TokenScope::Sign]),
+        format!("/inventory/import?{query}"),
+    );
+    server.post(&import, &token, "approve=on").is(400);
+    server
+        .post(&import, &token, &format!("row={}&row={}", rows[0], rows[1]))
+        .is(303);
+
+    let names = |path: &str| {
+        let table = chair.get(path).is(200).text();
+        let rows = table.lines().skip(1);
+        Vec::from_iter(rows.map(|row| row.split(',').next().unwrap())).join(" ")
+    };
+    assert_eq!(names("/inventory.csv"), "Menus Scribe");
+    assert_eq!(names("/inventory.csv?words=kitchen"), "Menus");
+    assert_eq!(names("/inventory.csv?by=use&sort=-name"), "Scribe Menus");
+    assert_eq!(names("/inventory.csv?by=use&status=approved"), "");
+
+    let page = chair.get("/authorizations?risk=high").text();
+    let (link, _) = page
+        .split_once("/inventory.csv")
+        .unwrap()
+        .1
+        .split_once('"')
+        .unwrap();
+    assert_eq!(
+        names(&format!("/inventory.csv{}", link.replace("&amp;", "&"))),
+        "Scribe"
+    );
+}
+
 #[test]
 fn a_reader_can_not_upload_a_spreadsheet() {
     let group = Group::new();

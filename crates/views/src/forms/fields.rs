@@ -80,18 +80,18 @@ const SUBJECT: FormField = FormField::needed(
 const SCOPE: FormField = FormField::optional(
     "scope",
     "Limits",
-    "Such as environment=prod, version=1.2, max_amount=100. Without limits it may run everywhere",
+    "Such as environment=prod, max_amount=100. Without these it may run everywhere. A line in words becomes a condition",
 )
 .by(FieldInput::Lines);
 const DURATION: FormField = FormField::optional(
     "duration",
     "For how long",
-    "Counted from the decision, such as 90 days or 1 year. Leave it empty for no end",
+    "Such as one year (from the decision), until 31 December 2027, or indefinitely. Empty means no end",
 );
 const EXPIRES: FormField = FormField::rare(
     "expires_at",
     "Until",
-    "Such as 2027-03-31 or 31.03.2027. It ends as that day begins (UTC)",
+    "Such as 31 March 2027. It ends as that day begins (UTC)",
 );
 const NOT_BEFORE: FormField = FormField::rare("not_before", "Not before", "A date or a time");
 const FRESH: FormField = FormField::rare(
@@ -157,7 +157,7 @@ const FACTS: [FormField; 6] = [
     FormField::optional(
         "review_date",
         "Review date",
-        "When to look at it again. This does not end the approval",
+        "Such as 31 March 2027, or in six months. This does not end the approval",
     ),
     FormField::optional(
         "conditions",

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{FieldInput, FormField, FormProblem, ProposalForm};
+use crate::input;
 use crate::model::facts::{CONDITIONS, Citation};
 use crate::model::review;
 use crate::uses::date;
@@ -46,7 +47,7 @@ pub(crate) const FIELDS: [FormField; 9] = [
     FormField::optional(
         "duration",
         "For how long",
-        "Such as 90 days or 1 year. Leave it empty for no end",
+        "Such as one year, until 31 December 2027, or indefinitely. Empty means no end",
     ),
     FormField::optional(
         "conditions",
@@ -98,8 +99,10 @@ impl RequestForm {
         self.0.get(name).map_or("", String::as_str)
     }
 
+    /// The owner's address, without a name that was pasted with it.
     pub fn address(&self) -> &str {
-        self.value("address")
+        let typed = self.value("address");
+        input::mailbox(typed).address.unwrap_or(typed)
     }
 
     pub(crate) fn as_proposal(&self) -> ProposalForm {
@@ -134,6 +137,7 @@ impl RequestForm {
 
         let draft = self
             .as_proposal()
+            .dated(now)
             .and(
                 "title",
                 format!("Request: {}", shortened(self.value("display_name"), 50)),

@@ -113,7 +113,10 @@ impl Row<'_> {
             roles: self.read("roles", read_roles)?,
             approvers: self.or_default("approvers")?,
             weight: self.read("share", read_share)?,
-            voting_seconds: self.or_default("time")?,
+            voting_seconds: self.read("time", |text| match text {
+                "" => Ok(Seconds::ZERO),
+                text => input::duration(text),
+            })?,
             early: self.value("full").is_empty(),
         })
     }

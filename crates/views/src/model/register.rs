@@ -55,3 +55,9 @@ pub fn keeps_terms(state: &State, action: &Action, proposal: Option<ProposalId>)
         })
     })
 }
+
+/// Whether `new` has a line of conditions that `old` lacks.
+pub(crate) fn adds_condition(old: &str, new: &str) -> bool {
+    let mut lines = new.lines().map(str::trim).filter(|line| !line.is_empty());
+    lines.any(|line| old.lines().all(|known| known.trim() != line))
+}

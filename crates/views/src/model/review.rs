@@ -7,7 +7,7 @@ use super::timeline::system_of;
 use crate::forms::{NARROWS, ProposalForm};
 use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
-use crate::model::register::earlier_facts;
+use crate::model::register::{adds_condition, earlier_facts};
 use crate::model::system_uses::Use;
 use crate::uses::date;
 use crate::wording::consequences::covers;
@@ -43,7 +43,7 @@ impl Conclusion {
             Self::Limit => (
                 "limit",
                 "Limit",
-                "A narrower approval replaces this one. At the deciding vote, it stops everywhere else.",
+                "Add a condition, narrow where it may run, or end it sooner. That applies from the deciding vote.",
             ),
             Self::Withdraw => (
                 "withdraw",
@@ -118,13 +118,16 @@ pub fn is_review(state: &State, proposal: &ProposalState) -> bool {
             != earlier_facts(state, kind, terms, &proposed.name, Some(proposal)).review_date
 }
 
-/// Whether a proposal replaces a grant by one with narrower limits.
+/// Whether a proposal replaces a grant by one with narrower limits or a further condition.
 fn is_limit(state: &State, proposal: &ProposalState) -> bool {
-    let Some((_, terms)) = proposal.content.action.grants() else {
+    let Some((kind, terms)) = proposal.content.action.grants() else {
         return false;
     };
     let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    let proposed = SystemFacts::of(&proposal.content.parameters);
+    let earlier = earlier_facts(state, kind, terms, &proposed.name, Some(proposal));
     replaced.any(|old| !covers(&terms.scope, &old.terms.scope))
+        || adds_condition(&earlier.conditions, &proposed.conditions)
 }
 
 /// Whether a proposal is a review that would let a system go on as it is. Members may reject a limit because the

@@ -59,6 +59,8 @@ pub fn kinds() -> Markup {
 #[derive(Debug)]
 pub struct ProposalDesk<'a> {
     form: &'a ProposalForm,
+    /// The form as it is signed.
+    dated: ProposalForm,
     inputs: Markup,
     /// The draft, or what is wrong with it; none where nothing was filled in.
     draft: Option<Result<CheckedDraft, String>>,
@@ -95,17 +97,21 @@ impl<'a> ProposalDesk<'a> {
         form: &'a ProposalForm,
         signing: Signing,
     ) -> Self {
+        let dated = form.dated(state.at);
         let draft = || {
-            let draft = form
+            let draft = dated
                 .draft_in(state)
                 .map_err(|problem| problem.to_string())?;
-            CheckedDraft::of(state, names, &draft, signing)
+            let mut checked = CheckedDraft::of(state, names, &draft, signing)?;
+            checked.preview.warnings.extend(form.remarks());
+            Ok(checked)
         };
         Self {
             form,
             inputs: inputs::form(state, names, form),
             // A template that was just opened has yet to get its title.
             draft: (!form.value("title").is_empty()).then(draft),
+            dated,
         }
     }
 
@@ -240,7 +246,7 @@ pub fn page(desk: &ProposalDesk<'_>) -> Markup {
             @match &desk.draft {
                 None => {},
                 Some(Err(problem)) => p.notice.bad role="alert" { (parts::prose(problem)) },
-                Some(Ok(draft)) => (checked(desk.form, draft)),
+                Some(Ok(draft)) => (checked(desk, draft)),
             }
             (desk.inputs)
         }
@@ -248,8 +254,9 @@ pub fn page(desk: &ProposalDesk<'_>) -> Markup {
     }
 }
 
-fn checked(form: &ProposalForm, draft: &CheckedDraft) -> Markup {
-    let link = form.shared_link();
+fn checked(desk: &ProposalDesk<'_>, draft: &CheckedDraft) -> Markup {
+    let form = &desk.dated;
+    let link = desk.form.shared_link();
     let fields = html! {
         @for (name, value) in form.pairs() { input type="hidden" name=(name) value=(value); }
         @if !draft.signing.is_for_secretary() { p { label { input type="checkbox" name="approve" checked; " Also vote for it" } } }

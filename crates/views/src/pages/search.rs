@@ -11,7 +11,7 @@ use crate::text::escaped;
 pub fn page(text: &str, found: &[FoundItem]) -> Markup {
     html! {
         p role="status" {
-            @if text.is_empty() { "Search for a system, its owner, a member, a title or an entry number." }
+            @if text.is_empty() { "Search for a system, its owner, a member, a title, a reason or an entry number." }
             @else if found.is_empty() { "No results for “" (parts::said(text)) "”." }
             @else { (crate::text::plural(found.len(), "result")) " for “" (parts::said(text)) "”." }
         }

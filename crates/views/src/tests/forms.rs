@@ -153,3 +153,75 @@ fn a_renewal_has_the_terms_of_the_grant_that_it_replaces() {
     let policy = ProposalForm::amend(&Policy::default());
     assert!(policy.draft().is_err_and(|it| it.label == "Title"));
 }
+
+#[test]
+fn a_form_takes_its_term_in_words() {
+    // The year from this day has a 29 February.
+    let now = crate::input::time("2027-06-01").unwrap();
+    let end = "2027-12-31T00:00:00.000000Z";
+    for (values, expected) in [
+        ("duration=one year", json!([366 * 86_400, null])),
+        ("duration=12 months", json!([366 * 86_400, null])),
+        ("duration=until 31 December 2027", json!([null, end])),
+        ("duration=Indefinitely", json!([null, null])),
+        ("expires_at=never", json!([null, null])),
+        (
+            "duration=until 31 Dec 2027; expires_at=2028-06-01",
+            json!([null, end]),
+        ),
+        (
+            "duration=indefinitely; expires_at=2028-06-01",
+            json!("For how long"),
+        ),
+        ("duration=until 03/04/2028", json!("For how long")),
+        ("expires_at=one year", json!("Until")),
+    ] {
+        let form = filled("authorize-model", &format!("subject=x; title=T; {values}"));
+        let found = match form.dated(now).draft() {
+            Ok(draft) => {
+                let (_, terms) = draft.action.grants().unwrap();
+                json!([terms.duration_seconds, terms.expires_at])
+            }
+            Err(problem) => json!(problem.label),
+        };
+        assert_eq!(found, expected, "{values}");
+    }
+}
+
+#[test]
+fn words_under_limits_become_a_condition_and_an_address_is_not_signed() {
+    let typed = "subject=x; title=T; owner=Dora Nagy <dora@x.example>; review_date=in six months; \
+        conditions=A doctor signs; scope=ward=icu\nOnly for adults";
+    let form = filled("authorize-model", typed);
+    let draft = form
+        .dated(crate::input::time("2027-06-01").unwrap())
+        .draft()
+        .unwrap();
+    assert_eq!(json!(draft.action)["scope"], json!({"ward": ["icu"]}));
+    assert_eq!(
+        draft.parameters["system"],
+        json!({"owner": "Dora Nagy", "review_date": "2027-12-01", "conditions": "A doctor signs\nOnly for adults"})
+    );
+    assert_eq!(form.remarks().len(), 2);
+
+    let mistyped = form.and("scope", "environment: prod").draft();
+    assert_eq!(mistyped.unwrap_err().label, "Limits");
+}
+
+#[test]
+fn a_new_condition_limits_a_use() {
+    let mut group = TestGroup::default();
+    let given = group.propose(0, actions::authorize("triage"));
+    approve(&mut group, &[0, 1, 2], given);
+    let limit = ProposalForm::change_facts(&group.state, given).unwrap();
+    let limit = limit
+        .and("title", "Limit it")
+        .and(crate::forms::NARROWS, "on");
+
+    assert!(limit.draft_in(&group.state).is_err());
+    for field in ["scope", "conditions"] {
+        let form = limit.clone().and(field, "Only for adults");
+        let draft = form.draft_in(&group.state).unwrap();
+        assert_eq!(draft.parameters["system"]["conditions"], "Only for adults");
+    }
+}

@@ -181,8 +181,17 @@ fn one_finds_what_has_all_the_words() {
         &mut group,
         actions::authorize("other"),
         "Sepsis Warning",
-        "",
+        "Retrained for children",
     );
+    let ballot = althing::Ballot {
+        rationale: "No impact assessment".parse().unwrap(),
+        ..group
+            .ballot(1, open, althing::Decision::Reject)
+            .content()
+            .clone()
+    };
+    let ballot = group.signers[1].sign(ballot);
+    group.submit(&althing::Command::Vote(ballot)).unwrap();
     let state = settled(&group);
     let short = open.short();
     for (text, expected) in [
@@ -190,6 +199,8 @@ fn one_finds_what_has_all_the_words() {
         ("nothing like it", vec![]),
         ("member-1", vec!["member"]),
         ("TRIAGE", vec!["model", "decision"]),
+        ("children", vec!["decision"]),
+        ("impact assessment", vec!["decision"]),
         ("warning sepsis", vec!["decision"]),
         (short.as_str(), vec!["decision"]),
         ("2", vec!["entry"]),

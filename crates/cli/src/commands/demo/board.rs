@@ -2,12 +2,16 @@
 
 use std::error::Error;
 use std::fs;
+use std::io::{self, Read as _};
 use std::net::SocketAddr;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 
 use clap::Parser as _;
 use serde::Serialize;
 use serde_json::json;
+use signal_hook::consts::{SIGHUP, SIGTERM};
+use signal_hook::low_level::{pipe, raise};
 
 use super::live::Live;
 use crate::args::CliArgs;
@@ -135,11 +139,14 @@ pub(super) fn serve(
     };
     let open = |serving| Ok::<_, CliError>(session.builder().serve(serving)?);
 
+    end_on_hangup().map_err(failed)?;
+
     // The other members can only join once the server answers, and it runs on this thread.
     std::thread::scope(|scope| {
         let (listening, address) = std::sync::mpsc::channel::<SocketAddr>();
+        let (serving, ended) = std::sync::mpsc::channel::<()>();
         let live = scope.spawn(move || {
-            let address = address.recv().map_err(std::io::Error::other)?;
+            let address = address.recv().map_err(io::Error::other)?;
             let live = Live::start(
                 dir,
                 &format!("http://{address}"),
@@ -156,22 +163,31 @@ pub(super) fn serve(
                     process: live.model,
                 }),
                 // Ends the server, so that the error is reported.
-                Err(_) => rustix::process::kill_process(
-                    rustix::process::getpid(),
-                    rustix::process::Signal::TERM,
-                )?,
+                Err(_) => raise(SIGTERM)?,
             }
-            live
+
+            // The processes live as long as this thread. Nothing is sent: the call returns once `serving` is dropped.
+            let _ = ended.recv();
+            live.map(drop)
         });
         althing_server::serve_node(config, Default::default(), open, move |address| {
             // The receiver waits for nothing else, so it is there.
             let _ = listening.send(address);
         })?;
+        drop(serving);
         live.join()
             .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
             .map_err(failed)?;
         Ok(ExitReason::Ok)
     })
+}
+
+/// A server ignores a closed terminal, but the demo must not stay behind unseen.
+fn end_on_hangup() -> io::Result<()> {
+    let (mut hangups, handler) = UnixStream::pair()?;
+    pipe::register(SIGHUP, handler)?;
+    std::thread::spawn(move || hangups.read_exact(&mut [0]).and_then(|()| raise(SIGTERM)));
+    Ok(())
 }
 
 impl Board<'_> {

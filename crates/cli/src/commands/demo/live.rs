@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use super::members::{Host, hand_over_machine_key};
 
-/// The processes, which end when this is dropped.
+/// The processes, which end when this is dropped, or with the thread that started them.
 pub(super) struct Live {
     /// The process that stands in for the model.
     pub(super) model: u32,
@@ -59,7 +59,7 @@ impl Live {
 }
 
 fn althing(home: &Path, keys: &Path) -> io::Result<Command> {
-    let mut command = Command::new(std::env::current_exe()?);
+    let mut command = super::process::althing()?;
     command.arg("--no-input").arg("--keys").arg(keys);
     command.arg("--ledger").arg(home.join("ledger"));
     command.arg("--state").arg(home.join("state"));

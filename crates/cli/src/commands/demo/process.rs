@@ -1,10 +1,11 @@
-//! The demo's model: a real process under `althing run`.
+//! The demo's child processes, and its model: a real process under `althing run`.
 
 use std::io::{self, BufRead as _, BufReader};
-use std::process::{Child, Stdio};
+use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use super::{DemoStage, off_script};
+use crate::enforcement::helpers::tied_to_this_thread;
 use crate::error::CliError;
 use althing_views::layout::Text;
 
@@ -12,6 +13,20 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 
 fn failed(error: io::Error) -> CliError {
     off_script(format!("the model's process: {error}"))
+}
+
+/// This program as a child of the demo. On Linux it ends with the calling thread, even if the demo is killed.
+pub(super) fn althing() -> io::Result<Command> {
+    let mut althing = tied_to_this_thread()?;
+    althing.arg(std::env::current_exe()?);
+
+    // The user's own settings are for another ledger, and their paths would start from another directory.
+    for (name, _) in std::env::vars_os() {
+        if name.to_string_lossy().starts_with("ALTHING_") {
+            althing.env_remove(name);
+        }
+    }
+    Ok(althing)
 }
 
 /// `althing run`, and the id of the process that it has started.

@@ -39,8 +39,8 @@ pub struct GrantArgs {
     #[arg(long, requires = "artifact")]
     no_file_list: bool,
     /// How long the grant lasts after the decision: 12h, 30d.
-    #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
-    duration: Option<Seconds>,
+    #[arg(long, value_name = "DURATION", conflicts_with = "expires", value_parser = input::length)]
+    duration: Option<input::Length>,
     /// When the grant ends. A date alone means its start, in UTC.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
@@ -105,7 +105,7 @@ impl GrantArgs {
     ) -> Result<GrantTerms, CliError> {
         let replaces = self.replaces.iter().map(|text| resolve::grant(state, text));
         Ok(GrantTerms {
-            duration_seconds: self.duration,
+            duration_seconds: self.duration.map(|length| length.counted_from(state.now)),
             expires_at: self.expires,
             fresh_within: self.fresh_within,
             not_before: self.not_before,

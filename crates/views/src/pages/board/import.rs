@@ -54,6 +54,8 @@ pub struct PreviewRow<'a> {
     pub change: &'static str,
     pub changes: &'a [FactChange],
     pub facts: &'a SystemFacts,
+    pub address: Option<&'a str>,
+    pub notes: &'a [String],
 }
 
 pub fn page(preview: &Markup) -> Markup {
@@ -145,7 +147,7 @@ pub fn columns(choice: &Answers<'_>, unknown_statuses: &BTreeSet<String>) -> Mar
             label.field {
                 "When are they reviewed?"
                 input type="text" name="review-by" value=(choice.review_by);
-                small { "For rows without a review date of their own" }
+                small { "For rows without a date of their own, such as 31 March 2027 or in six months" }
             }
             p { button.second type="submit" { "Update the preview" } }
         }
@@ -189,8 +191,16 @@ fn table(preview: &Preview<'_>, name: impl Fn(&PreviewRow<'_>) -> Markup) -> Mar
             @let facts = row.facts;
             tr {
                 th scope="row" { (name(row)) details.terms { summary { "Identifier" } code.hash { (row.subject) } } }
-                td { (row.change) @for change in row.changes { br; small { (escaped(&change.to_string())) } } }
-                @for cell in [&facts.owner, &facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
+                td {
+                    (row.change)
+                    @for change in row.changes { br; small { (escaped(&change.to_string())) } }
+                    @for note in row.notes { br; small { (escaped(note)) } }
+                }
+                td {
+                    (escaped(&shortened(&facts.owner, 80)))
+                    @if let Some(address) = row.address { br; small { (shortened(address, 80)) } }
+                }
+                @for cell in [&facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
             }
         }
     };

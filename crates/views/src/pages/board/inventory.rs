@@ -37,24 +37,23 @@ fn statuses(system: &System<'_>) -> impl Iterator<Item = &'static str> + use<> {
 
 impl Selection {
     pub fn link(&self, sort: &str, from: &str) -> String {
-        let Self {
-            words,
-            kind,
-            status,
-            risk,
-            ..
-        } = self;
-        links::query(
-            PATH,
-            [
-                ("words", words.as_str()),
-                ("kind", kind),
-                ("status", status),
-                ("risk", risk),
-                ("sort", sort),
-                ("from", from),
-            ],
-        )
+        links::query(PATH, self.filter().chain([("sort", sort), ("from", from)]))
+    }
+
+    /// The same rows as a download.
+    pub fn csv_link(&self) -> String {
+        let format = [("lapsed", "true"), ("by", "use"), ("sort", &self.sort)];
+        links::query("/inventory.csv", format.into_iter().chain(self.filter()))
+    }
+
+    fn filter(&self) -> impl Iterator<Item = (&str, &str)> {
+        [
+            ("words", self.words.as_str()),
+            ("kind", &self.kind),
+            ("status", &self.status),
+            ("risk", &self.risk),
+        ]
+        .into_iter()
     }
 
     pub fn matches(&self, system: &System<'_>) -> bool {
@@ -150,7 +149,7 @@ pub fn page(
             a href="/propose?kind=authorize-agent" { "Propose an agent" }
             a href="/requests" { "Requests from teams" }
             a href="/inventory/import" { "Import a spreadsheet" }
-            a href="/inventory.csv?lapsed=true&by=use" { "Download as CSV" }
+            a href=(selection.csv_link()) { "Download as CSV" }
         }
         (form)
         div.card {

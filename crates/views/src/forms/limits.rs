@@ -1,0 +1,121 @@
+//! The field "Limits": pairs that programs enforce, and conditions in words, which only bind the owner.
+
+use super::{FormProblem, ProposalForm};
+use crate::input;
+use crate::model::register::{adds_condition, approved_facts};
+use althing::values::scope::ScopeDimension;
+use althing::{GrantTerms, Scope, State, Timestamp};
+
+impl ProposalForm {
+    pub(super) fn scope(&self) -> Result<Scope, FormProblem> {
+        let pairs = self
+            .value("scope")
+            .lines()
+            .filter(|line| !is_sentence(line));
+        read_scope(&Vec::from_iter(pairs).join("\n"))
+            .map_err(|problem| self.problem("scope", problem))
+    }
+
+    /// The lines under "Limits" that are conditions.
+    pub(super) fn limits_in_words(&self) -> impl Iterator<Item = &str> {
+        let lines = self.value("scope").lines().map(str::trim);
+        lines.filter(|line| is_sentence(line))
+    }
+
+    /// The conditions from both fields.
+    pub(super) fn conditions(&self) -> String {
+        let mut lines = Vec::from_iter(self.value("conditions").lines());
+        for line in self.limits_in_words() {
+            if !lines.contains(&line) {
+                lines.push(line);
+            }
+        }
+        lines.join("\n")
+    }
+
+    /// Whether the form allows less than a grant that it replaces, and nothing that the grant does not.
+    pub(super) fn is_narrower(&self, state: &State, terms: &GrantTerms) -> bool {
+        let lasting = terms
+            .duration_seconds
+            .map(|duration| state.now.saturating_add(duration));
+        let end = terms
+            .expires_at
+            .into_iter()
+            .chain(lasting)
+            .min()
+            .unwrap_or(Timestamp::MAX);
+
+        terms.replaces.iter().any(|id| {
+            let Some(old) = state.grants.get(*id) else {
+                return false;
+            };
+            let old_end = old.expires_at.unwrap_or(Timestamp::MAX);
+            let is_within = terms.scope.is_within(&old.terms.scope) && end <= old_end;
+            let is_less = terms.scope != old.terms.scope
+                || end < old_end
+                || adds_condition(&approved_facts(state, *id).conditions, &self.conditions());
+            is_within && is_less
+        })
+    }
+}
+
+/// `prod` and `environment: prod` are mistyped pairs. As conditions, they would let the system run everywhere.
+fn is_sentence(line: &str) -> bool {
+    let words = line.split_whitespace().count();
+    let is_pair = line.contains('=') || line.contains(':') && words <= 3;
+    words > 1 && !is_pair
+}
+
+/// Reads limits. A line of the form `key="value"` is taken literally.
+///
+/// # Errors
+/// A message for the user.
+pub fn read_scope(text: &str) -> Result<Scope, String> {
+    let mut scope = Scope::unrestricted();
+    let mut allow =
+        |key: &str, value: &str| scope.allow(key, value).map_err(|error| error.to_string());
+    for line in text
+        .lines()
+        .map(|line| line.trim().trim_end_matches([',', ';']))
+        .filter(|line| !line.is_empty())
+    {
+        let (key, value) = line
+            .split_once('=')
+            .ok_or("expected KEY=VALUE, such as environment=prod")?;
+        let quoted = value
+            .trim()
+            .strip_prefix('"')
+            .and_then(|value| value.strip_suffix('"'));
+        if let Some(value) = quoted.filter(|value| !value.contains("=\"")) {
+            allow(&key.trim().to_ascii_lowercase(), value)?;
+            continue;
+        }
+        for (key, value) in input::pairs(line)? {
+            // As one value, "prod, test" would escape every requirement for prod.
+            if value.contains([',', ';', '"', '“', '”']) {
+                return Err(format!(
+                    "{key}={value} is ambiguous. For several values, repeat the key: {key}=a, {key}=b. For one, give it a line of its own: {key}=\"a, b\""
+                ));
+            }
+            allow(&key, value)?;
+        }
+    }
+    Ok(scope)
+}
+
+/// A scope as people fill it in.
+pub(super) fn lines(scope: &Scope) -> String {
+    let pairs = scope.dimensions().flat_map(|(key, dimension)| {
+        let values = match dimension {
+            ScopeDimension::Limit(limit) => vec![limit.to_string()],
+            ScopeDimension::Values(values) => values.iter().cloned().collect(),
+        };
+        values.into_iter().map(move |value| {
+            match value.contains([',', ';', '=', '"']) || value.trim() != value {
+                true => format!("{key}=\"{value}\""),
+                false => format!("{key}={value}"),
+            }
+        })
+    });
+    pairs.collect::<Vec<_>>().join("\n")
+}

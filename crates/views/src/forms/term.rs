@@ -1,0 +1,55 @@
+//! The fields that say how long an approval lasts.
+
+use super::{FormProblem, ProposalForm};
+use crate::input::{self, Term};
+use crate::uses::date;
+use althing::Timestamp;
+use althing::rules::preview::duration;
+use althing::values::time::Seconds;
+
+impl ProposalForm {
+    /// The same form with months counted on the calendar from `now`, and a review "in a year" given its date.
+    ///
+    /// A preview signs this form, so the signature has the previewed values even if it is made a day later.
+    #[must_use]
+    pub(crate) fn dated(&self, now: Timestamp) -> Self {
+        let mut form = self.clone();
+        if let Ok(length) = input::length(self.value("duration")) {
+            form = form.and("duration", duration(length.counted_from(now)));
+        }
+        if let Ok(length) = input::length(self.value("review_date")) {
+            form = form.and(
+                "review_date",
+                date(now.saturating_add(length.counted_from(now))),
+            );
+        }
+        form
+    }
+
+    /// The duration and the expiry to sign.
+    pub(super) fn end(&self) -> Result<(Option<Seconds>, Option<Timestamp>), FormProblem> {
+        let until = match self.typed("expires_at", input::term)? {
+            None | Some(Term::NoEnd) => None,
+            Some(Term::Until(end)) => Some(end),
+            Some(Term::For(_)) => {
+                let problem = "expected a date; a length belongs under “For how long”";
+                return Err(self.problem("expires_at", problem));
+            }
+        };
+
+        match (self.typed("duration", input::term)?, until) {
+            (None, _) | (Some(Term::NoEnd), None) => Ok((None, until)),
+            (Some(Term::For(length)), _) => Ok((Some(length.nominal()), until)),
+            (Some(Term::Until(end)), None) => Ok((None, Some(end))),
+            (Some(Term::Until(end)), Some(until)) if end <= until => Ok((None, Some(end))),
+            // A review fills in "Until", where it is easily overlooked.
+            (Some(_), Some(until)) => {
+                let problem = format!(
+                    "“Until”, under “More terms”, ends it earlier, on {}; clear one of the two",
+                    date(until)
+                );
+                Err(self.problem("duration", problem))
+            }
+        }
+    }
+}

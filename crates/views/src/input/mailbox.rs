@@ -1,0 +1,95 @@
+//! A name with a mail address, as mail programs copy it.
+
+/// The parts of `Dora Nagy <dora@clinic.example>`. Either may be missing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Mailbox<'a> {
+    pub name: &'a str,
+    pub address: Option<&'a str>,
+}
+
+impl<'a> Mailbox<'a> {
+    /// What to call the person: their name, or their address if that is all there is.
+    pub fn label(self) -> &'a str {
+        match self.address {
+            Some(address) if self.name.is_empty() => address,
+            _ => self.name,
+        }
+    }
+}
+
+/// Splits off an address that stands alone, or in brackets after a name. Any other text is all name.
+///
+/// `dora nagy@clinic.example` and a list of addresses have no address, since mail could reach the wrong person.
+pub fn mailbox(text: &str) -> Mailbox<'_> {
+    let text = text.trim();
+    let entry = text.trim_end_matches([';', ',']);
+    let mut brackets = [('<', '>'), ('(', ')'), ('[', ']')].into_iter();
+    let (name, address) = brackets
+        .find_map(|(open, close)| entry.strip_suffix(close)?.rsplit_once(open))
+        .unwrap_or(("", entry));
+    let name = name.trim().trim_matches(['"', '\'', '“', '”']);
+    let address = address.trim().trim_start_matches("mailto:");
+
+    let is_one_person = name == address || !name.contains(|c: char| c == '@' || c.is_control());
+    if is_one_person && is_address(address) {
+        return Mailbox {
+            name,
+            address: Some(address),
+        };
+    }
+    Mailbox {
+        name: text,
+        address: None,
+    }
+}
+
+/// The address becomes a header and an argument of the mail program, so it must be plain and unlike an option.
+fn is_address(text: &str) -> bool {
+    let is_plain = |c: char| c.is_ascii_graphic() && !",;:<>()\"\\".contains(c);
+    let has_both_parts = text
+        .split_once('@')
+        .is_some_and(|(name, host)| !name.is_empty() && !host.is_empty());
+    has_both_parts && text.chars().all(is_plain) && !text.starts_with('-')
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_split_from_its_name() {
+        for (text, label) in [
+            ("Dora Nagy <dora@x.example>", "Dora Nagy"),
+            ("\"Nagy, Dóra\" <dora@x.example>; ", "Nagy, Dóra"),
+            ("Radiology (CT) (dora@x.example)", "Radiology (CT)"),
+            ("Dora [mailto:dora@x.example]", "Dora"),
+            ("dora@x.example <dora@x.example>", "dora@x.example"),
+            ("<dora@x.example>", "dora@x.example"),
+            (" dora@x.example ", "dora@x.example"),
+        ] {
+            assert_eq!(mailbox(text).address, Some("dora@x.example"), "{text}");
+            assert_eq!(mailbox(text).label(), label);
+        }
+    }
+
+    #[test]
+    fn anything_but_one_address_is_a_name() {
+        for text in [
+            "Radiology (CT)",
+            "dora nagy@x.example",
+            "a@x.example, b@x.example",
+            "A <a@x.example>; B <b@x.example>",
+            "A\nBcc: B <b@x.example>",
+            "A <-f@x.example>",
+            "",
+        ] {
+            assert_eq!(
+                mailbox(text),
+                Mailbox {
+                    name: text,
+                    address: None
+                }
+            );
+        }
+    }
+}
