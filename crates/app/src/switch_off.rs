@@ -30,7 +30,7 @@ pub struct Unenforced<'a> {
 }
 
 impl Unenforced<'_> {
-    /// The latest stop that is in force for each use, or `only` for those of one subject.
+    /// The latest freeze, revocation or expiry that is in force for each use, or `only` for those of one subject.
     pub fn in_force(&self, only: Option<&Subject>) -> Vec<StoppedUse> {
         self.among(StoppedUse::in_force(self.state, self.names, only))
     }

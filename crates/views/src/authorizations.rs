@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::SettledState;
 use super::text::csv_line;
 use crate::model::inventory::system_kind;
+use crate::model::renewal;
 use crate::model::system_uses::{Use, Uses};
 use crate::wording::answers;
 use crate::wording::vocabulary::Vocabulary;
@@ -49,23 +50,11 @@ impl GrantView {
         ListedGrant::of(state, &state.standings(), id, grant).grant
     }
 
-    /// How long a renewal lasts: as long as this grant does from its start, to the minute.
+    /// How long this grant lasts from its start, to the minute.
     #[doc(hidden)]
     #[must_use]
     pub fn term(&self) -> Option<Seconds> {
-        let later_start = self
-            .terms
-            .not_before
-            .filter(|start| *start > self.granted_at);
-        let signed = self
-            .terms
-            .duration_seconds
-            .filter(|_| later_start.is_none());
-        signed.or_else(|| {
-            let start = later_start.unwrap_or(self.granted_at).as_micros();
-            let micros = self.expires_at?.as_micros().saturating_sub(start);
-            Seconds::new((micros / 60_000_000).max(1) * 60)
-        })
+        renewal::own_term(&self.terms, self.granted_at, self.expires_at)
     }
 
     /// The status for people. The rules call every ended grant revoked, also one that another grant replaced.

@@ -4,6 +4,7 @@ mod fields;
 mod limits;
 #[doc(hidden)]
 pub mod request;
+pub(crate) mod review;
 pub(crate) mod rows;
 mod term;
 
@@ -16,12 +17,15 @@ use limits::lines;
 #[doc(hidden)]
 pub use limits::read_scope;
 
+use super::SettledState;
 use super::authorizations::GrantView;
 use super::pages::links;
 use crate::input;
 use crate::model::facts::{self, SystemFacts};
 use crate::model::register::{approved_facts, same_again};
+use crate::model::renewal;
 use crate::model::subjects::subject_of;
+use crate::model::system_uses::UseIndex;
 use crate::uses::date;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
 use althing::rules::action::{FreezeTarget, MemberChange, NewMember, RevocationTerms};
@@ -32,12 +36,15 @@ use althing::values::slug::Slug;
 use althing::rules::grants::CheckReason;
 use althing::values::time::Seconds;
 use althing::{
-    Action, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, State, Subject,
+    Action, Grant, GrantId, GrantKind, GrantTerms, NodeId, Policy, ProposalKind, State, Subject,
     Timestamp, Weight,
 };
 
 /// Marks a form that must allow less than the grants that it replaces.
 pub(crate) const NARROWS: &str = "narrows";
+
+/// Marks a form whose duration counts from the end of the grant that it replaces.
+pub(crate) const EXTENDS: &str = "extends";
 
 /// A form with its entered values.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -76,6 +83,7 @@ impl ProposalForm {
             if !value.is_empty()
                 && (rows::is_row_field(&name)
                     || name == NARROWS
+                    || name == EXTENDS
                     || fields.iter().any(|field| field.name == name))
             {
                 values
@@ -153,7 +161,18 @@ impl ProposalForm {
     /// # Errors
     /// [`FormProblem`] with the first field that can't be used.
     pub fn draft_in(&self, state: &State) -> Result<ProposalDraft, FormProblem> {
+        self.draft_at(state, state.now)
+    }
+
+    /// As [`draft_in`](Self::draft_in), at a time that may be long after the state's last entry.
+    #[doc(hidden)]
+    pub fn draft_at(&self, state: &State, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
         let mut draft = self.draft()?;
+        UseIndex::of(state).assign(&mut draft);
+        if !self.value(EXTENDS).is_empty() {
+            renewal::extend(state, &mut draft, now);
+        }
+
         if let Some((_, terms)) = draft.action.grants()
             && !self.value(NARROWS).is_empty()
             && !self.is_narrower(state, terms)
@@ -414,6 +433,18 @@ impl ProposalForm {
             ("title", format!("Renew {}", terms.subject)),
         ];
         Self::with(Self::allow(grant.kind, &terms.subject).kind, values)
+    }
+
+    /// As [`renew`](Self::renew), but it adds the grant's term to its end.
+    pub(crate) fn renewal(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> Self {
+        let form = Self::renew(&GrantView::of(state, id, grant));
+        match renewal::term(state, id) {
+            // A grant that has not started is renewed with its dates, and has no duration.
+            Some(term) if !form.value("duration").is_empty() => {
+                form.and("duration", duration(term)).and(EXTENDS, "on")
+            }
+            _ => form,
+        }
     }
 
     /// A form that changes a grant's approved facts, and keeps its limits and expiry.

@@ -8,6 +8,7 @@ pub mod inventory;
 pub mod notices;
 pub mod outcome;
 pub mod register;
+pub mod renewal;
 pub mod review;
 pub mod standing;
 pub mod subjects;

@@ -153,6 +153,16 @@ pub fn failure(code: &str) -> &str {
     }
 }
 
+/// At most `most` characters of a text.
+#[doc(hidden)]
+#[must_use]
+pub fn shortened(text: &str, most: usize) -> String {
+    match text.char_indices().nth(most) {
+        Some((end, _)) => format!("{}…", text[..end].trim_end()),
+        None => text.to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -7,6 +7,8 @@ pub mod answers;
 mod changes;
 pub mod consequences;
 pub mod effect;
+pub mod inventory_csv;
+pub mod mail_subjects;
 pub mod margin;
 pub mod members;
 pub mod model_files;

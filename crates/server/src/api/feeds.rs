@@ -14,6 +14,7 @@ use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::pages::table;
 use althing_views::status::StatusView;
+use althing_views::wording::inventory_csv;
 use althing_views::wording::names::Names;
 use althing_views::{SettledState, authorizations, feeds, uses};
 
@@ -110,11 +111,15 @@ pub(crate) async fn inventory(
             let mut rows = inventory::by_use(&authorizer, &names, uses.as_deref(), state.at, None);
             inventory::mark_running(&mut rows, &unenforced.in_force(None), state.at);
             select(&mut rows);
-            return Ok(inventory::csv_by_use(&state, &rows, tells_lapsed));
+            return Ok(inventory_csv::csv_by_use(&state, &rows, tells_lapsed));
         }
         let mut systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
         select(&mut systems);
-        Ok(inventory::csv(authorizer.state(), &systems, tells_lapsed))
+        Ok(inventory_csv::csv(
+            authorizer.state(),
+            &systems,
+            tells_lapsed,
+        ))
     });
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
 }

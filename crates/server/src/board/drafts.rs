@@ -2,6 +2,7 @@
 //!
 //! A draft never changes, so what a member signs is what the page showed. The ledger itself says which are done.
 
+pub(crate) mod addresses;
 pub(crate) mod requests;
 
 use std::path::Path;
@@ -9,6 +10,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use self::addresses::OwnerAddress;
 use self::requests::Request;
 use crate::error::HttpError;
 use althing::ledger::signing::ProposalDraft;
@@ -55,6 +57,15 @@ pub(crate) struct Applicant {
 }
 
 impl StoredProposal {
+    fn of(proposal: ProposalDraft) -> Self {
+        Self {
+            action: proposal.action,
+            title: proposal.title,
+            description: proposal.description,
+            parameters: proposal.parameters,
+        }
+    }
+
     fn is(&self, proposal: &ProposalState) -> bool {
         proposal.content.action == self.action && proposal.content.parameters == self.parameters
     }
@@ -76,12 +87,7 @@ impl Draft {
         prepared_at: Timestamp,
         proposals: Vec<ProposalDraft>,
     ) -> Self {
-        let proposals = proposals.into_iter().map(|proposal| StoredProposal {
-            action: proposal.action,
-            title: proposal.title,
-            description: proposal.description,
-            parameters: proposal.parameters,
-        });
+        let proposals = proposals.into_iter().map(StoredProposal::of);
         Self {
             id: random_id(),
             title,
@@ -111,7 +117,10 @@ impl Draft {
     /// then undo a revocation, or widen a grant.
     pub(crate) fn is_overtaken(&self, state: &State, proposal: &ProposalDraft) -> bool {
         let action = &proposal.action;
-        let name = SystemFacts::of(&proposal.parameters).name;
+        let own = SystemFacts::of(&proposal.parameters);
+        let is_new = action
+            .grants()
+            .is_some_and(|(_, terms)| terms.replaces.is_empty());
         let is_other_use = |later: &ProposalState| {
             let revoked = later
                 .content
@@ -131,13 +140,16 @@ impl Draft {
                 {
                     return false;
                 }
-                Some(grant) => approved_facts(state, grant).name,
+                Some(grant) => approved_facts(state, grant),
                 None if later.content.action.grants().is_some() => {
-                    SystemFacts::of(&later.content.parameters).name
+                    SystemFacts::of(&later.content.parameters)
                 }
                 None => return false,
             };
-            !name.is_empty() && !other.is_empty() && !is_same_name(&name, &other)
+            let differs = |own: &str, other: &str| {
+                !own.is_empty() && !other.is_empty() && !is_same_name(own, other)
+            };
+            differs(&own.name, &other.name) || is_new && differs(&own.owner, &other.owner)
         };
 
         action.grants().is_some()
@@ -156,6 +168,8 @@ struct Content {
     drafts: Vec<Draft>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     requests: Vec<Request>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    owners: Vec<OwnerAddress>,
 }
 
 fn random_id() -> String {
@@ -197,6 +211,7 @@ impl<'a> Drafts<'a> {
     ) -> Result<T, HttpError> {
         let _lock = self.file.lock()?;
         let mut content = self.read()?;
+        content.update_addresses(self.state, self.now);
         let result = change(&mut content)?;
         self.file.write(&content)?;
         Ok(result)
@@ -207,6 +222,7 @@ impl<'a> Drafts<'a> {
         let Content {
             mut drafts,
             requests,
+            ..
         } = self.read()?;
         let unsigned = requests
             .into_iter()

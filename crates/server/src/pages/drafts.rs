@@ -157,7 +157,8 @@ pub(super) async fn add(
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
     let form = ProposalForm::from_pairs(parameters.require("kind")?, parameters.rest());
-    let draft = form.draft_in(asker.service.authorizer().await?.state());
+    let authorizer = asker.service.authorizer().await?;
+    let draft = form.draft_at(authorizer.state(), authorizer.now());
     let draft = draft.map_err(|problem| HttpError::bad_request("request.query", problem))?;
     hand_over(&asker, draft.title.to_string(), vec![draft]).await
 }

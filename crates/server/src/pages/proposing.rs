@@ -79,20 +79,19 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
             ..desk(source, &form)
         });
     }
-    let grant = state
-        .grants
-        .get(id)
-        .filter(|grant| grant.ended.is_none())
-        .ok_or_else(grant_has_ended)?;
+    let reviewed = source
+        .names
+        .use_of_grant(id)
+        .filter(|_| state.grants.stands(id));
 
-    let body = review::page(state, id, grant);
+    let body = review::page(state, &reviewed.ok_or_else(grant_has_ended)?, id);
     let title = format!("Review of {}", source.names.grant(id));
     Ok(PageContent::titled(title, NavItem::Proposals, body))
 }
 
 pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent {
     let (state, node) = (&source.state, &source.asker.service.node);
-    let warning = (form.draft_in(state).ok())
+    let warning = (form.draft_at(state, state.at).ok())
         .and_then(|draft| ClusterRole::of(node).cluster_warning(state, &draft.action));
     let body = propose::page(
         &ProposalDesk::with_signing(state, &source.names, form, source.signing())
@@ -113,7 +112,8 @@ pub(super) async fn sign(
 ) -> Result<Response, HttpError> {
     let approves = parameters.flag("approve");
     let form = ProposalForm::from_pairs(parameters.require("kind")?, parameters.rest());
-    let draft = form.draft_in(&asker.service.view().await?.state);
+    let view = asker.service.view().await?;
+    let draft = form.draft_at(&view.state, asker.service.ledger.now());
     let draft = draft.map_err(|problem| HttpError::bad_request("request.query", problem))?;
     Ok(login::see(&open(&asker, draft, approves).await?))
 }

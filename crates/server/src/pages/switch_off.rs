@@ -8,6 +8,7 @@ use axum::response::{IntoResponse as _, Response};
 
 use super::{PageSource, login, system};
 use crate::api::proofs::stop_receipt;
+use crate::board::drafts::Drafts;
 use crate::error::HttpError;
 use crate::http::parameters::{Posted, bad};
 use crate::service::Asker;
@@ -19,7 +20,7 @@ use althing_app::invitations::Invitations;
 use althing_app::switch_off::Unenforced;
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::SettledState;
-use althing_views::model::switch_off::{StoppedUse, met_running_work};
+use althing_views::model::switch_off::{Ending, StoppedUse, met_running_work};
 use althing_views::model::timeline::system_of;
 use althing_views::pages::board::switch_off::{self as markup, MAX_NOTE_CHARS};
 use althing_views::pages::{LinkStyle, Markup, parts};
@@ -57,11 +58,25 @@ pub(super) fn of_stops(
 }
 
 pub(super) fn notices(source: &PageSource<'_>, stops: &[StoppedUse]) -> Markup {
+    let mut stops = stops.to_vec();
+    mark_untold(source, &mut stops);
     markup::notices(
         &source.names,
-        stops,
+        &stops,
         source.asker.require_preparer().is_ok(),
     )
+}
+
+/// Notes which owners this server could not mail.
+pub(super) fn mark_untold(source: &PageSource<'_>, stops: &mut [StoppedUse]) {
+    let service = &source.asker.service;
+    let drafts = Drafts::new(&service.dir, &source.state, source.state.at);
+    // No owner gets mail while the addresses can't be read.
+    if !service.sends_mail || drafts.mark_untold(&source.names, stops).is_err() {
+        for stop in stops {
+            stop.is_owner_untold = true;
+        }
+    }
 }
 
 /// For the page of a freeze or revocation: what is running, and once it has passed, what became of that.
@@ -128,14 +143,14 @@ pub(super) async fn record(
     let write = move || {
         let state = SettledState::of(&authorizer);
         let names = Invitations::new(&service.dir, &state, state.at).names();
-        let stopped = state
-            .proposals
-            .get(id)
-            .map(|stop| StoppedUse::all(&state, &names, stop, None));
+        let stopped = match (state.grants.get(id), state.proposals.get(id)) {
+            (Some(grant), _) => StoppedUse::expired(&state, &names, Some(&grant.terms.subject)),
+            (None, Some(stop)) => StoppedUse::all(&state, &names, stop, None),
+            (None, None) => Vec::new(),
+        };
         let found = stopped
             .into_iter()
-            .flatten()
-            .find(|one| one.stopped.id == wanted);
+            .find(|one| one.decision == id && one.stopped.id == wanted);
         let found = found.ok_or_else(|| bad("use", "this decision has not stopped that use"))?;
 
         let person = client
@@ -149,10 +164,15 @@ pub(super) async fn record(
             .with_decision(id)
             .with_detail(format!("{}: {}", person.unwrap_or_default(), note.trim()))
             .record(&service.dir, LockTimeout::default(), state.at)
-            .map_err(|error| HttpError::from(&error))
+            .map_err(|error| HttpError::from(&error))?;
+
+        // The page of an approval's vote says nothing about its expiry.
+        Ok(match found.cause {
+            Ending::Expiry => LinkStyle::Paths.grant(id),
+            _ => LinkStyle::Paths.proposal(id),
+        })
     };
-    asker.read(write).await?;
-    Ok(login::see(&LinkStyle::Paths.proposal(id)))
+    Ok(login::see(&asker.read(write).await?))
 }
 
 /// A receipt can add a state record to the ledger, so mere readers get none.

@@ -54,6 +54,12 @@ pub struct MailSettings {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailAddress(String);
 
+impl MailAddress {
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
+}
+
 impl FromStr for MailAddress {
     type Err = &'static str;
 
@@ -161,7 +167,8 @@ impl MailSettings {
             Err(error) => vec![UnauthorizedUse::unknown(state.at, error)],
         };
 
-        let news = News {
+        let drafts = Drafts::new(&service.dir, &state, state.at);
+        let mut news = News {
             state: &state,
             names: &names,
             url: &service.url,
@@ -175,8 +182,9 @@ impl MailSettings {
                 records: records.as_deref().ok(),
             }
             .current(),
-            drafts: or_none(Drafts::new(&service.dir, &state, state.at).list()),
+            drafts: or_none(drafts.list()),
         };
+        or_none(drafts.mark_untold(&names, &mut news.unenforced));
 
         let served = self.send_to_subscribers(service, scope, &news, &invitations);
         let listed = self.send_to_listed(service, scope, &news, &served);

@@ -105,6 +105,10 @@ impl RequestForm {
         input::mailbox(typed).address.unwrap_or(typed)
     }
 
+    pub fn delete_address(&mut self) {
+        self.0.remove("address");
+    }
+
     pub(crate) fn as_proposal(&self) -> ProposalForm {
         let kind = match self.value(IS_AGENT) {
             "" => ProposalKind::AuthorizeModel,

@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 
-use crate::wording::words::shortened;
+use crate::text::shortened;
 use althing::Digest;
 use althing::values::label::{Label, Name};
 

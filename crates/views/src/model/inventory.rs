@@ -3,15 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::facts::SystemFacts;
-use super::facts::system_name;
 use super::outcome::Outcome;
 use super::review::last_failure;
 use super::subjects::slug;
 use super::switch_off::StoppedUse;
-use crate::text::csv_line;
+use super::system_uses::UseIndex;
 use crate::uses::date;
-use crate::wording::names::Names;
-use crate::wording::words;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
@@ -55,7 +52,7 @@ impl Status {
     }
 
     /// Programs know every vote that did not pass as rejected, as the ledger does.
-    const fn for_programs(self) -> Self {
+    pub(crate) const fn for_programs(self) -> Self {
         match self {
             Self::Lapsed => Self::Rejected,
             other => other,
@@ -237,17 +234,17 @@ enum Row {
 /// All uses as of `at`, or `only` those of one subject.
 pub fn by_use<'a>(
     authorizer: &'a Authorizer,
-    names: &Names<'_>,
+    index: &UseIndex<'_>,
     uses: Option<&'a UseCounts>,
     at: Timestamp,
     only: Option<&str>,
 ) -> Vec<System<'a>> {
     let state = authorizer.state();
     let mut rows = rows(authorizer, uses, at, only, |vote| {
-        row_of(state, names, vote).unwrap_or(Row::First)
+        row_of(state, index, vote).unwrap_or(Row::First)
     });
 
-    let failed = failed_reviews(state, names, &rows, at);
+    let failed = failed_reviews(state, index, &rows, at);
     for row in &mut rows {
         if row.grants.last().is_some_and(|(id, _)| failed.contains(id)) {
             row.review_problem = Some(ReviewProblem::Failed);
@@ -263,7 +260,7 @@ pub fn by_use<'a>(
 /// Judging one use reads its subject's whole history, so only those that a vote has tried to replace are judged.
 fn failed_reviews(
     state: &State,
-    names: &Names<'_>,
+    index: &UseIndex<'_>,
     rows: &[System<'_>],
     at: Timestamp,
 ) -> BTreeSet<GrantId> {
@@ -276,13 +273,13 @@ fn failed_reviews(
         .filter_map(|vote| vote.content.action.grants())
         .filter(|(_, terms)| subjects.contains(terms.subject.as_str()))
         .flat_map(|(_, terms)| &terms.replaces)
-        .filter_map(|id| names.use_of_grant(*id));
+        .filter_map(|id| index.use_of_grant(*id));
 
     let failed = reviewed.filter(|found| last_failure(state, found, at).is_some());
     failed.flat_map(|found| found.grants).collect()
 }
 
-/// Flags the rows of the `unenforced` stops that were decided by `at`, and that nobody has carried out.
+/// Flags the rows of the `unenforced` stops that had happened by `at`, and that nobody has carried out.
 pub fn mark_running(rows: &mut [System<'_>], unenforced: &[StoppedUse], at: Timestamp) {
     let running = unenforced
         .iter()
@@ -293,19 +290,19 @@ pub fn mark_running(rows: &mut [System<'_>], unenforced: &[StoppedUse], at: Time
     }
 }
 
-fn row_of(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<Row> {
+fn row_of(state: &State, index: &UseIndex<'_>, vote: &ProposalState) -> Option<Row> {
     let (kind, terms) = vote.content.action.grants()?;
     // Most subjects have a single grant, and a long inventory should not derive their uses.
     if state.grants.of(kind, &terms.subject) == [vote.id] && kind == GrantKind::Model {
         return Some(Row::First);
     }
 
-    let uses = names.uses(kind, &terms.subject);
-    let name = system_name(&vote.content.parameters).unwrap_or_default();
-    Some(match uses.joined_by(state, terms, name, Some(vote)) {
+    let uses = index.uses(kind, &terms.subject);
+    let parameters = &vote.content.parameters;
+    Some(match uses.joined_by(state, terms, parameters, Some(vote)) {
         Some(found) if found.id == uses.all().first()?.id => Row::First,
         Some(found) => Row::Later(found.id),
-        None => Row::Proposed(slug(name)),
+        None => Row::Proposed(slug(&SystemFacts::of(parameters).name)),
     })
 }
 
@@ -319,10 +316,10 @@ pub fn systems<'a>(
     only: Option<&str>,
 ) -> Vec<System<'a>> {
     let state = authorizer.state();
-    let names = Names::of(state);
+    let index = UseIndex::of(state);
     let mut approved_uses = BTreeMap::<_, Vec<System<'a>>>::new();
     for row in rows(authorizer, None, at, only, |vote| {
-        row_of(state, &names, vote).unwrap_or(Row::First)
+        row_of(state, &index, vote).unwrap_or(Row::First)
     }) {
         if row.is_one_of_several && row.decision.is_some() {
             let key = (row.id, system_kind(row.kind));
@@ -435,72 +432,4 @@ fn rows<'a>(
         })
     });
     marked.collect()
-}
-
-const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
-                       proposed_owner proposed_purpose proposed_risk proposed_review_date";
-const USE_COLUMNS: [&str; 4] = ["limits", "ends", "attention", "conditions_not_enforced"];
-/// Excel assumes a legacy encoding unless the file starts with this.
-const BYTE_ORDER_MARK: &str = "\u{feff}";
-
-/// The inventory as CSV. Proposed facts have their own columns. Unless it `tells_lapsed`, a lapsed vote is rejected.
-pub fn csv(state: &State, systems: &[System<'_>], tells_lapsed: bool) -> String {
-    let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' '));
-    for system in systems {
-        text += &csv_line(
-            cells(state, system, tells_lapsed)
-                .iter()
-                .map(String::as_str),
-        );
-    }
-    text
-}
-
-/// As [`csv`], with each use's terms. Several grants are listed in the same order under `limits` and `ends`.
-pub fn csv_by_use(state: &State, uses: &[System<'_>], tells_lapsed: bool) -> String {
-    let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' ').chain(USE_COLUMNS));
-    for row in uses {
-        let each =
-            |cell: &dyn Fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
-        let terms = [
-            each(&|grant| words::limits(&grant.terms.scope)),
-            each(&|grant| super::standing::end_of(state, grant).map_or("never".to_owned(), date)),
-            Vec::from_iter(row.flags()).join(" | "),
-            row.approved.conditions.clone(),
-        ];
-        text += &csv_line(
-            cells(state, row, tells_lapsed)
-                .iter()
-                .chain(&terms)
-                .map(String::as_str),
-        );
-    }
-    text
-}
-
-fn cells(state: &State, system: &System<'_>, tells_lapsed: bool) -> [String; 14] {
-    let System {
-        approved, proposed, ..
-    } = system;
-    let status = match tells_lapsed {
-        true => system.status,
-        false => system.status.for_programs(),
-    };
-    [
-        system.name(),
-        &approved.owner,
-        &approved.purpose,
-        &approved.risk,
-        &approved.review_date,
-        system_kind(system.kind).name(),
-        system.id,
-        status.name(),
-        &system.approvers(state).join(", "),
-        &system.last_use.map(date).unwrap_or_default(),
-        &proposed.owner,
-        &proposed.purpose,
-        &proposed.risk,
-        &proposed.review_date,
-    ]
-    .map(str::to_owned)
 }

@@ -8,16 +8,12 @@ use std::collections::BTreeSet;
 use serde::{Serialize, Serializer};
 
 use super::timeline::{Event, system_of};
-use crate::SettledState;
-use crate::pages::LinkStyle;
-use crate::status::{StatusItem, StatusSection, StatusSubject};
-use crate::wording::consequences::{self};
-use crate::wording::names::Names;
+use crate::status::StatusSection;
 use althing::values::time::Seconds;
 use althing::{NodeId, ProposalId, State, Subject, Timestamp};
 
 /// How long the end of a freeze or grant is news, and how early a start is.
-pub(crate) const NEWS: Seconds = Seconds::days(7);
+pub const NEWS: Seconds = Seconds::days(7);
 /// How long a decision counts as recent.
 pub(crate) const RECENT: Seconds = Seconds::days(30);
 /// How the key of an objection begins. Its proposal and its member follow.
@@ -165,51 +161,10 @@ impl Notice {
         audience.is_none_or(|members| members.contains(&member))
     }
 
-    pub fn link(&self) -> String {
-        self.status_subject().link(LinkStyle::Paths)
-    }
-
-    fn status_subject(&self) -> StatusSubject {
-        if self.topic.is_about_grant() {
-            StatusSubject::Grant(self.proposal_id)
-        } else {
-            StatusSubject::Proposal(self.proposal_id)
-        }
-    }
-
-    /// The notice for text that stands alone, where no card shows what a vote would stop.
-    #[must_use]
-    pub fn with_warnings(&self, state: &SettledState<'_>, names: &Names<'_>) -> Self {
-        let mut notice = self.clone();
-        let is_about_vote = matches!(
-            self.topic,
-            Topic::Objection | Topic::Reminder | Topic::Vote | Topic::ProposeAgain
-        );
-        if is_about_vote && let Some(vote) = state.proposals.get(self.proposal_id) {
-            for warning in
-                consequences::of_passing(state, names, state.denials.as_ref(), vote, state.at)
-            {
-                notice.detail += &format!(" {warning}");
-            }
-        }
-        notice
-    }
-
     /// Whether a list shows it to this reader. Advice for some members is left out for the others.
     pub fn is_shown_to(&self, member: Option<NodeId>) -> bool {
         let is_advice = matches!(self.topic, Topic::FreezeInstead | Topic::RevocationLapsed);
         !is_advice || member.is_none_or(|member| self.concerns(member))
-    }
-
-    pub fn item(&self) -> StatusItem {
-        StatusItem {
-            sentence: self.headline.clone(),
-            subject: self.status_subject(),
-            since: self.since,
-            time: Some((self.label, self.at)),
-            remark: self.detail.clone(),
-            remedy: None,
-        }
     }
 }
 

@@ -1,5 +1,7 @@
 //! The facts on record about approved systems, and changing them.
 
+use serde_json::{Map, Value};
+
 use super::facts::{FactChange, SystemFacts};
 use super::system_uses::Uses;
 pub use althing::guards::same_again;
@@ -22,11 +24,11 @@ pub(crate) fn earlier_facts(
     state: &State,
     kind: GrantKind,
     terms: &GrantTerms,
-    name: &str,
+    parameters: &Map<String, Value>,
     vote: Option<&ProposalState>,
 ) -> SystemFacts {
     let uses = Uses::before(state, kind, &terms.subject, vote.map(|vote| vote.id));
-    uses.joined_by(state, terms, name, vote)
+    uses.joined_by(state, terms, parameters, vote)
         .map(|found| found.facts.clone())
         .unwrap_or_default()
 }
@@ -40,7 +42,14 @@ pub(crate) fn changed_facts(state: &State, proposal: &ProposalState) -> Vec<Fact
     if facts == SystemFacts::default() {
         return Vec::new();
     }
-    earlier_facts(state, kind, terms, &facts.name, Some(proposal)).replaced_by(&facts)
+    earlier_facts(
+        state,
+        kind,
+        terms,
+        &proposal.content.parameters,
+        Some(proposal),
+    )
+    .replaced_by(&facts)
 }
 
 /// Whether a proposal allows exactly what was allowed before. Not if another decision has ended that grant.

@@ -2,22 +2,15 @@
 
 use std::str::FromStr;
 
-use super::standing::live_grants;
-use super::timeline::system_of;
-use crate::forms::{NARROWS, ProposalForm};
+use super::standing::covers;
 use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
 use crate::model::register::{adds_condition, earlier_facts};
 use crate::model::system_uses::Use;
-use crate::uses::date;
-use crate::wording::consequences::covers;
-use crate::wording::names::Names;
-use crate::wording::words::shortened;
 use althing::authorization::Standings;
-use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
-use althing::{GrantId, State, Subject, Timestamp};
+use althing::{GrantId, State, Timestamp};
 
 /// The time until the next review, unless someone chooses another date.
 pub const INTERVAL: Seconds = Seconds::days(365);
@@ -48,43 +41,9 @@ impl Conclusion {
             Self::Withdraw => (
                 "withdraw",
                 "Revoke",
-                "Its approval is revoked as soon as a majority agrees. That vote is open for one day.",
+                "This approval is revoked as soon as a majority agrees. That vote is open for one day.",
             ),
         }
-    }
-
-    /// The proposal that concludes the review of a grant in this way; `None` if the grant has ended.
-    pub fn form(
-        self,
-        state: &State,
-        names: &Names<'_>,
-        id: GrantId,
-        now: Timestamp,
-    ) -> Option<ProposalForm> {
-        let grant = state.grants.get(id).filter(|grant| grant.ended.is_none())?;
-        let subject = &grant.terms.subject;
-        let name = shortened(&names.grant(id), 50);
-        let title = format!("Review of {name}: {}", self.words().1.to_lowercase());
-        let next_review = date(now.saturating_add(INTERVAL));
-        let same_terms = ProposalForm::change_facts(state, id)?.and("review_date", next_review);
-        let form = match self {
-            Self::Continue => same_terms,
-            Self::Limit => {
-                // Grants add up, so any other of this use that overlaps this one would undo the limit.
-                let own = names.use_of_grant(id)?.grants;
-                let wider = state.grants.standing(grant.kind, subject).filter(|other| {
-                    own.contains(other)
-                        && state.grants.get(*other).is_some_and(|other| {
-                            other.state(now) != CheckReason::Expired
-                                && other.terms.scope.overlaps(&grant.terms.scope)
-                        })
-                });
-                let replaces = Vec::from_iter(wider.map(|id| id.to_string())).join("\n");
-                same_terms.and("replaces", replaces).and(NARROWS, "on")
-            }
-            Self::Withdraw => revocation_of_use(state, names, id)?,
-        };
-        Some(form.and("title", title))
     }
 }
 
@@ -115,7 +74,14 @@ pub fn is_review(state: &State, proposal: &ProposalState) -> bool {
     let proposed = SystemFacts::of(&proposal.content.parameters);
     !proposed.review_date.is_empty()
         && proposed.review_date
-            != earlier_facts(state, kind, terms, &proposed.name, Some(proposal)).review_date
+            != earlier_facts(
+                state,
+                kind,
+                terms,
+                &proposal.content.parameters,
+                Some(proposal),
+            )
+            .review_date
 }
 
 /// Whether a proposal replaces a grant by one with narrower limits or a further condition.
@@ -125,7 +91,13 @@ fn is_limit(state: &State, proposal: &ProposalState) -> bool {
     };
     let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
     let proposed = SystemFacts::of(&proposal.content.parameters);
-    let earlier = earlier_facts(state, kind, terms, &proposed.name, Some(proposal));
+    let earlier = earlier_facts(
+        state,
+        kind,
+        terms,
+        &proposal.content.parameters,
+        Some(proposal),
+    );
     replaced.any(|old| !covers(&terms.scope, &old.terms.scope))
         || adds_condition(&earlier.conditions, &proposed.conditions)
 }
@@ -179,6 +151,29 @@ pub(crate) fn last_failure<'a>(
     None
 }
 
+/// A use's other grants that have not ended.
+pub(crate) fn siblings(state: &State, of: &Use, grant: GrantId, now: Timestamp) -> Vec<GrantId> {
+    let standings = Standings::of(state);
+    let is_live = |id: &GrantId| {
+        let standing = standings.grant(*id, now.max(state.now));
+        standing.is_some_and(|standing| !standing.has_ended())
+    };
+    let others = of.grants.iter().copied().filter(|id| *id != grant);
+    others.filter(is_live).collect()
+}
+
+/// The siblings that a limit replaces too. Grants add up, so any that overlaps the limited one would undo the limit.
+pub(crate) fn overlapping(state: &State, of: &Use, grant: GrantId, now: Timestamp) -> Vec<GrantId> {
+    let mut found = siblings(state, of, grant, now);
+    found.retain(|id| {
+        let both = state.grants.get(grant).zip(state.grants.get(*id));
+        both.is_some_and(|(own, other)| {
+            own.kind == other.kind && own.terms.scope.overlaps(&other.terms.scope)
+        })
+    });
+    found
+}
+
 /// The newest of a use's grants that has not ended.
 pub fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
     let standings = Standings::of(state);
@@ -188,36 +183,4 @@ pub fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
             .is_some_and(|grant| !grant.has_ended())
     };
     of.grants.iter().copied().rfind(is_live)
-}
-
-/// The form that revokes a grant's use. If the system has other uses, it names the grant, so that they go on.
-pub fn revocation_of_use(state: &State, names: &Names<'_>, id: GrantId) -> Option<ProposalForm> {
-    let grant = state.grants.get(id)?;
-    let form = ProposalForm::recall(grant.kind, &grant.terms.subject);
-    if !names.uses(grant.kind, &grant.terms.subject).are_several() {
-        return Some(form);
-    }
-    let title = format!("Revoke {}", shortened(&names.grant(id), 50));
-    Some(form.and("grant", id).and("title", title))
-}
-
-/// The form that revokes the use or system that a vote is about, if that has a grant.
-pub(crate) fn revocation_after(
-    state: &State,
-    names: &Names<'_>,
-    vote: &ProposalState,
-    now: Timestamp,
-) -> Option<ProposalForm> {
-    match names.use_of_vote(vote) {
-        Some(found) => revocation_of_use(state, names, newest_live(state, &found, now)?),
-        None if vote.content.action.grants().is_some() => None,
-        None => revocation(state, system_of(&vote.content.action)?, now),
-    }
-}
-
-/// The form that revokes a system, if it has a grant.
-fn revocation(state: &State, subject: &Subject, now: Timestamp) -> Option<ProposalForm> {
-    let live = live_grants(&Standings::of(state), subject, now.max(state.now));
-    let kind = state.grants.get(live.first()?.id)?.kind;
-    Some(ProposalForm::recall(kind, subject))
 }

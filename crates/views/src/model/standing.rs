@@ -5,10 +5,19 @@ use crate::uses::DayStanding;
 use althing::authorization::{GrantStanding, LocalDenial, Permission, Standings};
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, Grant, GrantId, GrantKind, State, Subject, Timestamp};
+use althing::{Action, Grant, GrantId, GrantKind, Scope, State, Subject, Timestamp};
 
 /// The kinds that a subject can be asked about. Delegations count as an agent's grants.
 pub(crate) const KINDS: [GrantKind; 2] = [GrantKind::Model, GrantKind::Agent];
+
+/// The scope key of a model's weights.
+pub(crate) const ARTIFACT: &str = "artifact";
+
+/// Whether `wide` allows everything that `narrow` does. A scope without weights denies a check that names any.
+pub(crate) fn covers(wide: &Scope, narrow: &Scope) -> bool {
+    let names_weights = |scope: &Scope| scope.dimensions().any(|(key, _)| key.as_str() == ARTIFACT);
+    narrow.is_within(wide) && names_weights(wide) == names_weights(narrow)
+}
 
 /// A subject's grants that have not ended, of any kind, because a freeze or a block names no kind.
 pub(crate) fn live_grants(

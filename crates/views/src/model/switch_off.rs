@@ -1,32 +1,48 @@
-//! Stops that somebody has to carry out by hand.
+//! Endings that somebody has to carry out by hand.
 //!
-//! A vendor's product never asks Althing, so a freeze or revocation does not switch it off. A use therefore counts as
-//! running until there is evidence that software enforces it, or a person records that it is off.
+//! A vendor's product never asks Althing, so no freeze, revocation or expiry switches it off. A use therefore counts
+//! as running until there is evidence that software enforces it, or a person records that it is off.
 
 use std::collections::BTreeSet;
 
 use serde::Serialize;
 
 use super::inventory::system_kind;
-use super::standing::KINDS;
-use super::system_uses::{Use, was_live};
+use super::standing::{KINDS, end_of};
+use super::system_uses::{Use, UseIndex, was_live};
 use crate::SettledState;
-use crate::wording::names::Names;
 use althing::authorization::Standings;
 use althing::receipts::confirmation::GroupOutcome;
 use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, ProposalId, ProposalStatus, State, Subject, Timestamp};
+use althing::{Action, Grant, GrantId, ProposalId, ProposalStatus, State, Subject, Timestamp};
 
-/// One use that a freeze or revocation applies to.
+/// Why a use may not go on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Ending {
+    Freeze,
+    Revocation,
+    /// Its last approval has run out.
+    Expiry,
+}
+
+/// One use that was frozen or revoked, or has expired.
 #[derive(Debug, Clone, Serialize)]
 pub struct StoppedUse {
+    /// The freeze or revocation. For an expiry, it is the vote on the approval that ran out.
     pub decision: ProposalId,
+    /// When the use ended.
     pub decided_at: Timestamp,
     #[serde(rename = "use")]
     pub stopped: Use,
-    pub is_freeze: bool,
+    pub cause: Ending,
+    /// Released JSON has this field. It follows from `cause`.
+    is_freeze: bool,
+    /// Whether the server knows that it could not mail the owner.
+    #[serde(skip)]
+    pub is_owner_untold: bool,
     /// False if the use has kept another grant or got a new one, or the freeze is over.
     #[serde(skip)]
     pub is_in_force: bool,
@@ -37,7 +53,7 @@ pub struct StoppedUse {
     shares_subject: bool,
     #[serde(skip)]
     shares_decision: bool,
-    /// For a revocation, the freezes in force at the time. A use that was switched off for one is still off.
+    /// For a revocation or expiry, the freezes in force at the time. A use that was switched off for one is still off.
     #[serde(skip)]
     follows: Vec<ProposalId>,
 }
@@ -65,6 +81,33 @@ fn is_frozen_by(state: &SettledState<'_>, stop: &ProposalState) -> bool {
     freezes.any(|(_, freeze)| freeze.by == stop.id)
 }
 
+/// When a grant ran out, unless it still lasts, or was revoked or replaced first.
+fn ran_out_at(state: &SettledState<'_>, grant: &Grant) -> Option<Timestamp> {
+    let end = end_of(state, grant)?;
+    let was_cut_short = grant.ended.is_some_and(|(_, at)| at < end);
+    (end <= state.at && !was_cut_short).then_some(end)
+}
+
+/// The grant with which a use ran out, and the time. `None` if it has another, or a decision ended the last one.
+fn expiry(
+    state: &SettledState<'_>,
+    standings: &Standings<'_>,
+    of: &Use,
+) -> Option<(GrantId, Timestamp)> {
+    let mut expiries = Vec::new();
+    let mut last_decided_end = None;
+    for id in of.grants.iter().rev() {
+        let ended_by = standings.grant(*id, state.at)?.ended_by;
+        let decided_end = ended_by.and_then(|by| Some(state.proposals.get(by)?.ended.as_ref()?.at));
+        match ran_out_at(state, state.grants.get(*id)?) {
+            Some(at) if decided_end.is_none_or(|end| at <= end) => expiries.push((*id, at)),
+            _ => last_decided_end = last_decided_end.max(Some(decided_end?)),
+        }
+    }
+    let (id, at) = expiries.into_iter().max_by_key(|(_, at)| *at)?;
+    (Some(at) > last_decided_end).then_some((id, at))
+}
+
 /// Whether a member has confirmed that something was running under Althing.
 pub fn met_running_work(outcome: &GroupOutcome) -> bool {
     outcome.0.iter().any(|member| member.running > 0)
@@ -79,7 +122,7 @@ fn shows_enforcement(outcome: &GroupOutcome) -> bool {
 /// Whether the grants that are `allowed` after a stop all belong to other uses than those that it stopped.
 pub fn leaves_only_other_uses(
     state: &SettledState<'_>,
-    names: &Names<'_>,
+    index: &UseIndex<'_>,
     stop: ProposalId,
     allowed: &[GrantId],
 ) -> bool {
@@ -90,7 +133,7 @@ pub fn leaves_only_other_uses(
         return false;
     };
 
-    let stopped = StoppedUse::all(state, names, stop, None);
+    let stopped = StoppedUse::all(state, index, stop, None);
     let stays_stopped = |one: &StoppedUse| {
         one.shares_subject && !allowed.iter().any(|id| one.stopped.grants.contains(id))
     };
@@ -98,10 +141,10 @@ pub fn leaves_only_other_uses(
 }
 
 impl StoppedUse {
-    /// The latest stop that is in force for each use, however old it is; or `only` for those of one subject.
+    /// The latest ending that is in force for each use, however old it is; or `only` for those of one subject.
     pub fn in_force(
         state: &SettledState<'_>,
-        names: &Names<'_>,
+        index: &UseIndex<'_>,
         only: Option<&Subject>,
     ) -> Vec<Self> {
         let mut stops = passed_stops(state, only);
@@ -111,17 +154,67 @@ impl StoppedUse {
         let mut seen = BTreeSet::new();
         let stopped = stops
             .into_iter()
-            .flat_map(|stop| Self::all(state, names, stop, only));
-        stopped
-            .filter(|one| one.is_in_force && seen.insert(one.stopped.id))
-            .collect()
+            .flat_map(|stop| Self::all(state, index, stop, only));
+        // No stop applies to a use that has expired, so an expiry is always the latest.
+        let mut endings = Self::expired(state, index, only);
+        endings.extend(stopped);
+        endings.retain(|one| one.is_in_force && seen.insert(one.stopped.id));
+        endings.sort_by_key(|one| std::cmp::Reverse(one.decided_at));
+        endings
+    }
+
+    /// The uses whose last approval has run out, or `only` those of one subject.
+    pub fn expired(
+        state: &SettledState<'_>,
+        index: &UseIndex<'_>,
+        only: Option<&Subject>,
+    ) -> Vec<Self> {
+        let subjects: BTreeSet<_> = match only {
+            Some(subject) => KINDS.map(|kind| (kind, subject)).into(),
+            None => {
+                let grants = state.grants.iter().map(|(_, grant)| grant);
+                grants
+                    .filter(|grant| ran_out_at(state, grant).is_some())
+                    .map(|grant| (system_kind(grant.kind), &grant.terms.subject))
+                    .collect()
+            }
+        };
+
+        let standings = Standings::of(state);
+        let mut found = Vec::new();
+        for (kind, subject) in subjects {
+            let uses = index.uses(kind, subject);
+            for stopped in uses.all() {
+                let Some((grant, at)) = expiry(state, &standings, stopped) else {
+                    continue;
+                };
+                found.push(Self {
+                    decision: grant,
+                    decided_at: at,
+                    stopped: stopped.clone(),
+                    cause: Ending::Expiry,
+                    is_freeze: false,
+                    is_owner_untold: false,
+                    is_in_force: true,
+                    switched_off: None,
+                    shares_subject: uses.are_several(),
+                    shares_decision: false,
+                    follows: state
+                        .grants
+                        .freezes(at)
+                        .map(|(_, freeze)| freeze.by)
+                        .collect(),
+                });
+            }
+        }
+        found
     }
 
     /// The uses that a vote has stopped. There are none unless it is a freeze or revocation that passed. `only` narrows a
     /// freeze of everything to one subject.
     pub fn all(
         state: &SettledState<'_>,
-        names: &Names<'_>,
+        index: &UseIndex<'_>,
         stop: &ProposalState,
         only: Option<&Subject>,
     ) -> Vec<Self> {
@@ -175,7 +268,7 @@ impl StoppedUse {
         }
         let mut found = Vec::new();
         for (kind, subject) in subjects {
-            let uses = names.uses(kind, subject);
+            let uses = index.uses(kind, subject);
             for stopped in uses
                 .all()
                 .iter()
@@ -185,7 +278,13 @@ impl StoppedUse {
                     decision: stop.id,
                     decided_at: end.at,
                     stopped: stopped.clone(),
+                    cause: if is_freeze {
+                        Ending::Freeze
+                    } else {
+                        Ending::Revocation
+                    },
                     is_freeze,
+                    is_owner_untold: false,
                     is_in_force: if is_freeze {
                         is_frozen
                     } else {
@@ -233,8 +332,10 @@ impl StoppedUse {
     }
 
     /// Whether the outcome of any stop of the same subject shows that this use has run under Althing at some member.
+    ///
+    /// Nobody confirms an expiry, so only the records count for one.
     pub fn has_run_enforced(&self, outcome: &GroupOutcome) -> bool {
-        !self.shares_subject && shows_enforcement(outcome)
+        self.cause != Ending::Expiry && !self.shares_subject && shows_enforcement(outcome)
     }
 
     /// Whether somebody still has to switch it off.

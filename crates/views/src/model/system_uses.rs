@@ -1,16 +1,24 @@
 //! The uses of one model or agent. A board approves uses: one model may be a clinical scribe and a menu translator.
 //!
 //! The ledger has no event for a use, so uses are derived from the grants in the order of their decisions. A later
-//! decision never moves a grant to another use, and a subject that has only had one name has one use.
+//! decision never moves a grant to another use, and a proposal that says which use it is for is taken at its word.
+//! Older proposals do not say, and are grouped by name: a subject that has only had one name has one use.
+
+mod identity;
+mod index;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
+use serde_json::{Map, Value};
 
+use self::identity::Choice;
+pub use self::identity::{Identity, identify};
+pub use self::index::UseIndex;
 use super::facts::{SystemFacts, system_name};
-use super::inventory::system_kind;
+use super::inventory::{short_name, system_kind};
+use super::standing::ARTIFACT;
 use super::subjects::slug;
-use crate::wording::words::ARTIFACT;
 use althing::rules::state::ProposalState;
 use althing::values::scope::ScopeDimension;
 use althing::{GrantId, GrantKind, GrantTerms, Scope, State, Subject};
@@ -27,12 +35,41 @@ pub struct Use {
     pub facts: SystemFacts,
 }
 
+impl Use {
+    /// Its name, or its subject's if it has none.
+    pub fn name(&self) -> &str {
+        if self.facts.name.is_empty() {
+            short_name(self.subject.as_str())
+        } else {
+            &self.facts.name
+        }
+    }
+
+    /// Whether it has had one owner ever since this grant of it was issued.
+    pub fn keeps_owner_since(&self, state: &State, grant: GrantId) -> bool {
+        let Some(position) = self.grants.iter().position(|id| *id == grant) else {
+            return false;
+        };
+        let stated_owner = |id: &GrantId| {
+            let owner = SystemFacts::of(&state.proposals.get(*id)?.content.parameters).owner;
+            (!owner.is_empty()).then_some(owner)
+        };
+
+        let (until_then, later) = self.grants.split_at(position + 1);
+        let owner = until_then.iter().rev().find_map(stated_owner);
+        let owner = owner.unwrap_or_default();
+        let mut later_owners = later.iter().filter_map(stated_owner);
+        later_owners.all(|other| is_same_name(&other, &owner))
+    }
+}
+
 /// All uses of one subject, the oldest first.
 #[derive(Debug, Default)]
 pub struct Uses {
     all: Vec<Use>,
     by_grant: BTreeMap<GrantId, usize>,
     by_name: BTreeMap<String, usize>,
+    by_name_and_owner: BTreeMap<(String, String), usize>,
 }
 
 /// Whether two names of a use differ at most in capitals and spacing.
@@ -61,26 +98,28 @@ impl Uses {
                 .filter_map(|parameters| system_name(parameters)),
         );
 
+        let is_chosen = |parameters| Choice::of(parameters).is_some();
+        let may_be_several = names.len() > 1 || described.values().copied().any(is_chosen);
+
+        let no_parameters = Map::new();
         let mut uses = Self::default();
         for id in in_order(state, kind, subject) {
             if Some(id) == before {
                 break;
             }
-            let facts = described
-                .get(&id)
-                .map(|parameters| SystemFacts::of(parameters))
-                .unwrap_or_default();
+            let parameters = described.get(&id).copied().unwrap_or(&no_parameters);
 
             // Ended grants take time to read, and with a single name there is nothing to tell apart.
             let mut index = 0;
-            if names.len() > 1
+            if may_be_several
+                && !uses.all.is_empty()
                 && let Some(grant) = state.grants.get(id)
             {
                 let joined =
-                    uses.position(state, &grant.terms, &facts.name, state.proposals.get(id));
+                    uses.position(state, &grant.terms, parameters, state.proposals.get(id));
                 index = joined.unwrap_or(uses.all.len());
             }
-            uses.add(index, id, subject, facts);
+            uses.add(index, id, subject, SystemFacts::of(parameters));
         }
         uses
     }
@@ -102,6 +141,11 @@ impl Uses {
                 facts,
             }),
         }
+
+        if let Some(added) = self.all.get(index) {
+            let key = (slug(added.name()), slug(&added.facts.owner));
+            self.by_name_and_owner.insert(key, index);
+        }
     }
 
     pub fn all(&self) -> &[Use] {
@@ -121,27 +165,34 @@ impl Uses {
         self.all.get(*self.by_name.get(&slug(name))?)
     }
 
-    /// The use that a grant with these terms and this name belongs to; `None` if it would start another.
+    /// The use that a grant with these terms and parameters belongs to; `None` if it would start another.
     pub(crate) fn joined_by(
         &self,
         state: &State,
         terms: &GrantTerms,
-        name: &str,
+        parameters: &Map<String, Value>,
         vote: Option<&ProposalState>,
     ) -> Option<&Use> {
         let issued = vote.and_then(|vote| self.containing(vote.id));
-        issued.or_else(|| self.all.get(self.position(state, terms, name, vote)?))
+        issued.or_else(|| self.all.get(self.position(state, terms, parameters, vote)?))
     }
 
     fn position(
         &self,
         state: &State,
         terms: &GrantTerms,
-        name: &str,
+        parameters: &Map<String, Value>,
         vote: Option<&ProposalState>,
     ) -> Option<usize> {
-        let named = self.by_name.get(&slug(name));
         let replaced = Vec::from_iter(terms.replaces.iter().filter_map(|id| self.by_grant.get(id)));
+        if replaced.is_empty()
+            && let Some(choice) = Choice::of(parameters)
+        {
+            return self.chosen(choice, &terms.subject, &SystemFacts::of(parameters));
+        }
+
+        let name = system_name(parameters).unwrap_or_default();
+        let named = self.by_name.get(&slug(name));
         if named.is_some_and(|named| replaced.is_empty() || replaced.contains(&named)) {
             return named.copied();
         }

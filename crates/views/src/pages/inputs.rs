@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use crate::SettledState;
 use crate::authorizations::FreezeView;
 use crate::forms::rows::{FILE, HAS_RULES, RULE, RULE_KINDS, Row};
-use crate::forms::{FieldInput, FormField, NARROWS, ProposalForm, fields, invitation};
+use crate::forms::{EXTENDS, FieldInput, FormField, NARROWS, ProposalForm, fields, invitation};
 use crate::text::escaped;
 use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
@@ -52,6 +52,7 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
             aria-label=(invitation(form.kind)) {
             input type="hidden" name="kind" value=(form.kind);
             @if narrows { input type="hidden" name=(NARROWS) value="on"; }
+            @if !form.value(EXTENDS).is_empty() { input type="hidden" name=(EXTENDS) value="on"; }
             @for field in &usual {
                 @if field.name == "policy" { (policy(form)) } @else { (input(state, names, form, field)) }
             }

@@ -100,7 +100,7 @@ impl<'a> ProposalDesk<'a> {
         let dated = form.dated(state.at);
         let draft = || {
             let draft = dated
-                .draft_in(state)
+                .draft_at(state, state.at)
                 .map_err(|problem| problem.to_string())?;
             let mut checked = CheckedDraft::of(state, names, &draft, signing)?;
             checked.preview.warnings.extend(form.remarks());
@@ -163,7 +163,7 @@ pub fn describe(
     let facts = SystemFacts::of(&draft.parameters);
     let changes = draft.action.grants().map(|(kind, terms)| {
         names.propose(terms.subject.as_str(), &facts.name);
-        earlier_facts(state, kind, terms, &facts.name, None).replaced_by(&facts)
+        earlier_facts(state, kind, terms, &draft.parameters, None).replaced_by(&facts)
     });
     let terms = std::mem::take(&mut preview.sentence);
     preview.changes = words::table_rows(&draft.action, preview.changes);

@@ -3,36 +3,47 @@
 use maud::{Markup, html};
 
 use super::{LinkStyle, decision};
-use crate::model::register::approved_facts;
-use crate::model::review::{Conclusion, link};
+use crate::SettledState;
+use crate::model::review::{Conclusion, link, overlapping, siblings};
+use crate::model::system_uses::Use;
 use crate::text::escaped;
 use crate::wording::words;
-use althing::{Grant, GrantId, State};
+use althing::GrantId;
 
-pub fn page(state: &State, id: GrantId, grant: &Grant) -> Markup {
+pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
+    let others = siblings(state, reviewed, id, state.at);
+    let also_limited = overlapping(state, reviewed, id, state.at);
+
     html! {
-        p.lead {
-            "Today it is approved " (escaped(&words::limits(&grant.terms.scope))) ". "
-            a href=(LinkStyle::Paths.grant(id)) { "See its use and history" } "."
+        p.intro {
+            "This review is about the approval that holds " (limits(state, &[id])) ". "
+            a.link href=(LinkStyle::Paths.grant(id)) { "See its use and history" }
         }
-        (decision::facts(&approved_facts(state, id)))
-        h3.label { "What should the group decide?" }
-        (choices(id))
-        p.quiet { "Rejecting a review stops nothing. Only a limit or a revocation that passes does." }
+        (decision::facts(&reviewed.facts))
+        div.label { h3 { "What should the group decide?" } }
+        div.cards #conclusions {
+            @for conclusion in Conclusion::ALL {
+                @let (name, label, effect) = conclusion.words();
+                article.row {
+                    div {
+                        p { (effect) }
+                        @if conclusion == Conclusion::Limit && !also_limited.is_empty() {
+                            p { strong { "It also ends what is approved " (limits(state, &also_limited)) "." } }
+                        }
+                        @if conclusion == Conclusion::Withdraw && !others.is_empty() {
+                            p { strong { "The use stays approved " (limits(state, &others)) "." } }
+                        }
+                    }
+                    a.button href={ (link(id)) "&conclusion=" (name) } { (label) }
+                }
+            }
+        }
+        p.foot { small { "Rejecting a review stops nothing. Only a limit or a revocation that passes does." } }
     }
 }
 
-/// The three conclusions, to choose one.
-fn choices(grant: GrantId) -> Markup {
-    html! {
-        div.cards.wide #conclusions {
-            @for conclusion in Conclusion::ALL {
-                @let (name, label, effect) = conclusion.words();
-                article { div.standing {
-                    p { (effect) }
-                    a.button href={ (link(grant)) "&conclusion=" (name) } { (label) }
-                } }
-            }
-        }
-    }
+fn limits(state: &SettledState<'_>, grants: &[GrantId]) -> String {
+    let grants = grants.iter().filter_map(|id| state.grants.get(*id));
+    let limits = grants.map(|grant| words::limits(&grant.terms.scope));
+    escaped(&words::listed(limits).unwrap_or_default())
 }

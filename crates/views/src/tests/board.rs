@@ -8,8 +8,9 @@ use serde_json::json;
 use super::approve;
 use crate::forms::ProposalForm;
 use crate::model::facts::SystemFacts;
-use crate::model::inventory::{Status, System, csv};
+use crate::model::inventory::{Status, System};
 use crate::wording::consequences::of_draft;
+use crate::wording::inventory_csv::csv;
 use crate::wording::progress::{freeze_status, thresholds};
 use crate::wording::warnings::of_terms;
 

@@ -13,6 +13,7 @@ mod shapes;
 mod status;
 mod system_uses;
 mod timeline;
+mod use_life;
 
 use althing::rules::statements::Proposal;
 use althing::testing::TestGroup;

@@ -11,7 +11,7 @@ use super::{approve, settled};
 use crate::forms::read_scope;
 use crate::model::notices::Topic;
 use crate::model::review::Conclusion;
-use crate::model::switch_off::{StoppedUse, leaves_only_other_uses};
+use crate::model::switch_off::{Ending, StoppedUse, leaves_only_other_uses};
 use crate::model::system_uses::Uses;
 use crate::model::timeline::Timeline;
 use crate::uses::date;
@@ -137,7 +137,12 @@ fn a_revocation_stays_in_force_at_any_age_until_its_use_is_approved_again() {
     assert_eq!(in_force(&group, None), ["Scribe"]);
     // The end of the new approval does not bring the old revocation back.
     group.wait(400 * DAY);
-    assert_eq!(in_force(&group, None), ["Scribe"]);
+    let endings = StoppedUse::in_force(&settled(&group), &Names::of(&group.state), None);
+    let causes = Vec::from_iter(endings.iter().map(|one| (one.stopped.name(), one.cause)));
+    assert_eq!(
+        causes,
+        [("Menu", Ending::Expiry), ("Scribe", Ending::Revocation)]
+    );
 }
 
 #[test]

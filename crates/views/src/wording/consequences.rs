@@ -5,10 +5,11 @@ use serde_json::{Map, Value};
 use super::model_files;
 use super::names::Names;
 use super::reasons::{REASON_CHARS, in_quotes};
-use super::words::{self, ARTIFACT};
+use super::words;
 use super::{changes, warnings};
 use crate::layout;
 use crate::model::outcome::Outcome;
+pub(crate) use crate::model::standing::covers;
 use crate::model::standing::end_of;
 use crate::text::plural;
 use althing::authorization::{Authorizer, Standings, VoteBrief};
@@ -16,13 +17,7 @@ use althing::ledger::signing::ProposalDraft;
 use althing::plan::{Consequences, past_of};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, Decision, Grant, ProposalKind, ProposalStatus, Scope, State, Timestamp};
-
-/// Whether `wide` allows everything that `narrow` does. A scope without weights denies a check that names any.
-pub(crate) fn covers(wide: &Scope, narrow: &Scope) -> bool {
-    let names_weights = |scope: &Scope| scope.dimensions().any(|(key, _)| key.as_str() == ARTIFACT);
-    narrow.is_within(wide) && names_weights(wide) == names_weights(narrow)
-}
+use althing::{Action, Decision, Grant, ProposalKind, ProposalStatus, State, Timestamp};
 
 /// Everything that there is to say about one proposal, open or not.
 pub fn all(

@@ -8,7 +8,7 @@ mod uses;
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::str::FromStr;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::OnceLock;
 
 use unicode_normalization::UnicodeNormalization as _;
 
@@ -17,7 +17,7 @@ use crate::model::facts::{SYSTEM, member_name, system_name};
 use crate::model::inventory::short_name;
 use crate::model::standing::KINDS;
 use crate::model::subjects::subject_for;
-use crate::model::system_uses::Uses;
+use crate::model::system_uses::UseIndex;
 use althing::plan::outgrown::offered_key;
 use althing::rules::action::FreezeTarget;
 use althing::values::label::Name;
@@ -123,8 +123,7 @@ pub struct Names<'a> {
     state: &'a State,
     /// Collected on first use, since many pages name no system.
     systems: OnceLock<Systems>,
-    /// Derived once for each subject, since a list can name a thousand uses of one model.
-    uses: Mutex<BTreeMap<(GrantKind, Subject), Arc<Uses>>>,
+    uses: UseIndex<'a>,
     people: BTreeMap<NodeId, String>,
     /// The fingerprints of keys that no longer stand for the person who was invited.
     cancelled_keys: BTreeSet<Digest>,
@@ -179,7 +178,7 @@ fn given_name<'a>(names: &Names<'a>, subject: &Subject) -> Option<&'a str> {
         proposal.content.action.grants().is_some()
             && (proposal.status == ProposalStatus::Passed || !is_approved)
     });
-    let stated = counting.filter_map(|proposal| system_name(&proposal.content.parameters));
+    let stated = counting.map(|proposal| system_name(&proposal.content.parameters));
     let stated = Vec::from_iter(stated);
     if stated.len() > 1
         && KINDS
@@ -188,7 +187,7 @@ fn given_name<'a>(names: &Names<'a>, subject: &Subject) -> Option<&'a str> {
     {
         return None;
     }
-    stated.last().copied()
+    stated.into_iter().flatten().next_back()
 }
 
 /// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
@@ -237,7 +236,7 @@ impl<'a> Names<'a> {
         Self {
             state,
             systems: OnceLock::new(),
-            uses: Mutex::default(),
+            uses: UseIndex::of(state),
             people: people.collect(),
             cancelled_keys: BTreeSet::new(),
             is_for_terminal: false,

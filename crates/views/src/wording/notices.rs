@@ -6,15 +6,16 @@
 mod crossing_votes;
 mod freezes;
 mod grants;
+mod items;
 mod votes;
 
 use std::collections::BTreeMap;
 
 use crate::SettledState;
+use crate::forms::review;
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
-use crate::model::review::{self};
 use crate::model::standing::live_grants;
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
 use crate::pages::LinkStyle;

@@ -3,6 +3,7 @@
 //! An owner is not a member, so nothing that goes to one names another use or links to the board's pages.
 
 use super::consequences::prevailing_reason;
+use super::mail_subjects;
 use super::names::Names;
 use super::words::{self, moment, shortened};
 use crate::SettledState;
@@ -12,23 +13,30 @@ use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::review::newest_live;
 use crate::model::standing::end_of;
-use crate::model::switch_off::{StoppedUse, passed_stops};
-use crate::model::system_uses::{Use, is_same_name};
+use crate::model::switch_off::{Ending, StoppedUse, passed_stops};
+use crate::model::system_uses::Use;
 use althing::authorization::VoteBrief;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 
+pub(crate) const OWNER_UNTOLD: &str = " The owner was not told by mail.";
+
 /// For the board: that nothing is known to enforce a stop, and whom to ask.
 pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
     let name = names.grant(stop.stopped.id);
-    let what = if stop.is_freeze {
-        "freeze"
+    let what = match stop.cause {
+        Ending::Freeze => "freeze",
+        Ending::Revocation => "revocation",
+        Ending::Expiry => "expiry",
+    };
+    let untold = if stop.is_owner_untold {
+        OWNER_UNTOLD
     } else {
-        "revocation"
+        ""
     };
     let owner = match stop.stopped.facts.owner.as_str() {
-        "" => "whoever runs it (no owner is on record)".to_owned(),
+        "" => "the people who run it (no owner is on record)".to_owned(),
         owner => format!("its owner, {},", shortened(owner, 120)),
     };
 
@@ -39,7 +47,7 @@ pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
             record.detail().unwrap_or_default()
         ),
         None if stop.is_in_force => format!(
-            "{name} may still be running: no software is known to enforce its {what}. Ask {owner} to switch it off."
+            "{name} may still be running: no software is known to enforce its {what}. Ask {owner} to switch it off.{untold}"
         ),
         None => format!(
             "No software is known to have enforced this {what} of {name}, and there is no record that {owner} carried it out."
@@ -56,12 +64,14 @@ pub(crate) fn is_question(decision: Decision, reason: &str) -> bool {
 pub struct OwnerNews {
     /// Names it, so that it is sent once.
     pub key: String,
+    /// The use and the news, for a mail's subject.
+    pub headline: String,
     pub heading: &'static str,
     pub text: String,
     pub is_stop: bool,
 }
 
-/// A signed request, as its owner may know it.
+/// A use, as its owner may know it from one proposal on.
 pub struct Ownership<'a> {
     state: &'a SettledState<'a>,
     names: &'a Names<'a>,
@@ -77,15 +87,18 @@ impl<'a> Ownership<'a> {
         names: &'a Names<'a>,
         request: &'a ProposalState,
     ) -> Self {
-        let facts = SystemFacts::of(&request.content.parameters);
         let owned = names
             .use_of_grant(request.id)
-            .filter(|found| is_same_name(&found.facts.owner, &facts.owner));
+            .filter(|found| found.keeps_owner_since(state, request.id));
+        let name = match &owned {
+            Some(found) => found.name().to_owned(),
+            None => SystemFacts::of(&request.content.parameters).name,
+        };
         Self {
             state,
             names,
             request,
-            name: facts.name,
+            name,
             owned,
         }
     }
@@ -109,6 +122,29 @@ impl<'a> Ownership<'a> {
             ),
             None => self.decision(self.request),
         }
+    }
+
+    /// The members' questions and objections, and the reason of those who prevailed, each with its author.
+    pub fn comments(&self) -> Vec<(String, String)> {
+        let vote = VoteBrief::of(self.request);
+        let is_decided = matches!(
+            Outcome::of(self.request),
+            Outcome::Passed | Outcome::Rejected
+        );
+        let prevailing = if is_decided {
+            prevailing_reason(&vote)
+        } else {
+            None
+        };
+
+        let mut found = Vec::new();
+        for comment in &vote.comments {
+            let reason = comment.reason.as_str();
+            if is_question(comment.decision, reason) || prevailing == Some(reason) {
+                found.push((self.names.person(comment.member), reason.to_owned()));
+            }
+        }
+        found
     }
 
     fn status(&self, id: GrantId) -> Option<Status> {
@@ -179,7 +215,7 @@ impl<'a> Ownership<'a> {
             news.extend(own.map(|stop| self.of_stop(stop, vote)));
             // The latest stop comes first.
             if let Some(stop) = own
-                && stop.is_freeze
+                && stop.cause == Ending::Freeze
             {
                 first_frozen_at = Some(stop.decided_at);
             }
@@ -214,6 +250,7 @@ impl<'a> Ownership<'a> {
             }
             news.push(OwnerNews {
                 key: format!("decided:{}", vote.id),
+                headline: mail_subjects::decision(self.state, vote, &self.name),
                 heading: "The decision",
                 text,
                 is_stop: false,
@@ -227,6 +264,7 @@ impl<'a> Ownership<'a> {
                 let member = self.names.person(comment.member);
                 news.push(OwnerNews {
                     key: format!("question:{} {} {}", vote.id, comment.member, althing::Digest::of(reason.as_bytes()).short()),
+                    headline: format!("A question about {}", self.name),
                     heading: "Questions and objections",
                     text: format!("{member} writes about {}: “{reason}” Send your answer to them, or to {contact}, who put it to the board.", self.name),
                     is_stop: false,
@@ -237,7 +275,7 @@ impl<'a> Ownership<'a> {
     }
 
     fn of_stop(&self, stop: &StoppedUse, vote: &ProposalState) -> OwnerNews {
-        let verb = if stop.is_freeze {
+        let verb = if stop.cause == Ending::Freeze {
             "froze"
         } else {
             "revoked an approval of"
@@ -267,6 +305,11 @@ impl<'a> Ownership<'a> {
         }
         OwnerNews {
             key: format!("stop:{}", stop.decision),
+            headline: if stop.is_in_force {
+                format!("{} must stop", self.name)
+            } else {
+                format!("The board {verb} {}", self.name)
+            },
             heading: "The board has decided on a stop",
             text,
             is_stop: stop.is_in_force,
@@ -285,6 +328,7 @@ impl<'a> Ownership<'a> {
             {
                 news.push(OwnerNews {
                     key: format!("lift:{}", vote.id),
+                    headline: format!("A freeze of {} is lifted", self.name),
                     heading: "The board has lifted a freeze",
                     text: format!(
                         "The board lifted a freeze of {} on {}. {}",
@@ -303,6 +347,7 @@ impl<'a> Ownership<'a> {
         let grant = newest_live(self.state, owned, self.state.at)?;
         (self.status(grant)? == Status::Blocked).then(|| OwnerNews {
             key: "blocked".to_owned(),
+            headline: format!("{} must stop", self.name),
             heading: "Blocked",
             text: format!("The operator of the board's server has blocked {}. That stops only software that is connected to this server.", self.name),
             is_stop: true,
@@ -312,18 +357,29 @@ impl<'a> Ownership<'a> {
     fn of_notice(&self, notice: &Notice) -> Option<OwnerNews> {
         let name = &self.name;
         let at = moment(notice.at);
-        let text = match notice.topic {
-            Topic::Expiring => format!(
-                "An approval of {name} ends on {at}. If you still need it, ask the board to renew it."
+        let day = words::day(notice.at);
+        let (headline, text) = match notice.topic {
+            Topic::Expiring => (
+                format!("An approval of {name} ends on {day}"),
+                format!(
+                    "An approval of {name} ends on {at}. If you still need it, ask the board to renew it."
+                ),
             ),
-            Topic::Expired => format!(
-                "An approval of {name} ended on {at}. Switch off what it allowed, until the board renews it."
+            Topic::Expired => (
+                format!("An approval of {name} has ended"),
+                format!(
+                    "An approval of {name} ended on {at}. Switch off what it allowed, and tell the board when it is off."
+                ),
             ),
-            Topic::ReviewDue => format!("The board's review of {name} is due on {at}."),
+            Topic::ReviewDue => (
+                format!("{name} is due for review"),
+                format!("The board's review of {name} is due on {at}."),
+            ),
             _ => return None,
         };
         Some(OwnerNews {
             key: notice.key.clone(),
+            headline,
             heading: notice.topic.heading(),
             text,
             is_stop: false,

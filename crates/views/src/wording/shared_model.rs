@@ -14,7 +14,7 @@ use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantTerms, State, Subject};
 
 fn names_of<'a>(uses: impl Iterator<Item = &'a Use>) -> Option<String> {
-    listed(uses.map(|found| shortened(&found.facts.name, 60)))
+    listed(uses.map(|found| shortened(found.name(), 60)))
 }
 
 /// The sentence that follows a freeze or revocation of a whole subject, if that has several uses.

@@ -9,16 +9,16 @@ use crate::layout::duration;
 use crate::model::facts::member_name;
 use crate::model::inventory::short_name;
 use crate::model::register::{changed_facts, keeps_terms};
+use crate::model::renewal::added_term;
+pub(crate) use crate::model::standing::ARTIFACT;
 use crate::model::standing::{end_of, end_through_parent};
+pub use crate::text::shortened;
 use crate::text::time;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::preview::PreviewedChange;
 use althing::rules::state::ProposalState;
 use althing::values::scope::{Scope, ScopeDimension};
 use althing::{Action, GrantKind, GrantTerms, Proposal, ProposalKind, State, Timestamp};
-
-/// The scope key of a model's weights.
-pub(crate) const ARTIFACT: &str = "artifact";
 
 const MONTHS: [&str; 12] = [
     "January",
@@ -72,14 +72,6 @@ pub fn moment(at: Timestamp) -> String {
     match time(at).get(11..16) {
         Some("00:00") | None => day(at),
         Some(clock) => format!("{}, {clock} UTC", day(at)),
-    }
-}
-
-/// At most `most` characters of a text.
-pub fn shortened(text: &str, most: usize) -> String {
-    match text.char_indices().nth(most) {
-        Some((end, _)) => format!("{}…", text[..end].trim_end()),
-        None => text.to_owned(),
     }
 }
 
@@ -192,9 +184,7 @@ fn described(
         if keeps_terms(state, action, vote.map(|vote| vote.id)) {
             return format!("Only the facts change. As before: {text}");
         }
-        for replaced in terms.replaces.iter().filter_map(|id| holder(*id)) {
-            text += &format!(" This replaces an earlier approval of {replaced}.");
-        }
+        text += &replacements(state, names, terms, added_term(parameters).is_some());
         text.extend(shared_model::overlap(
             state, names, action, parameters, vote,
         ));
@@ -251,6 +241,28 @@ fn described(
             }
         }
     }
+}
+
+/// The approvals that a grant ends. If there are several, their limits tell them apart.
+fn replacements(state: &State, names: &Names<'_>, terms: &GrantTerms, is_renewal: bool) -> String {
+    let mut text = String::new();
+    for id in &terms.replaces {
+        let Some(old) = state.grants.get(*id) else {
+            continue;
+        };
+        let mut name = names.grant(*id);
+        if terms.replaces.len() > 1 {
+            name += &format!(" that holds {}", limits(&old.terms.scope));
+        }
+        text += &match old.expires_at {
+            Some(end) if is_renewal => format!(
+                " This renews the approval of {name}, which would end on {}.",
+                moment(end)
+            ),
+            _ => format!(" This replaces an earlier approval of {name}."),
+        };
+    }
+    text
 }
 
 /// The rows of an action's table of changes. A revocation's only row counts what a board calls approvals.

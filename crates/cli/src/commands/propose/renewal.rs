@@ -15,6 +15,7 @@ use althing::values::label::{Prose, Title};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
 use althing_views::authorizations::GrantView;
+use althing_views::model::renewal;
 use althing_views::{SettledState, input, layout};
 
 /// Arguments of `propose renew`.
@@ -47,7 +48,7 @@ pub struct RenewalArgs {
 impl RenewalArgs {
     pub fn action(&self, state: &State) -> Result<Action, CliError> {
         let (id, old) = self.old_grant(state)?;
-        let lasted = GrantView::of(&SettledState::new(state, state.now), id, old).term();
+        let lasted = renewal::term(state, id);
         let not_before = old.terms.not_before.filter(|start| *start > state.now);
         let (duration_seconds, expires_at) = match (self.duration, self.expires, not_before) {
             (None, None, None) => (lasted, None),

@@ -3,7 +3,7 @@
 //! A link holds one request. A correction makes a new draft, so a member never signs text that they have not seen.
 //! Only the link's hash is stored, and the link is no login: it opens nothing but its own page.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
@@ -14,6 +14,7 @@ use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{Digest, ProposalStatus, Seconds, State, Timestamp};
 use althing_views::forms::request::RequestForm;
+use althing_views::model::system_uses::UseIndex;
 
 /// The links whose requests nobody has signed.
 const MOST_UNSIGNED: usize = 100;
@@ -53,6 +54,21 @@ impl Request {
         let own = votes.filter(|vote| vote.opened_at >= draft.prepared_at && stored.is(vote));
         // If two members signed it at once, the vote that passed counts.
         own.max_by_key(|vote| (vote.status == ProposalStatus::Passed, vote.entry))
+    }
+
+    pub(super) fn subject(&self) -> Option<String> {
+        self.draft.as_ref()?.proposals.first()?.action.subject()
+    }
+
+    pub(super) fn delete_address(&mut self) {
+        self.form.delete_address();
+        if let Some(applicant) = self
+            .draft
+            .as_mut()
+            .and_then(|draft| draft.applicant.as_mut())
+        {
+            applicant.address.clear();
+        }
     }
 
     pub(crate) fn can_be_corrected(&self, state: &State) -> bool {
@@ -118,8 +134,9 @@ impl Drafts<'_> {
         &self,
         secret: &str,
         form: RequestForm,
-        proposal: ProposalDraft,
+        mut proposal: ProposalDraft,
     ) -> Result<(), HttpError> {
+        UseIndex::of(self.state).assign(&mut proposal);
         self.change(|content| {
             let request = content
                 .requests
@@ -181,21 +198,6 @@ impl Drafts<'_> {
     pub(crate) fn forget(&self, id: &str) -> Result<(), HttpError> {
         self.change(|content| {
             content.requests.retain(|request| request.id != id);
-            Ok(())
-        })
-    }
-
-    /// Notes what the owners have been mailed, by the ids of their requests.
-    pub(crate) fn note_sent(
-        &self,
-        mut sent: BTreeMap<String, BTreeSet<String>>,
-    ) -> Result<(), HttpError> {
-        self.change(|content| {
-            for request in &mut content.requests {
-                if let Some(keys) = sent.remove(&request.id) {
-                    request.sent = keys;
-                }
-            }
             Ok(())
         })
     }

@@ -8,20 +8,22 @@ use crate::pages::drafts;
 use althing::{NodeId, ProposalKind};
 use althing_views::SettledState;
 use althing_views::feeds;
-use althing_views::model::notices::{Notice, Topic, known, unsent};
-use althing_views::model::switch_off::StoppedUse;
+use althing_views::model::notices::{NEWS, Notice, Topic, known, unsent};
+use althing_views::model::switch_off::{Ending, StoppedUse};
 use althing_views::pages::LinkStyle;
 use althing_views::pages::card::Card;
 use althing_views::status::StatusSection;
 use althing_views::text::{escaped, escaped_lines};
+use althing_views::wording::mail_subjects;
 use althing_views::wording::names::Names;
 use althing_views::wording::owners::{self, OwnerNews};
-use althing_views::wording::words::{day, moment};
+use althing_views::wording::words::{day, moment, shortened};
 
 /// The items under one heading. *Today* leads to the rest.
 const MOST: usize = 20;
-/// The systems that an urgent subject line names.
+/// The headlines that a subject line has room for, and the characters of each.
 const IN_SUBJECT: usize = 3;
+const HEADLINE_CHARS: usize = 120;
 
 /// Everything that anybody could be told now.
 pub(super) struct News<'a> {
@@ -50,12 +52,26 @@ pub(super) struct Letter {
     pub(super) keys: BTreeSet<String>,
     pub(super) is_for_owner: bool,
     sections: Vec<(&'static str, Vec<String>)>,
+    /// Each item's system and news.
+    headlines: Vec<String>,
+    /// The headlines that can't wait, which then have the subject line to themselves.
     alarms: Vec<String>,
 }
 
+fn summary(headlines: &[String]) -> String {
+    let mut seen = BTreeSet::new();
+    let distinct = Vec::from_iter(headlines.iter().filter(|line| seen.insert(*line)));
+    let named = distinct.iter().take(IN_SUBJECT);
+    let mut parts = Vec::from_iter(named.map(|line| shortened(line, HEADLINE_CHARS)));
+    if distinct.len() > IN_SUBJECT {
+        parts.push(format!("and {} more", distinct.len() - IN_SUBJECT));
+    }
+    parts.join("; ")
+}
+
 impl Letter {
-    /// What the owner of the use called `name` has not been sent yet.
-    pub(super) fn to_owner(name: &str, news: Vec<OwnerNews>, sent: &BTreeSet<String>) -> Self {
+    /// What the owner of a use has not been sent yet.
+    pub(super) fn to_owner(news: Vec<OwnerNews>, sent: &BTreeSet<String>) -> Self {
         let mut letter = Self {
             is_for_owner: true,
             ..Self::default()
@@ -63,11 +79,12 @@ impl Letter {
         for item in news {
             if !sent.contains(&item.key) {
                 if item.is_stop {
-                    letter.alarms = vec![format!("{name} must stop")];
+                    letter.alarms.push(item.headline.clone());
                 }
                 // Indenting keeps anyone's line breaks from passing for lines of the letter.
                 letter.add(
                     item.heading,
+                    item.headline,
                     escaped_lines(&item.text).join("\n    ") + "\n",
                 );
             }
@@ -76,7 +93,8 @@ impl Letter {
         letter
     }
 
-    fn add(&mut self, heading: &'static str, text: String) {
+    fn add(&mut self, heading: &'static str, headline: String, text: String) {
+        self.headlines.push(headline);
         match self
             .sections
             .iter_mut()
@@ -97,18 +115,10 @@ impl Letter {
 
     pub(super) fn subject(&self, group: &str) -> String {
         if self.is_urgent() {
-            let named = &self.alarms[..self.alarms.len().min(IN_SUBJECT)];
-            let rest = match self.alarms.len() - named.len() {
-                0 => String::new(),
-                more => format!("; and {more} more"),
-            };
-            return format!("URGENT: {}{rest} ({group})", named.join("; "));
+            format!("URGENT: {} ({group})", summary(&self.alarms))
+        } else {
+            format!("{group}: {}", summary(&self.headlines))
         }
-        let counts = self
-            .sections
-            .iter()
-            .map(|(heading, items)| format!("{heading} ({})", items.len()));
-        format!("{group}: {}", Vec::from_iter(counts).join(", "))
     }
 
     pub(super) fn text(&self) -> String {
@@ -156,23 +166,28 @@ impl News<'_> {
             // A card has all of a vote's objections, so one is enough.
             if shown.insert((notice.topic, notice.proposal_id)) {
                 letter.alarms.extend(self.alarm(notice));
-                letter.add(heading, self.describe(notice));
+                let headline = mail_subjects::of_notice(self.state, self.names, notice);
+                letter.add(heading, headline, self.describe(notice));
             }
         }
         let is_new = |key: &String| sent.is_none_or(|sent| !sent.contains(key));
         for stop in self.unenforced.iter().filter(|stop| stop.needs_attention()) {
             let key = format!("switch-off:{} {}", stop.decision, stop.stopped.id);
-            if is_new(&key) {
-                let link = self.link(
-                    "When it is off, record that: ",
-                    &LinkStyle::Paths.proposal(stop.decision),
-                );
-                letter.alarms.push(format!(
-                    "{} may still be running",
-                    self.names.grant(stop.stopped.id)
-                ));
+            // A board that upgrades may have years of expired uses. The pages list those.
+            let is_old = stop.cause == Ending::Expiry
+                && stop.decided_at.saturating_add(NEWS) < self.state.at;
+            if is_new(&key) && !is_old {
+                let page = match stop.cause {
+                    Ending::Expiry => LinkStyle::Paths.grant(stop.decision),
+                    _ => LinkStyle::Paths.proposal(stop.decision),
+                };
+                let link = self.link("When it is off, record that: ", &page);
+                let headline =
+                    format!("{} may still be running", self.names.grant(stop.stopped.id));
+                letter.alarms.push(headline.clone());
                 letter.add(
                     "Somebody has to switch it off",
+                    headline,
                     escaped(&owners::unenforced(self.names, stop)) + "\n" + &link,
                 );
             }
@@ -189,6 +204,7 @@ impl News<'_> {
                 let line = format!("“{}”, prepared by {}", draft.title, draft.prepared_by);
                 letter.add(
                     "Prepared for a member to sign",
+                    format!("Ready to sign: {}", draft.title),
                     escaped(&line) + "\n" + &self.link("", &path),
                 );
             }
@@ -202,6 +218,7 @@ impl News<'_> {
                     let link = self.link("", &item.subject.link(LinkStyle::Paths));
                     letter.add(
                         section.title,
+                        item.sentence.clone(),
                         format!("{sentence}\n{}\n{link}", escaped(&item.lasting_note())),
                     );
                 }

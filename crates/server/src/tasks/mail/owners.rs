@@ -1,4 +1,4 @@
-//! Mail to the owners of requests. None is sent before a member has signed, so a link can't be used to mail strangers.
+//! Mail to the owners of uses. None is sent before a member has signed, so a link can't be used to mail strangers.
 
 use std::collections::BTreeMap;
 
@@ -18,26 +18,20 @@ impl MailSettings {
     ) -> Result<(), HttpError> {
         let News { state, names, .. } = *news;
         let drafts = Drafts::new(&service.dir, state, state.at);
-        let requests = drafts.requests()?;
+        drafts.drop_outdated_addresses()?;
 
         let mut sent = BTreeMap::new();
         let mut outcome = Ok(());
-        for request in requests {
-            let (Some(vote), Ok(MailAddress(address))) =
-                (request.vote(state), request.form.address().parse())
-            else {
+        for contact in drafts.contacts(names, |_| true)? {
+            let Ok(MailAddress(address)) = contact.address.parse() else {
                 continue;
             };
-            let ownership = Ownership::of(state, names, vote);
-            let letter = Letter::to_owner(
-                &ownership.name,
-                ownership.news(&news.notices),
-                &request.sent,
-            );
+            let ownership = Ownership::of(state, names, contact.vote);
+            let letter = Letter::to_owner(ownership.news(&news.notices), &contact.sent);
 
             let delivered = self.deliver(service, &[&address], &letter, state.name.as_str());
-            if delivered.is_ok() && letter.keys != request.sent {
-                sent.insert(request.id, letter.keys);
+            if delivered.is_ok() && letter.keys != contact.sent {
+                sent.insert(contact.id, letter.keys);
             }
             outcome = outcome.and(delivered);
         }

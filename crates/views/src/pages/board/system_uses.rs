@@ -3,7 +3,6 @@
 use maud::{Markup, html};
 
 use crate::SettledState;
-use crate::authorizations::GrantView;
 use crate::forms::ProposalForm;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{System, short_name};
@@ -70,7 +69,7 @@ fn card(state: &SettledState<'_>, names: &Names<'_>, row: &System<'_>) -> Markup
                     a href=(review::link(id)) { "Review it" }
                     a href={ "/propose?facts=" (id) } { "Change the facts" }
                     (renewal(state, row, id, grant))
-                    @if let Some(form) = review::revocation_of_use(state, names, id) { a href=(form.link()) { "Propose to revoke this use" } }
+                    @if let Some(form) = crate::forms::review::revocation_of_use(state, names, id) { a href=(form.link()) { "Propose to revoke this use" } }
                 }
             }
             @if row.grants.is_empty() {
@@ -81,7 +80,7 @@ fn card(state: &SettledState<'_>, names: &Names<'_>, row: &System<'_>) -> Markup
 }
 
 fn renewal(state: &SettledState<'_>, row: &System<'_>, id: GrantId, grant: &Grant) -> Markup {
-    let form = ProposalForm::renew(&GrantView::of(state, id, grant))
+    let form = ProposalForm::renewal(state, id, grant)
         .and("title", format!("Renew {}", shortened(row.name(), 50)));
     html! { a href=(form.link()) { "Propose to renew it" } }
 }

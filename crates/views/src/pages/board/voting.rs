@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::stop;
 use crate::SettledState;
 use crate::authorizations::FreezeView;
-use crate::model::review;
+use crate::forms::review;
 use crate::model::timeline::system_of;
 use crate::pages::ballot::{self};
 use crate::pages::card::{self, Card};

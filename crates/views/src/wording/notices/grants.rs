@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use super::Notifier;
-use crate::authorizations::GrantView;
 use crate::forms::ProposalForm;
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::register::keeps_terms;
+use crate::model::renewal::is_half_over;
 use crate::model::review::{self, has_failed, is_review};
 use crate::model::standing::live_grants;
 use crate::model::timeline::Event;
@@ -99,7 +99,10 @@ impl Notifier<'_> {
         let subject = &grant.terms.subject;
         let is_due = match event.is_past {
             true => self.is_news(event),
-            false => event.at <= self.end_of_vote(event.proposal, MEETING),
+            false => {
+                event.at <= self.end_of_vote(event.proposal, MEETING)
+                    && !self.is_too_early(id, subject)
+            }
         };
         if !is_due || self.standings.grant(id, event.at)?.ended_by.is_some() {
             return None;
@@ -149,7 +152,7 @@ impl Notifier<'_> {
                 format!("{} has lost {extent}", self.names.grant(id)),
             );
             notice.detail =
-                format!("What that {noun} allowed is denied until the group renews it.");
+                format!("What that {noun} allowed must stop until the group renews it.");
         } else {
             notice = Notice::new(
                 Topic::Expiring,
@@ -166,11 +169,18 @@ impl Notifier<'_> {
         match self.successors.get(&id) {
             Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(*vote)),
             None => {
-                let renewal = ProposalForm::renew(&GrantView::of(self.state, id, grant));
+                let renewal = ProposalForm::renewal(self.state, id, grant);
                 notice.offer("Propose renewal", renewal.link());
             }
         }
         Some(notice)
+    }
+
+    /// A board is not asked to renew a short approval as soon as it has given it. For systems that nobody has
+    /// described, programs read these notices, and keep getting the whole lead time.
+    fn is_too_early(&self, id: GrantId, subject: &Subject) -> bool {
+        let mut described = self.state.proposals.described_about(subject.as_str());
+        described.next().is_some() && !is_half_over(self.state, id, self.now)
     }
 
     fn renewal_advice(&self, expiry: &Event<'_>) -> String {

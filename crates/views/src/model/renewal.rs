@@ -1,0 +1,120 @@
+//! A renewal adds a term to the end of an approval, so that renewing early loses no time.
+
+use chrono::{DateTime, Months};
+use serde::Deserialize as _;
+use serde_json::{Map, Value, json};
+
+use althing::ledger::signing::ProposalDraft;
+use althing::{Action, Grant, GrantId, GrantTerms, Seconds, State, Timestamp};
+
+/// The parameter with the time that a renewal adds. Its terms have only the new end.
+const TERM: &str = "term_seconds";
+
+/// The term that a proposal adds, if it is a renewal that extends an approval.
+pub(crate) fn added_term(parameters: &Map<String, Value>) -> Option<Seconds> {
+    Seconds::deserialize(parameters.get(TERM)?).ok()
+}
+
+/// How long a grant was approved or last renewed for; `None` if it has no end.
+pub fn term(state: &State, mut id: GrantId) -> Option<Seconds> {
+    loop {
+        let grant = state.grants.get(id)?;
+        let end = grant.expires_at?;
+        if let Some(term) = added_term(&state.proposals.get(id)?.content.parameters) {
+            return Some(term);
+        }
+
+        // A change of facts or a review keeps the end, and with it the term. Only earlier grants can be replaced.
+        let has_same_end = |old: &&GrantId| {
+            state
+                .grants
+                .get(**old)
+                .is_some_and(|old| old.expires_at == Some(end))
+        };
+        match grant.terms.replaces.iter().find(has_same_end) {
+            Some(old) => id = *old,
+            None => return own_term(&grant.terms, grant.granted_at, grant.expires_at),
+        }
+    }
+}
+
+/// How long a grant lasts from its start, to the minute.
+pub(crate) fn own_term(
+    terms: &GrantTerms,
+    granted_at: Timestamp,
+    expires_at: Option<Timestamp>,
+) -> Option<Seconds> {
+    let later_start = terms.not_before.filter(|start| *start > granted_at);
+    if later_start.is_none() && terms.duration_seconds.is_some() {
+        return terms.duration_seconds;
+    }
+    let start = later_start.unwrap_or(granted_at).as_micros();
+    let micros = expires_at?.as_micros().saturating_sub(start);
+    Seconds::new((micros / 60_000_000).max(1) * 60)
+}
+
+/// Whether half of a grant's term has passed.
+pub(crate) fn is_half_over(state: &State, id: GrantId, now: Timestamp) -> bool {
+    let end = state.grants.get(id).and_then(|grant| grant.expires_at);
+    let half = term(state, id).and_then(|term| Seconds::new(term.get() / 2));
+    end.zip(half)
+        .is_some_and(|(end, half)| end <= now.saturating_add(half))
+}
+
+/// Counts a draft's duration from the end of the grant that it replaces.
+///
+/// The duration stays as it is if that grant is over, or if the new end would not follow the vote's deadline (CON-24).
+/// `not_before` can't be used instead: the old grant ends at the deciding vote, which would leave a gap.
+pub(crate) fn extend(state: &State, draft: &mut ProposalDraft, now: Timestamp) {
+    let rules = state.constitution.rules(&state.policy, &draft.action);
+    let voting = rules.iter().map(|rule| rule.voting).max();
+    let deadline = now.saturating_add(voting.unwrap_or(Seconds::ZERO));
+
+    let (Action::AuthorizeModel(terms)
+    | Action::AuthorizeAgent(terms)
+    | Action::Delegation { terms, .. }) = &mut draft.action
+    else {
+        return;
+    };
+    let (Some(term), None, None) = (terms.duration_seconds, terms.expires_at, terms.not_before)
+    else {
+        return;
+    };
+    let replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    let Some(old_end) = replaced.filter_map(|grant| live_until(grant, now)).max() else {
+        return;
+    };
+
+    let new_end = after(old_end, term);
+    if new_end > deadline {
+        terms.duration_seconds = None;
+        terms.expires_at = Some(new_end);
+        draft.parameters.insert(TERM.to_owned(), json!(term));
+    }
+}
+
+fn live_until(grant: &Grant, now: Timestamp) -> Option<Timestamp> {
+    grant
+        .expires_at
+        .filter(|end| grant.ended.is_none() && *end > now)
+}
+
+/// Whole years follow the calendar, whether or not the term that is renewed had a leap day.
+fn after(end: Timestamp, term: Seconds) -> Timestamp {
+    let by_calendar = whole_years(term).and_then(|years| {
+        let end = DateTime::from_timestamp_micros(i64::try_from(end.as_micros()).ok()?)?;
+        let later = end.checked_add_months(Months::new(years.checked_mul(12)?))?;
+        Timestamp::from_micros(u64::try_from(later.timestamp_micros()).ok()?)
+    });
+    by_calendar.unwrap_or_else(|| end.saturating_add(term))
+}
+
+fn whole_years(term: Seconds) -> Option<u32> {
+    let day = Seconds::DAY.get();
+    let days = term.get() / day;
+    let years = days / 365;
+    if years == 0 || !term.get().is_multiple_of(day) || days % 365 > years.div_ceil(4) {
+        return None;
+    }
+    u32::try_from(years).ok()
+}

@@ -1,0 +1,58 @@
+//! Which use a grant or a proposal is about.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use serde_json::{Map, Value};
+
+use super::{Use, Uses};
+use crate::model::inventory::system_kind;
+use althing::rules::state::ProposalState;
+use althing::{Action, GrantId, GrantKind, State, Subject};
+
+/// A group's uses. They are derived once for each subject, since a list can name a thousand uses of one model.
+pub struct UseIndex<'a> {
+    pub(super) state: &'a State,
+    uses: Mutex<BTreeMap<(GrantKind, Subject), Arc<Uses>>>,
+}
+
+impl<'a> UseIndex<'a> {
+    pub fn of(state: &'a State) -> Self {
+        Self {
+            state,
+            uses: Mutex::default(),
+        }
+    }
+
+    pub fn uses(&self, kind: GrantKind, subject: &Subject) -> Arc<Uses> {
+        let mut known = self.uses.lock().unwrap_or_else(PoisonError::into_inner);
+        let entry = known.entry((system_kind(kind), subject.clone()));
+        Arc::clone(entry.or_insert_with(|| Arc::new(Uses::of(self.state, kind, subject))))
+    }
+
+    pub fn use_of_grant(&self, id: GrantId) -> Option<Use> {
+        let grant = self.state.grants.get(id)?;
+        self.uses(grant.kind, &grant.terms.subject)
+            .containing(id)
+            .cloned()
+    }
+
+    /// The approved use that an action is about; `None` for a new use, and for an action on a whole subject.
+    pub(crate) fn use_of(
+        &self,
+        action: &Action,
+        parameters: &Map<String, Value>,
+        vote: Option<&ProposalState>,
+    ) -> Option<Use> {
+        let Some((kind, terms)) = action.grants() else {
+            return self.use_of_grant(action.revokes()?.1.grant_id?);
+        };
+        self.uses(kind, &terms.subject)
+            .joined_by(self.state, terms, parameters, vote)
+            .cloned()
+    }
+
+    pub fn use_of_vote(&self, vote: &ProposalState) -> Option<Use> {
+        self.use_of(&vote.content.action, &vote.content.parameters, Some(vote))
+    }
+}

@@ -1,0 +1,261 @@
+//! The life of a use: who it belongs to, its renewals, its reviews and its end.
+
+use althing::ledger::signing::ProposalDraft;
+use althing::testing::{TestGroup, actions};
+use althing::{Decision, GrantKind, ProposalId, ProposalKind, Seconds, Timestamp};
+
+use super::cards::{propose, vote};
+use super::{approve, settled};
+use crate::forms::ProposalForm;
+use crate::model::notices::Topic;
+use crate::model::review::Conclusion;
+use crate::model::switch_off::{Ending, StoppedUse};
+use crate::model::system_uses::Uses;
+use crate::model::timeline::Timeline;
+use crate::pages;
+use crate::wording::names::Names;
+use crate::wording::owners::Ownership;
+use crate::wording::{mail_subjects, words};
+
+fn form(fields: &[(&str, &str)]) -> ProposalForm {
+    let usual = [("subject", "gpt"), ("title", "A use")];
+    let pairs = usual.iter().chain(fields);
+    ProposalForm::from_pairs(
+        ProposalKind::AuthorizeModel,
+        pairs.map(|(name, value)| ((*name).to_owned(), (*value).to_owned())),
+    )
+}
+
+fn scribe(more: &[(&str, &str)]) -> ProposalForm {
+    form(&[&[("display_name", "Scribe"), ("owner", "Wards")], more].concat())
+}
+
+fn draft(group: &TestGroup, form: &ProposalForm) -> ProposalDraft {
+    form.draft_at(&group.state, group.now).unwrap()
+}
+
+fn open(group: &mut TestGroup, draft: ProposalDraft) -> ProposalId {
+    propose(group, draft.action, draft.parameters.into())
+}
+
+fn pass(group: &mut TestGroup, form: &ProposalForm) -> ProposalId {
+    let id = open(group, draft(group, form));
+    approve(group, &[0, 1], id);
+    id
+}
+
+fn renewal(group: &TestGroup, id: ProposalId) -> ProposalForm {
+    ProposalForm::renewal(&settled(group), id, group.state.grants.get(id).unwrap())
+}
+
+fn end(group: &TestGroup, id: ProposalId) -> Timestamp {
+    group.state.grants.get(id).unwrap().expires_at.unwrap()
+}
+
+/// Each use as "name/owner/number of grants".
+fn uses(group: &TestGroup) -> Vec<String> {
+    let uses = Uses::of(&group.state, GrantKind::Model, &actions::model("gpt"));
+    let rows = uses.all().iter();
+    rows.map(|it| format!("{}/{}/{}", it.name(), it.facts.owner, it.grants.len()))
+        .collect()
+}
+
+#[test]
+fn name_and_owner_identify_a_use() {
+    for (name, owner, expected) in [
+        ("Scribe", "Wards", &["Scribe/Wards/2"][..]),
+        ("Scribe", "", &["Scribe/Wards/2"]),
+        ("", "Wards", &["Scribe/Wards/2"]),
+        (
+            "scribe",
+            "Labs",
+            &["Scribe/Wards/1", "scribe (Labs)/Labs/1"],
+        ),
+        ("Notes", "Wards", &["Scribe/Wards/1", "Notes/Wards/1"]),
+        ("", "Labs", &["Scribe/Wards/1", "gpt/Labs/1"]),
+    ] {
+        let mut group = TestGroup::of(&[1; 2]);
+        pass(&mut group, &scribe(&[]));
+        pass(
+            &mut group,
+            &form(&[("display_name", name), ("owner", owner)]),
+        );
+        assert_eq!(uses(&group), expected, "{name} of {owner}");
+    }
+}
+
+#[test]
+fn votes_that_were_drafted_together_keep_their_owners_apart() {
+    let mut group = TestGroup::of(&[1; 2]);
+    // Every draft finds this use, which has no owner yet.
+    group.pass(&[0, 1], actions::authorize("gpt"));
+    let drafts = [("Wards", "a=1"), ("Labs", "a=2"), ("Labs", "a=3")].map(|(owner, scope)| {
+        draft(
+            &group,
+            &form(&[
+                ("display_name", "Scribe"),
+                ("owner", owner),
+                ("scope", scope),
+            ]),
+        )
+    });
+    for draft in drafts {
+        let id = open(&mut group, draft);
+        approve(&mut group, &[0, 1], id);
+    }
+    assert_eq!(uses(&group), ["Scribe/Wards/2", "Scribe/Labs/2"]);
+}
+
+#[test]
+fn each_early_renewal_adds_one_term_also_after_a_change_of_facts() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let mut id = pass(&mut group, &scribe(&[("duration", "60 days")]));
+    for purpose in ["Notes", "Letters", "Summaries"] {
+        group.wait_days(19);
+        let old_end = end(&group, id);
+        let form = renewal(&group, id);
+        id = pass(&mut group, &form);
+        assert_eq!(end(&group, id), old_end.saturating_add(Seconds::days(60)));
+
+        let effect = words::effect(&group.state, &Names::of(&group.state), group.proposal(id));
+        for shown in [old_end, end(&group, id)] {
+            assert!(effect.contains(&words::day(shown)), "{effect}");
+        }
+
+        let change = ProposalForm::change_facts(&group.state, id).unwrap();
+        id = pass(
+            &mut group,
+            &change.and("purpose", purpose).and("title", "Facts"),
+        );
+    }
+    assert_eq!(uses(&group), ["Scribe/Wards/7"]);
+}
+
+#[test]
+fn a_yearly_renewal_keeps_its_day_across_a_leap_year() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let mut id = pass(&mut group, &scribe(&[("duration", "365 days")]));
+    let day_and_month = |at| words::day(at).rsplit_once(' ').unwrap().0.to_owned();
+    let first = day_and_month(end(&group, id));
+    for _ in 0..4 {
+        let form = renewal(&group, id);
+        id = pass(&mut group, &form);
+        assert_eq!(day_and_month(end(&group, id)), first);
+    }
+}
+
+#[test]
+fn a_renewal_counts_from_the_decision_if_there_is_no_end_to_extend() {
+    for (term, days_passed, is_extended) in [
+        ("60 days", 59, true),
+        ("60 days", 60, false),
+        ("3 days", 1, false),
+    ] {
+        let mut group = TestGroup::of(&[1; 2]);
+        let id = pass(&mut group, &scribe(&[("duration", term)]));
+        group.wait_days(days_passed);
+
+        let action = draft(&group, &renewal(&group, id)).action;
+        let (_, terms) = action.grants().unwrap();
+        assert_eq!(terms.expires_at.is_some(), is_extended, "{term}");
+        assert_eq!(terms.duration_seconds.is_none(), is_extended, "{term}");
+    }
+}
+
+#[test]
+fn reminders_start_halfway_through_a_short_term() {
+    let mut group = TestGroup::of(&[1; 2]);
+    pass(&mut group, &scribe(&[("duration", "60 days")]));
+    for (days, expected) in [(29, false), (1, true)] {
+        group.wait_days(days);
+        let notices = Timeline::for_notices(&settled(&group)).notices(&Names::of(&group.state));
+        assert_eq!(
+            notices.iter().any(|it| it.topic == Topic::Expiring),
+            expected
+        );
+    }
+}
+
+#[test]
+fn a_use_expires_with_its_last_approval() {
+    let endings = |group: &TestGroup| {
+        let found = StoppedUse::in_force(&settled(group), &Names::of(&group.state), None);
+        Vec::from_iter(found.iter().map(|it| (it.cause, it.decision)))
+    };
+    let mut group = TestGroup::of(&[1; 2]);
+    let last = pass(&mut group, &scribe(&[("duration", "30 days")]));
+    pass(&mut group, &scribe(&[("duration", "10 days")]));
+    group.wait_days(29);
+    assert_eq!(endings(&group), []);
+    group.wait_days(1);
+    assert_eq!(endings(&group), [(Ending::Expiry, last)]);
+
+    let form = renewal(&group, last);
+    pass(&mut group, &form);
+    assert_eq!(endings(&group), []);
+
+    let revocation = group.pass(&[0, 1], actions::revoke("gpt"));
+    group.wait_days(400);
+    assert_eq!(endings(&group), [(Ending::Revocation, revocation)]);
+}
+
+#[test]
+fn a_review_ends_only_the_approvals_that_it_names() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let [icu, wide, children] = ["ward=icu", "shift=night", "ward=children"]
+        .map(|scope| pass(&mut group, &scribe(&[("scope", scope)])));
+    let names = Names::of(&group.state);
+    let conclude = |conclusion: Conclusion| {
+        conclusion
+            .form(&group.state, &names, icu, group.now)
+            .unwrap()
+            .draft()
+            .unwrap()
+    };
+
+    let revocation = conclude(Conclusion::Withdraw).action;
+    assert_eq!(revocation.revokes().unwrap().1.grant_id, Some(icu));
+
+    let limit = conclude(Conclusion::Limit);
+    assert_eq!(
+        limit.action.grants().unwrap().1.replaces,
+        [icu, wide].into()
+    );
+    let effect = words::drafted(&group.state, &names, &limit.action, &limit.parameters);
+    assert!(effect.contains("shift is night"), "{effect}");
+
+    let reviewed = names.use_of_grant(children).unwrap();
+    let page = pages::review::page(&settled(&group), &reviewed, icu).0;
+    assert!(page.contains("also ends what is approved where shift is night."));
+    assert!(page.contains("stays approved where shift is night and where ward is children."));
+}
+
+#[test]
+fn subjects_name_the_use_and_the_news() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let draft = draft(&group, &scribe(&[]));
+    let id = open(&mut group, draft);
+    let subjects = |group: &TestGroup| {
+        let (state, names) = (settled(group), Names::of(&group.state));
+        let timeline = Timeline::for_notices(&state);
+        let mut notices = timeline.notices(&names);
+        notices.extend(timeline.decision_notices(&names));
+        let to_members = notices
+            .iter()
+            .map(|it| mail_subjects::of_notice(&state, &names, it));
+        let to_owner = Ownership::of(&state, &names, group.proposal(id)).news(&notices);
+        Vec::from_iter(to_members.chain(to_owner.into_iter().map(|it| it.headline)))
+    };
+    assert_eq!(subjects(&group), ["Vote on approving Scribe (gpt)"]);
+
+    vote(&mut group, 1, id, Decision::Reject, "Too soon.");
+    group.wait_days(8);
+    assert_eq!(
+        subjects(&group),
+        [
+            "Rejected: approving Scribe (gpt)",
+            "Rejected: approving Scribe",
+            "A question about Scribe"
+        ]
+    );
+}

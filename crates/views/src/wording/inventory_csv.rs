@@ -1,0 +1,76 @@
+//! The inventory as CSV.
+
+use super::words;
+use crate::model::inventory::{System, system_kind};
+use crate::model::standing::end_of;
+use crate::text::csv_line;
+use crate::uses::date;
+use althing::{Grant, State};
+
+const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
+                       proposed_owner proposed_purpose proposed_risk proposed_review_date";
+const USE_COLUMNS: [&str; 4] = ["limits", "ends", "attention", "conditions_not_enforced"];
+/// Excel assumes a legacy encoding unless the file starts with this.
+const BYTE_ORDER_MARK: &str = "\u{feff}";
+
+/// The inventory as CSV. Proposed facts have their own columns. Unless it `tells_lapsed`, a lapsed vote is rejected.
+pub fn csv(state: &State, systems: &[System<'_>], tells_lapsed: bool) -> String {
+    let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' '));
+    for system in systems {
+        text += &csv_line(
+            cells(state, system, tells_lapsed)
+                .iter()
+                .map(String::as_str),
+        );
+    }
+    text
+}
+
+/// As [`csv`], with each use's terms. Several grants are listed in the same order under `limits` and `ends`.
+pub fn csv_by_use(state: &State, uses: &[System<'_>], tells_lapsed: bool) -> String {
+    let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' ').chain(USE_COLUMNS));
+    for row in uses {
+        let each =
+            |cell: &dyn Fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
+        let terms = [
+            each(&|grant| words::limits(&grant.terms.scope)),
+            each(&|grant| end_of(state, grant).map_or("never".to_owned(), date)),
+            Vec::from_iter(row.flags()).join(" | "),
+            row.approved.conditions.clone(),
+        ];
+        text += &csv_line(
+            cells(state, row, tells_lapsed)
+                .iter()
+                .chain(&terms)
+                .map(String::as_str),
+        );
+    }
+    text
+}
+
+fn cells(state: &State, system: &System<'_>, tells_lapsed: bool) -> [String; 14] {
+    let System {
+        approved, proposed, ..
+    } = system;
+    let status = match tells_lapsed {
+        true => system.status,
+        false => system.status.for_programs(),
+    };
+    [
+        system.name(),
+        &approved.owner,
+        &approved.purpose,
+        &approved.risk,
+        &approved.review_date,
+        system_kind(system.kind).name(),
+        system.id,
+        status.name(),
+        &system.approvers(state).join(", "),
+        &system.last_use.map(date).unwrap_or_default(),
+        &proposed.owner,
+        &proposed.purpose,
+        &proposed.risk,
+        &proposed.review_date,
+    ]
+    .map(str::to_owned)
+}

@@ -1,0 +1,51 @@
+//! A notice as an item of the status, and as text that stands alone.
+
+use crate::SettledState;
+use crate::model::notices::{Notice, Topic};
+use crate::pages::LinkStyle;
+use crate::status::{StatusItem, StatusSubject};
+use crate::wording::consequences;
+use crate::wording::names::Names;
+
+impl Notice {
+    pub fn link(&self) -> String {
+        self.status_subject().link(LinkStyle::Paths)
+    }
+
+    fn status_subject(&self) -> StatusSubject {
+        if self.topic.is_about_grant() {
+            StatusSubject::Grant(self.proposal_id)
+        } else {
+            StatusSubject::Proposal(self.proposal_id)
+        }
+    }
+
+    /// The notice for text that stands alone, where no card shows what a vote would stop.
+    #[must_use]
+    pub fn with_warnings(&self, state: &SettledState<'_>, names: &Names<'_>) -> Self {
+        let mut notice = self.clone();
+        let is_about_vote = matches!(
+            self.topic,
+            Topic::Objection | Topic::Reminder | Topic::Vote | Topic::ProposeAgain
+        );
+        if is_about_vote && let Some(vote) = state.proposals.get(self.proposal_id) {
+            for warning in
+                consequences::of_passing(state, names, state.denials.as_ref(), vote, state.at)
+            {
+                notice.detail += &format!(" {warning}");
+            }
+        }
+        notice
+    }
+
+    pub fn item(&self) -> StatusItem {
+        StatusItem {
+            sentence: self.headline.clone(),
+            subject: self.status_subject(),
+            since: self.since,
+            time: Some((self.label, self.at)),
+            remark: self.detail.clone(),
+            remedy: None,
+        }
+    }
+}
