@@ -7,7 +7,7 @@ from datetime import date, timedelta
 from urllib.parse import urlencode
 from urllib.request import urlopen
 
-from board_site import download, free_port, is_listening, says, sign, wait_until
+from board_site import download, free_port, give_reason, is_listening, says, sign, wait_until
 from common import check
 
 FOUNDERS = ["Åsa Lind", "Ben Okoro", "Chen Wei", "Dóra Nagy", "Emil Berg"]
@@ -71,13 +71,16 @@ def found(site, names=FOUNDERS, *options):
 def approve(page, url, reason=""):
     page.goto(url)
     page.check("[value=approve]")
-    page.fill("[name=rationale]", reason)
+    give_reason(page, reason)
     sign(page)
 
 
 def annual_review(site, people):
     asa, ben, chen, dora, emil = people
     overdue = date.today() - timedelta(days=6)
+    says(asa, "Your board is ready")
+    says(asa, "4 of 5 votes approve a system at once")
+    site.inspect(asa, "today-empty")
     asa.goto(site.url + "/propose?kind=authorize-model")
     typed = {"subject": "Früherkennung Sepsis (Kinder)", "duration": "2 years", "owner": "Intensive care"}
     for name, value in {**typed, "review_date": str(overdue), "title": "Children's wards"}.items():
@@ -95,17 +98,17 @@ def annual_review(site, people):
     ben.check("[value=approve]")
     emil.goto(first)
     emil.check("[value=reject]")
-    emil.fill("[name=rationale]", "Untested on infants.")
+    give_reason(emil, "Untested on infants.")
     sign(emil)
     ben.click("button:has-text('Sign and')")
-    says(ben, "Nothing was signed. A colleague has rejected Children's wards", "#signing-result")
+    says(ben, "Nothing was signed. A colleague has rejected Früherkennung Sepsis (Kinder)", "#signing-result")
     says(ben, "Emil Berg rejects: Untested on infants.", "[data-ballot]")
     check(not ben.is_checked("[value=approve]"), "an objection that is newer than the page clears the approval")
     for page in ben, chen:
         approve(page, first, "Same results here.")
     for path, picture in ("/", "today-objection"), ("/review", "review-objection"):
         dora.goto(site.url + path)
-        says(dora, "Emil Berg rejects: Untested on infants.", ".reasons li:first-child")
+        says(dora, "Emil Berg rejects: Untested on infants.", ".objection")
         site.inspect(dora, picture)
     approve(dora, first)
     [before] = site.run("authorization", "list")["authorizations"]
@@ -119,7 +122,7 @@ def annual_review(site, people):
     ben.click("#conclusions >> text=Continue")
     check(ben.input_value("[name=owner]") == "Intensive care", "the facts are filled in")
     says(ben, "Only the facts change", "#preview")
-    says(ben, str(overdue), "[aria-label='Changed facts']")
+    says(ben, f"{overdue.day} {overdue:%b %Y}", "[aria-label='Changed facts']")
     site.inspect(ben, "annual-review")
     sign(ben)
     for page in asa, chen, dora:
@@ -174,7 +177,8 @@ def lose_the_host(site, inner, people, subject):
     sign(chen)
     for page in ben, dora, emil:
         approve(page, chen.url)
-    says(emil, "Decided: Remove Åsa Lind")
+    for text in "Remove Åsa Lind", "Passed":
+        says(emil, text, "#effect")
     for _ in "running", "restarted":
         answer = ben.request.get(f"{site.url}/v1/check", params={"kind": "model", "subject": subject}).json()
         check(answer["allowed"], answer)
@@ -218,7 +222,7 @@ def propose_an_admission_again(site):
     asa.goto(site.url + "/")
     says(asa, "It can no longer pass", "article:has-text('Chen Wei'):has-text('Propose again')")
     site.inspect(asa, "today-again")
-    asa.click("text=Propose again")
+    asa.click("a:text-is('Propose again')")
     site.inspect(asa, "propose-again")
     sign(asa)
     site.approve(asa, "chair", "clerk")

@@ -16,7 +16,7 @@ from pathlib import Path
 from board_founding import a_lone_founder_must_save_the_key, five_found_a_board, propose_an_admission_again
 from board_outage import stop_without_the_host
 from board_register import a_thousand_systems, import_a_workbook
-from board_site import Site, download, says, sign, wait_until
+from board_site import Site, download, give_reason, says, sign, wait_until
 from common import Browser, check, verified
 from playwright.sync_api import expect
 
@@ -28,7 +28,7 @@ def visitor_votes_in_the_demo(site):
     says(page, "last 30 days")
     site.inspect(page, "today")
     page.click("nav >> text=Inventory")
-    says(page, "never proposed", "tr:has-text('meeting-notes')")
+    says(page, "Never proposed", "tr:has-text('meeting-notes')")
     site.inspect(page, "inventory")
     page.click("text=Triage assistant")
     says(page, "37 calls denied", "#stopped")
@@ -39,17 +39,19 @@ def visitor_votes_in_the_demo(site):
     site.inspect(page, "decision")
     page.check("[value=approve]")
     sign(page)
-    says(page, "passed")
+    says(page, "Passed", "#effect")
 
     process = Path(f"/proc/{report['process']}")
     page.click("nav >> text=Today")
-    page.click("text=Stop the chest X-ray reader")
-    says(page, "Running under this server: 1")
+    page.click("article:has-text('Stop the chest X-ray reader') h4 a")
+    says(page, "1 process, on this server", "#running")
+    choices = page.locator(".choice").bounding_box()
+    check(choices["y"] + choices["height"] < page.viewport_size["height"], "the choices are on the first screen")
     check(process.exists(), "the model runs before the vote")
     site.inspect(page, "running")
     page.check("[value=approve]")
     sign(page)
-    says(page, "stopped at 4 of 4 members")
+    says(page, "Confirmed by all 4 members", "#running .state.good")
     check(not process.exists(), "the vote has ended the process")
     proof = download(page, "text=Download the proof", site.dir / "proof.json")
     check("stopped at 4 of 4 members" in site.output("receipt", "show", proof), "the proof verifies")
@@ -87,7 +89,7 @@ def join_and_vote(site, operator):
 
     member.check("[value=approve]")  # Step 3
     sign(member)  # Step 4
-    says(member, "Ethics has voted: approve")
+    says(member, "Ethics has voted: Approve")
 
     member.click("text=Log out")
     site.inspect(member, "login")
@@ -170,7 +172,7 @@ def keep_an_inventory(site, member):
     upload(site, member, rows)
     says(member, "0 new proposals, 13 rows already", "#plan")
     member.goto(site.url + "/authorizations?status=pending")
-    says(member, "proposed: Radiology", "tr:has-text('Röntgen')")
+    says(member, "Radiology (proposed)", "tr:has-text('Röntgen')")
 
     for name in "medicine", "nursing", "privacy":
         reviewer = site.person(site.url + "/review")
@@ -185,7 +187,7 @@ def keep_an_inventory(site, member):
     member.fill("[name=words]", "radiology")
     member.click("button:has-text('Filter')")
     says(member, "2 of ")
-    member.click("th >> text=Name")
+    member.goto(site.url + "/authorizations?words=radiology&sort=-name")
     says(member, "Röntgen helper", "tbody tr:first-child")
     text = download(member, "text=Download as CSV", site.dir / "inventory.csv").read_text("utf-8-sig")
     found = {row["name"]: row for row in csv.DictReader(io.StringIO(text))}
@@ -228,8 +230,10 @@ def decide_on_evidence(site, member):
     member.click("#login-passkey")
     member.wait_for_selector("#signing")
     sign(member)
-    says(member, "fall-risk may run", "#effect")
-    says(member, "0.91", ".case td:last-child")
+    says(member, "fall-risk", "h2")
+    says(member, "May run for", "#effect")
+    says(member, "0.91", ".prose td:last-child")
+    member.click("text=Cited file: model-card.pdf")
     for file, answer in (card, "exactly the cited file"), (site.dir / "evaluation.md", "not the cited file"):
         member.set_input_files("[data-sha256] input", file)
         says(member, answer, "[data-sha256]")
@@ -239,9 +243,9 @@ def decide_on_evidence(site, member):
     )
     for decision, reason in ("reject", "No children in the data."), ("approve", "Adults only, then."):
         member.check(f"[value={decision}]")
-        member.fill("[name=rationale]", reason)
+        give_reason(member, reason)
         sign(member)
-    says(member, "reject. No children in the data.", "table.votes")
+    says(member, "Reject. No children in the data.", "ul.votes")
 
     member.goto(site.url + "/propose?kind=update-policy")
     for name, value in {
@@ -273,9 +277,9 @@ def report_to_an_auditor(site, member):
     # The other members' servers joined later, so a local record of the stop must not count as theirs.
     says(auditor, "no process was known at 1 of 4 members; began to confirm only after this stop", revocation)
     says(auditor, "37", f"{revocation} td:last-child")
-    says(auditor, "For: medicine, Ethics", ".cards")
-    says(auditor, "Cited file: ", ".cards")
-    says(auditor, "retrained for children", ".cards")
+    says(auditor, "For: medicine, Ethics", ".report > .cards")
+    says(auditor, "Cited file: ", ".report > .cards")
+    says(auditor, "retrained for children", ".report > .cards")
     says(auditor, "without any approval", "[aria-label=Use] tr:has-text('meeting-notes')")
     entries = auditor.inner_text("dt:text('Entries') + dd")
     says(auditor, site.run("replay", "--at", entries)["head"])
@@ -313,7 +317,8 @@ def company_login(site, tools):
 
     chair = log_in("chair")
     says(chair, "chair@clinic.example for visitor", ".reader")
-    chair.click("tr:has-text('Discharge letters') a.stop")
+    chair.click("text=Discharge letters")
+    chair.click("main a.stop >> nth=0")
     sign(chair)
     says(chair, "chair@clinic.example had this server sign “approve” for visitor")
     says(chair, "blocked here")

@@ -12,7 +12,7 @@ from pathlib import Path
 
 from aiosmtpd.controller import Controller
 from board_founding import approve, found
-from board_site import Site, free_port, is_listening, says, sign, wait_until
+from board_site import Site, free_port, give_reason, is_listening, says, sign, wait_until
 from common import Browser, check, save
 
 MEMBERS = {"asa": "Åsa Lind", "ben": "Ben Okoro", "wang": "王芳", "olga": "Dr. Ольга Иванова", "emil": "Emil Berg"}
@@ -78,11 +78,13 @@ class Board:
     def vote(self, people, url, decision="approve", reason=""):
         for person in people:
             page = self.open(person, url)
+            if page.is_visible("text=Record a late vote"):
+                page.click("text=Record a late vote")
             if decision == "approve":
                 approve(page, url, reason)
             else:
                 page.check(f"[value={decision}]")
-                page.fill("[name=rationale]", reason)
+                give_reason(page, reason)
                 sign(page)
 
     def inspect_wide(self, page, name):
@@ -120,7 +122,7 @@ class Board:
         self.phones["sam"].click("text=Send to the members")
         says(self.phones["sam"], "A member has to sign this")
         page = self.open(member)
-        page.click("#drafts >> text=Read and sign")
+        page.click("[data-draft] >> text=Read and sign")
         says(page, "Prepared by Sam Ito")
         self.site.inspect(page, picture)
         sign(page)
@@ -133,7 +135,7 @@ def appoint_a_secretary(board):
     says(board.phones["sam"], "Sam Ito, secretary", ".reader")
     for person in board.phones:
         page = board.open(person)
-        page.click("text=Give your mail address")
+        page.click("main a[href$='/nodes#mail']")
         page.fill("[name=address]", f"{person}@clinic.example")
         page.click("text=Save address")
         says(page, "Your address is saved")
@@ -210,7 +212,7 @@ def a_review_fails(board):
     sign(ben)
     board.vote(["wang", "olga"], ben.url)
     check(not board.may_run(SEPSIS), "it is revoked")
-    check(not board.open("ben").locator(".alert").count(), "nothing is left to warn of")
+    check(not board.open("ben").locator("[data-topic]").count(), "nothing is left to warn of")
     page = board.open("ben", f"/authorizations?subject={SEPSIS}")
     for text in "It missed two infants.", "Freeze ends", "rejected", "Untested on infants.":
         says(page, text, "#history")
@@ -259,7 +261,7 @@ def a_phone_is_lost(board):
 def one_review_lapses_and_the_next_limits(board):
     def prepare(conclusion):
         sam = board.open("sam")
-        sam.click("article:has-text('Discharge letters is due') >> text=Review it")
+        sam.click("li:has-text('Discharge letters is due') >> text=Review it")
         sam.click(f"#conclusions a:text('{conclusion}')")
         return sam
 

@@ -133,12 +133,12 @@ def a_thousand_systems(site):
 
     first = site.run("authorization", "list")["authorizations"][0]["terms"]["subject"]
     for path, text in {
-        "/": "Waiting for your vote — 80",
-        "/authorizations": "1080 systems",
+        "/": "Waiting for your vote 80",
+        "/authorizations": "1080 uses",
         f"/authorizations?subject={quote(first)}": "Its history",
-        "/authorizations?words=secretary&sort=-review": "1080 systems",
+        "/authorizations?words=secretary&sort=-review": "1080 uses",
         "/review": "Mark the rest as approved",
-        "/proposals": "may run everywhere",
+        "/proposals": "50 of 1080 decisions",
         "/search?q=secretary": "model",
         "/stop": "Freeze everything instead",
         "/timeline": "chair",

@@ -238,3 +238,9 @@ class Site(ExitStack):
 def sign(page):
     with page.expect_navigation():
         page.click("button:has-text('Sign and')")
+
+
+def give_reason(page, reason):
+    if reason:
+        page.click("text=Add a reason or a question")
+        page.fill("[name=rationale]", reason)

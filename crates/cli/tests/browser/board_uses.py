@@ -63,7 +63,7 @@ def link_opens_nothing_else(board: Board, team: Page) -> None:
 
 def sign_request(board: Board, name: str) -> str:
     page = board.open("asa")
-    page.click(f"#drafts >> text=Request: {name}")
+    page.click(f"[data-draft] >> text=Request: {name}")
     says(page, "Drafts texts for")
     board.site.inspect(page, "request-draft")
     sign(page)
@@ -80,7 +80,7 @@ def approve_both(board: Board, kitchen: Page) -> None:
     board.site.inspect(page, "ballot")
     board.vote(["ben", "wang", "olga"], scribe)
     board.vote(["emil"], scribe, "reject", "Too soon.")
-    says(board.phones["emil"], "Too soon.", "table.votes")
+    says(board.phones["emil"], "Too soon.", "ul.votes")
 
     sign_request(board, "Menu translator")
     board.phones["asa"].click("text=Withdraw your proposal")

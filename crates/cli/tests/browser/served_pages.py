@@ -58,13 +58,13 @@ def every_page_is_for_everybody(server, ledger):
 def leads_from_question_to_answer(server, ledger):
     page = server.open("/")
     page.click("article:has-text('night-porter') h4 a")
-    check("Night porter <b>" in page.inner_text("h2") and "\\u{202e}" in page.inner_text(".case"), "hostile words are text")
+    check("Night porter <b>" in page.inner_text(".words") and "\\u{202e}" in page.inner_text(".words"), "hostile words are text")
     page.click("text=Every entry about it")
     check(page.locator("#timeline-rows > li").count() == 2, "a proposal: its entries")
     page.fill("[name=q]", "sepsis")
     page.keyboard.press("Enter")
     page.click("main a:text-is('did:example:sepsis-warning')")
-    check("revoked" in page.inner_text("#standing"), "a search: its answer")
+    check("revoked" in page.inner_text("#standing").lower(), "a search: its answer")
     page.click("nav.sections >> text=Inventory")
     page.click("th a:has-text('sepsis-warning')")
     page.select_option("select[name=context]", "environment=prod")
@@ -72,7 +72,7 @@ def leads_from_question_to_answer(server, ledger):
     page.wait_for_url("**context=environment*")
     check(page.get_attribute("#answer", "data-reason") == "revoked", "a question: its answer")
     page.locator("#history a").first.click()
-    check(page.locator("article.decision").count() == 1, "an answer: the decision that it comes from")
+    check(page.locator("article.vote").count() == 1, "an answer: the decision that it comes from")
     page.goto(server.url + "/verify")
     page.keyboard.press("Tab")
     check(page.evaluate("document.activeElement.className") == "skip", "keyboard: the way past the navigation comes first")
@@ -85,7 +85,7 @@ def leads_from_question_to_answer(server, ledger):
 def every_front_says_the_same(server, ledger):
     """The terminal, the page, the feed and the JSON show the same notices and uses."""
     page = server.open("/", java_script_enabled=False)
-    # Cards say it in everyday words, and keep the signed sentence in a details section.
+    links = page.locator("main a").evaluate_all("links => links.map((link) => link.href).join()")
     shown = " ".join(page.text_content("main").split())
     close(page, "today")
     token = {"Authorization": "Basic " + b64encode(b"reader:" + ledger.token("read").encode()).decode()}
@@ -98,7 +98,8 @@ def every_front_says_the_same(server, ledger):
     check(len(notices) >= 3, f"there are notices to compare: {notices}")
     for notice in notices:
         headline, detail = notice["headline"], notice["detail"]
-        check(headline in shown, f"{headline}: on the page {shown}")
+        # A vote's row has a verb, a name and a term in place of the sentence.
+        check(headline in shown or notice["proposal_id"] in links, f"{headline}: on the page {shown}")
         check(headline in feed and detail in feed, f"{headline} {detail}: in the feed {feed}")
         check(notice["proposal_id"] in answer, f"{headline}: in the JSON")
         # The terminal has its own words and dates.
@@ -127,6 +128,9 @@ def decides(page, downs, reason):
     page.keyboard.press("Space")
     for _ in range(downs):
         page.keyboard.press("ArrowDown")
+    reach(page, ".reason summary")
+    if not page.is_visible("[name=rationale]"):
+        page.keyboard.press("Enter")
     reach(page, "[name=rationale]")
     page.keyboard.press("Control+A")
     page.keyboard.type(reason)
@@ -154,17 +158,17 @@ def members_vote_in_their_browsers(server, ledger):
         reach(page, f"main a[href='{place}']")
         page.keyboard.press("Enter")
         page.wait_for_url("**" + place)
-        check("may act" in page.inner_text("#effect"), "it says what is voted on")
+        check("May act" in page.inner_text("#effect"), "it says what is voted on")
         decides(page, 1, f"{voter} has doubts.")
         signs(page, keys / "mallory.pem")
         page.wait_for_selector("#signing-result .notice")
         check("no current member" in page.inner_text("#signing-result"), "a key of nobody's")
         signs(page, keys / f"{voter}.pem", "Shift+Tab")
-        page.wait_for_selector(f"td:has-text('{voter} has doubts.')")
+        page.wait_for_selector(f".votes li:has-text('{voter} has doubts.')")
         check("Recorded: your vote" in page.inner_text(".notice.good"), "it says so")
         decides(page, 2, "Let the others decide.\nI \"know\" too little: ä 東")
         signs(page, keys / f"{voter}.pem")
-        page.wait_for_selector(f"tr:has-text('{voter}'):has-text('Let the others decide.')")
+        page.wait_for_selector(f".votes li:has-text('{voter}'):has-text('Let the others decide.')")
         close(page, f"{voter} votes")
     votes = json.loads(ledger.run("proposal", "show", ledger.open["proposal_id"], "--json"))["votes"]
     given = {vote["voter"]["name"]: (vote["decision"], vote["rationale"]) for vote in votes}
@@ -201,8 +205,8 @@ def members_propose_in_their_browsers(server, ledger):
         page.wait_for_selector("#preview:has-text('90 days')")
         signs(page, keys / f"{proposer}.pem")
         page.wait_for_url("**/proposals/*")
-        check("harmless" in page.inner_text("h2") and f"Proposed by {proposer}" in page.inner_text("article"), "the vote is open")
-        check("approve" in page.inner_text(f"table.votes tr:has-text('{proposer}')"), "its proposer has voted for it")
+        check(page.inner_text(".words").startswith(f"{proposer}: It is"), "the vote is open")
+        check("Approve" in page.inner_text(f".votes li:has-text('{proposer}')"), "its proposer has voted for it")
         close(page, f"{proposer} proposes")
 
 
@@ -217,14 +221,14 @@ def what_was_signed_elsewhere_is_handed_in(server, ledger):
     page.errors.clear()
     page.set_input_files("#signed-file", str(ballot))
     page.click("#signed button")
-    page.wait_for_selector("td:has-text('Signed in the cellar.')")
+    page.wait_for_selector(".votes li:has-text('Signed in the cellar.')")
     close(page, "handed in")
 
 
 def a_members_own_server_signs(ledger, browser):
     with Server(ledger, browser, "--sign-as", "coast-2") as server:
         page = server.open("/")
-        page.click("h3:has-text('for your vote') + .cards a")
+        page.click(".label:has-text('for your vote') + .cards a")
         page.click("main >> text=Log in")
         page.fill("#token", ledger.token("sign"))
         page.keyboard.press("Enter")
@@ -233,14 +237,14 @@ def a_members_own_server_signs(ledger, browser):
         decides(page, 1, "Not at night.")
         page.keyboard.press("Tab")
         page.keyboard.press("Enter")
-        page.wait_for_selector("text=coast has voted: reject")
+        page.wait_for_selector("text=coast has voted: Reject")
         page.goto(server.url + "/authorizations?subject=did:example:sepsis-warning&kind=model")
         page.click("text=Propose to renew it")
         check("for 90 days" in page.inner_text("#preview"), "a renewal says what it does")
         page.click("text=Sign and propose")
         page.wait_for_url("**/proposals/*")
-        check("Proposed by coast" in page.inner_text("article"), "the server has signed the proposal")
-        check("approve" in page.inner_text("table.votes tr:has-text('coast')"), "the server has signed a vote for it")
+        check(page.inner_text(".words").startswith("coast: "), "the server has signed the proposal")
+        check("Approve" in page.inner_text(".votes li:has-text('coast')"), "the server has signed a vote for it")
         close(page, "a server signs")
 
 

@@ -9,15 +9,14 @@ use althing::{Digest, ProposalStatus};
 use althing_views::evidence::EvidenceView;
 use althing_views::nodes::NodeName;
 use althing_views::pages::board;
+use althing_views::pages::board::decisions::{self, Decisions};
 use althing_views::pages::lists::ListPage;
 use althing_views::pages::parts;
 use althing_views::pages::timeline::TimelinePart;
 use althing_views::pages::verify::{LineSource, VerifyPage};
 use althing_views::pages::{self, LinkStyle, NavItem, links};
-use althing_views::proposals::ProposalSummary;
 use althing_views::search;
 use althing_views::wording::vocabulary::Vocabulary;
-use althing_views::wording::words;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
@@ -79,25 +78,26 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
 pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let status = parameters.proposal_status()?;
     let from = parameters.take::<usize>("from")?.unwrap_or(0);
-    let newest = source.state.proposals.iter().rev();
-    let all: Vec<_> = newest
-        .filter(|it| status.is_none_or(|wanted| wanted == it.status))
-        .collect();
-    let shown = all.iter().skip(from).take(ROWS);
-    let shown: Vec<_> = shown
-        .map(|proposal| {
-            let mut summary = ProposalSummary::of(&source.state, proposal);
-            summary.preview.sentence = words::effect(&source.state, &source.names, proposal);
-            summary.title = words::title_of(&source.names, &proposal.content);
-            summary
-        })
-        .collect();
+    let mut all = Vec::from_iter(source.state.proposals.iter());
+    let statuses = Vec::from_iter(all.iter().map(|proposal| proposal.status));
+    all.retain(|proposal| status.is_none_or(|wanted| wanted == proposal.status));
+    decisions::sort(&mut all);
+
+    let from = from.min(all.len());
+    let shown = &all[from..all.len().min(from + ROWS)];
     let name = status.map_or("", ProposalStatus::name);
     let link = |from: &str| links::query("/proposals", [("status", name), ("from", from)]);
-    let list = part(&shown, (from, all.len()), link);
-    let body = pages::proposals::cut(&list, status, LINKS);
+    let list = part(shown, (from, all.len()), link);
+    let decisions = Decisions {
+        state: &source.state,
+        names: &source.names,
+        reader: source.member,
+        statuses: &statuses,
+        wanted: status,
+    };
+
     let twin = links::query("/v1/proposals", [("status", name)]);
-    Ok(PageContent::of(NavItem::Proposals, twin, body))
+    Ok(PageContent::of(NavItem::Proposals, twin, decisions.page(&list)).with_own_title())
 }
 
 /// Everything with some words. Programs take the lists that it is in.

@@ -70,20 +70,22 @@ impl Checked {
 }
 
 /// The drafts on *Today*.
-pub(super) fn waiting(source: &PageSource<'_>) -> Markup {
+pub(super) fn waiting(source: &PageSource<'_>) -> Vec<Markup> {
     if source.asker.require_preparer().is_err() {
-        return Markup::default();
+        return Vec::new();
     }
     let drafts = match Drafts::new(&source.asker.service.dir, &source.state, source.state.at).list()
     {
         Ok(drafts) => drafts,
         // Today must still show what is frozen.
         Err(problem) => {
-            return markup::unreadable(&problem.detail);
+            return vec![markup::unreadable(&problem.detail)];
         }
     };
-    let drafts = Vec::from_iter(drafts.iter().map(shown));
-    markup::waiting(&drafts, source.member)
+    let rows = drafts
+        .iter()
+        .map(|draft| markup::waiting(&shown(draft), source.member));
+    rows.collect()
 }
 
 fn shown(draft: &Draft) -> markup::Draft<'_> {

@@ -7,6 +7,7 @@ use crate::http::parameters::Parameters;
 use althing_views::model::inventory::{by_use, mark_running};
 use althing_views::pages::NavItem;
 use althing_views::pages::board::inventory as markup;
+use althing_views::pages::board::inventory_rows::Group;
 use althing_views::pages::table::{self};
 
 /// The filter and the order that a request asks for, on the page or in the download.
@@ -45,33 +46,29 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         source.state.at,
     );
 
-    let (all, form) = (systems.len(), selection.form(&systems));
-    let has_shared_systems = systems.iter().any(|row| row.is_one_of_several);
+    let all = systems.len();
+    let filters = selection.filters(&systems);
     systems.retain(|system| selection.matches(system));
     let (column, is_descending) = selection.order();
     table::sort(&source.state, &mut systems, column, is_descending);
+    if selection.is_grouped() {
+        systems.sort_by_key(Group::of);
+    }
+
     let from = from.min(systems.len());
     let shown = &systems[from..systems.len().min(from + ROWS)];
     let list = part(shown, (from, systems.len()), |from| {
         selection.link(&selection.sort, from)
     });
-    let counts = markup::Counts {
+    let inventory = markup::Inventory {
+        state: &source.state,
+        names: &source.names,
+        selection: &selection,
+        filters,
         all,
-        matching: systems.len(),
-        has_shared_systems,
+        matching: &systems,
         includes_use: uses.is_some(),
     };
-    let body = markup::page(
-        &source.state,
-        &source.names,
-        &selection,
-        &form,
-        &list,
-        &counts,
-    );
-    Ok(PageContent::of(
-        NavItem::Authorizations,
-        "/v1/authorizations",
-        body,
-    ))
+    let body = inventory.page(&list);
+    Ok(PageContent::of(NavItem::Authorizations, "/v1/authorizations", body).with_own_title())
 }

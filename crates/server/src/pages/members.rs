@@ -12,6 +12,7 @@ use althing_hosting::internal::ClusterRole;
 use althing_views::nodes::NodeList;
 use althing_views::pages::Markup;
 use althing_views::pages::NavItem;
+use althing_views::pages::board::first_steps::Progress;
 use althing_views::pages::board::members as markup;
 use althing_views::wording::members::remarks;
 use althing_views::wording::names::PersonName;
@@ -184,12 +185,27 @@ fn mail_form(source: &PageSource<'_>) -> Result<Markup, HttpError> {
 }
 
 /// A pointer for a reader who gets no mail of their own yet.
+/// Whether the reader has given a mail address; `None` if this server sends them no mail.
+fn has_address(source: &PageSource<'_>) -> Option<bool> {
+    let reader = subscriber(source)?;
+    let all = Subscribers::at(&source.asker.service.dir).all().ok()?;
+    Some(all.contains_key(&reader))
+}
+
 pub(super) fn mail_offer(source: &PageSource<'_>) -> Markup {
-    let is_missing = subscriber(source).is_some_and(|reader| {
-        let all = Subscribers::at(&source.asker.service.dir).all();
-        all.is_ok_and(|all| !all.contains_key(&reader))
-    });
-    markup::mail_offer(is_missing)
+    markup::mail_offer(has_address(source) == Some(false))
+}
+
+/// How far a new board has come.
+pub(super) fn progress(source: &PageSource<'_>) -> Progress {
+    let invitations = invitations(source).list();
+    Progress {
+        has_secretary: invitations.is_ok_and(|all| all.iter().any(Invitation::is_secretary)),
+        may_appoint: source.asker.require_appointer().is_ok(),
+        may_import: source.asker.require_preparer().is_ok(),
+        has_address: has_address(source),
+        has_own_key: source.asker.client.person.member.is_some(),
+    }
 }
 
 pub(super) fn subscribe(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {

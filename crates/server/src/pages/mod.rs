@@ -18,6 +18,7 @@ mod planning;
 mod proposing;
 mod report;
 mod requests;
+mod running;
 mod stop;
 mod switch_off;
 mod system;

@@ -160,17 +160,32 @@ impl PageSource<'_> {
     }
 
     /// What the reader's approval of an open vote would do, or why a guard refuses it.
-    pub(super) fn if_approved(&self, vote: &ProposalState) -> Markup {
+    pub(super) fn if_approved(&self, vote: &ProposalState) -> IfApproved {
         // A refusal that holds for every voter is on the card.
         if vote.ended.is_some() || Hazard::check_approval(&self.state, vote).is_err() {
-            return Markup::default();
+            return IfApproved::default();
         }
         match self.plan(Intent::vote(vote.id, Decision::Approve, Prose::default())) {
-            Some(Ok(plan)) => markup::if_approved(&WordedPlan::of(&plan, &self.state, &self.names)),
-            Some(Err(error @ NodeError::Declined(_))) => {
-                markup::refusal(&error.to_string(), error.hint().unwrap_or_default())
+            Some(Ok(plan)) => {
+                let plan = WordedPlan::of(&plan, &self.state, &self.names);
+                IfApproved {
+                    warnings: markup::if_approved(&plan),
+                    changes: markup::changes(&plan),
+                }
             }
-            _ => Markup::default(),
+            Some(Err(error @ NodeError::Declined(_))) => IfApproved {
+                warnings: markup::refusal(&error.to_string(), error.hint().unwrap_or_default()),
+                changes: Markup::default(),
+            },
+            _ => IfApproved::default(),
         }
     }
+}
+
+/// What the reader's approval of a vote would do.
+#[derive(Default)]
+pub(super) struct IfApproved {
+    pub(super) warnings: Markup,
+    /// A folded row.
+    pub(super) changes: Markup,
 }

@@ -198,12 +198,10 @@ pub(super) async fn sign(
         Err(error) => Err(error),
     };
     match (path, blocked) {
-        (Err(error), Some(Ok(_))) => Err(error.hint(
-            "it is blocked on this server, but your vote for the freeze is not in the ledger",
-        )),
-        (Ok(_), Some(Err(error))) => Err(error.hint(
-            "your vote for the freeze is in the ledger, but it is not blocked on this server",
-        )),
+        (Err(error), Some(Ok(_))) => Err(error
+            .hint("it is blocked on this server, but your vote for the freeze is not recorded")),
+        (Ok(_), Some(Err(error))) => Err(error
+            .hint("your vote for the freeze is recorded, but it is not blocked on this server")),
         (path, _) => Ok(login::see(&path?)),
     }
 }

@@ -1,4 +1,4 @@
-//! What became of a stop: the machines' confirmations, a person's word that it is off, and the receipt.
+//! What became of a stop: a person's word that it is off, and the receipt.
 
 use std::sync::Arc;
 
@@ -6,7 +6,7 @@ use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse as _, Response};
 
-use super::{PageSource, login, system};
+use super::{PageSource, login};
 use crate::api::proofs::stop_receipt;
 use crate::board::drafts::Drafts;
 use crate::error::HttpError;
@@ -15,18 +15,14 @@ use crate::service::Asker;
 use althing::records::{EventKind, RecordEvent};
 use althing::rules::state::ProposalState;
 use althing::storage::LockTimeout;
-use althing::{GrantId, ProposalId, ProposalStatus, Seconds, Subject};
+use althing::{GrantId, ProposalId, Subject};
 use althing_app::invitations::Invitations;
 use althing_app::switch_off::Unenforced;
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
+use althing_hosting::internal::ConfirmedStop;
 use althing_views::SettledState;
-use althing_views::model::switch_off::{Ending, StoppedUse, met_running_work};
-use althing_views::model::timeline::system_of;
+use althing_views::model::switch_off::{Ending, StoppedUse};
 use althing_views::pages::board::switch_off::{self as markup, MAX_NOTE_CHARS};
-use althing_views::pages::{LinkStyle, Markup, parts};
-
-/// How long after a decision its page reloads to show the confirmations.
-const WATCHED_SECONDS: u64 = 15;
+use althing_views::pages::{LinkStyle, Markup};
 
 /// Every reader learns whether a use was switched off, even one who may not see the other records.
 fn ask<T>(source: &PageSource<'_>, question: impl FnOnce(&Unenforced<'_>) -> T) -> T {
@@ -79,47 +75,9 @@ pub(super) fn mark_untold(source: &PageSource<'_>, stops: &mut [StoppedUse]) {
     }
 }
 
-/// For the page of a freeze or revocation: what is running, and once it has passed, what became of that.
-pub(super) fn outcome(source: &PageSource<'_>, vote: &ProposalState) -> Result<Markup, HttpError> {
-    let action = &vote.content.action;
-    if !action.is_stop() {
-        return Ok(Markup::default());
-    }
-    let enforcement = |stops: &[ConfirmedStop], by_hand: &[StoppedUse]| match system_of(action) {
-        Some(subject) => system::enforcement(source, subject, stops, by_hand),
-        None => Ok(Markup::default()),
-    };
-    let (Some(end), ProposalStatus::Passed) = (&vote.ended, vote.status) else {
-        return enforcement(&[], &[]);
-    };
-
-    let by_hand = ask(source, |unenforced| unenforced.of(&[vote], None));
-    let confirmed = EnforcementPoints::of(&source.asker.service.node)
-        .known_stops(source.authorizer, &[vote.id].into());
-    // Reloading would clear the form for a switch-off, so it happens only while a process may be ending.
-    let is_awaited = |stop: &ConfirmedStop| {
-        stop.members.needs_attention() && (by_hand.is_empty() || met_running_work(&stop.members))
-    };
-    let is_stopping = confirmed.iter().any(is_awaited)
-        && source.state.at
-            < end
-                .at
-                .saturating_add(Seconds::new(WATCHED_SECONDS).unwrap_or_default());
-
-    // A receipt needs a majority's machines to cosign, and a passkey member has none.
-    let members = &source.state.members;
-    let with_machines = members
-        .iter()
-        .filter(|(_, member)| member.machine_key.is_some());
-    let weight: u64 = with_machines.map(|(_, member)| member.weight.get()).sum();
-    let has_receipts =
-        weight > members.total_weight() / 2 && source.asker.require_preparer().is_ok();
-
-    Ok(parts::join([
-        notices(source, &by_hand),
-        enforcement(&confirmed, &by_hand)?,
-        markup::proof(source.state.ledger, vote.id, has_receipts, is_stopping),
-    ]))
+/// The uses that a vote has stopped, and that nothing is known to enforce.
+pub(super) fn of_vote(source: &PageSource<'_>, vote: &ProposalState) -> Vec<StoppedUse> {
+    ask(source, |unenforced| unenforced.of(&[vote], None))
 }
 
 /// Records, as a follow-up to the decision, that a member or the secretary says a use is off.

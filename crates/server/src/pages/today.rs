@@ -28,6 +28,22 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     };
     let status = Status::of(&asker.service.node, source.authorizer, inquiry)?;
 
+    let notices = parts::join([
+        board::account::old_passkey_notice(asker.client.person.member.is_some()),
+        hosting::notice(source),
+        alerts(source, &status),
+    ]);
+    let drafts = drafts::waiting(source);
+    let twin = links::query("/v1/status", member.map(|id| ("node", id.to_string())));
+
+    let is_new = state.proposals.iter().next().is_none();
+    if is_new && drafts.is_empty() && !status.needs_attention() {
+        let body = board::first_steps::page(state, names, &members::progress(source), &notices);
+        return Ok(PageContent::of(NavItem::Today, twin, body).with_own_title());
+    }
+
+    let mut not_switched_off = status.not_switched_off.clone();
+    switch_off::mark_untold(source, &mut not_switched_off);
     let today = Today {
         state,
         names,
@@ -38,22 +54,14 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         unauthorized: &status.unauthorized,
         unjudged: &status.unjudged,
         needs_attention: status.needs_attention(),
-        local: parts::join([
-            alerts(source, &status),
-            switch_off::notices(source, &status.not_switched_off),
-        ]),
-        drafts: drafts::waiting(source),
+        local: notices,
+        not_switched_off: &not_switched_off,
+        may_record: asker.require_preparer().is_ok(),
+        drafts,
         unrecorded: &|proposal| source.unrecorded(proposal),
     };
-    let body = parts::join([
-        board::account::old_passkey_notice(asker.client.person.member.is_some()),
-        hosting::notice(source),
-        today.page(),
-        members::mail_offer(source),
-    ]);
-
-    let twin = links::query("/v1/status", member.map(|id| ("node", id.to_string())));
-    Ok(PageContent::of(NavItem::Today, twin, body))
+    let body = parts::join([today.page(), members::mail_offer(source)]);
+    Ok(PageContent::of(NavItem::Today, twin, body).with_own_title())
 }
 
 fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {

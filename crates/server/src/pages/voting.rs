@@ -7,7 +7,7 @@ use axum::response::Response;
 use axum::{Form, Json};
 use serde_json::json;
 
-use super::{Content, PageContent, PageSource, login, stop, switch_off};
+use super::{Content, PageContent, PageSource, login, running, stop};
 use crate::api::group::{Answer, find_proposal};
 use crate::api::submit::{VoteRequest, named_proposal, sign};
 use crate::auth::signing_log;
@@ -29,19 +29,18 @@ use althing_views::pages::card::{self, Card};
 use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
-use althing_views::wording::progress;
 
 /// Entries that are searched for replaced ballots. The timeline has any beyond them.
 const SEARCHED: u64 = 10_000;
 /// Proposals on one review page.
 pub(super) const REVIEWED: usize = 40;
 /// The bytes that they may take, which keeps the page under 100 KB.
-const REVIEWED_BYTES: usize = 90_000;
+const REVIEWED_BYTES: usize = 88_000;
 
 pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let state = &source.state;
     let proposal = find_proposal(state, &parameters.require::<String>("id")?)?;
-    let card = Card::of(state, &source.names, proposal);
+    let card = Card::of(state, &source.names, proposal).read_by(source.member);
     let view = &card.view;
     let ballot = if outgrown::can_be_proposed_again(state, proposal)
         && !source.names.is_cancelled(&proposal.content.action)
@@ -54,44 +53,43 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         form.map(|form| ballot::form(&form.with_voter(source.member)))
             .unwrap_or_default()
     };
-    let (needed, _) = progress::thresholds(state, proposal, view.summary.total_weight);
+
+    let stop = running::of(source, proposal)?;
+    let if_approved = source.if_approved(proposal);
     let extras = Extras {
+        running: stop.running,
         notices: parts::join([
-            switch_off::outcome(source, proposal)?,
-            markup::consequences(state, &source.names, proposal, &card),
+            markup::after_failure(state, &source.names, proposal, &card),
             notices(source, proposal, true),
+            if_approved.warnings,
         ]),
-        effect: markup::effect(&card),
-        changes: card.changes.clone(),
         ballot,
-        needed: Some(needed),
-        outlook: card.outlook.clone(),
+        proof: stop.proof,
+        details: parts::join([stop.details, if_approved.changes]),
+        system_link: markup::system_link(state, &proposal.content.action),
+        signatures: server_signatures(source, proposal)?,
         ballots: ballots(source, proposal)?,
-        model_files: Some(card.model_files.clone()),
+        reader: source.member,
     };
 
-    let mut sections = vec![decision::page(view, &extras, LinkStyle::Paths)];
-    if source.asker.client.is_own {
-        for signature in signing_log::about(&source.asker.service.dir, proposal.id)? {
-            let member = source.names.person(signature.member);
-            sections.push(markup::server_signature(
-                &signature.person,
-                &signature.action,
-                &member,
-                signature.at,
-            ));
-        }
-    }
-    let body = parts::join(sections);
+    let title = format!("{} {}", card.outline.verb.label(), card.outline.label.name);
+    let twin = format!("/v1/proposals/{}", proposal.id);
+    let content = PageContent::of(NavItem::Proposals, twin, decision::page(&card, &extras));
+    Ok(PageContent { title, ..content }.with_own_title())
+}
 
-    Ok(PageContent {
-        title: card.heading.clone(),
-        ..PageContent::of(
-            NavItem::Proposals,
-            format!("/v1/proposals/{}", proposal.id),
-            body,
-        )
-    })
+fn server_signatures(
+    source: &PageSource<'_>,
+    proposal: &ProposalState,
+) -> Result<Markup, HttpError> {
+    if !source.asker.client.is_own {
+        return Ok(Markup::default());
+    }
+    let signatures = signing_log::about(&source.asker.service.dir, proposal.id)?;
+    Ok(parts::join(signatures.iter().map(|signature| {
+        let member = source.names.person(signature.member);
+        markup::server_signature(&signature.person, &signature.action, &member, signature.at)
+    })))
 }
 
 /// What to know before voting. A card has the status itself.
@@ -106,14 +104,21 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
         },
         is_blocked: system_of(action).is_some_and(|subject| stop::is_blocked(source, subject)),
     };
-    let notices = markup::notices(&source.state, &source.names, proposal, local, with_status);
+    markup::notices(&source.state, &source.names, proposal, local, with_status)
+}
+
+/// As [`notices`], for one of the cards of the review page.
+fn notices_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
+    let notices = notices(source, proposal, false);
 
     // A list plans only the votes that can cross a revocation, because a plan for each of them takes too long.
-    let may_cross = action
+    let may_cross = proposal
+        .content
+        .action
         .subject()
         .is_some_and(|subject| source.state.proposals.has_revocation_proposal(&subject));
-    if with_status || may_cross {
-        return parts::join([notices, source.if_approved(proposal)]);
+    if may_cross {
+        return parts::join([notices, source.if_approved(proposal).warnings]);
     }
     notices
 }
@@ -163,7 +168,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
         let card = Card::of(state, &source.names, proposal)
             .with_status(source.unrecorded(proposal.id))
             .read_by(Some(member));
-        let markup = markup::review_card(&card, &notices(source, proposal, false));
+        let markup = markup::review_card(&card, &notices_in_list(source, proposal));
         bytes += markup.0.len();
         if bytes > REVIEWED_BYTES && !cards.is_empty() {
             break;

@@ -281,7 +281,7 @@ fn the_inventory_keeps_proposed_facts_apart_from_approved_ones() {
         get("/inventory.csv").lines().nth(1).unwrap(),
         "triage,Ward,,,,model,urn:model:triage,approved,\"member-0, member-1\",,<b>Lab,,,"
     );
-    assert!(get("/authorizations").contains("proposed: <bdi>&lt;b&gt;Lab"));
+    assert!(get("/authorizations").contains("<i class=\"soft\"><bdi>&lt;b&gt;Lab"));
     assert_eq!(
         ["/grants.csv", "/grants.csv?at=1"].map(|path| get(path).lines().count()),
         [3, 1]

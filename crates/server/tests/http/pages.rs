@@ -214,5 +214,5 @@ fn a_vote_in_a_browser_comes_from_the_services_own_pages_alone() {
         (&votes[0]["decision"], &votes[0]["rationale"]),
         (&"reject".into(), &"One\ntwo".into())
     );
-    assert!(text(&voter).contains("has voted: <strong>reject"));
+    assert!(text(&voter).contains("has voted: <strong>Reject"));
 }

@@ -148,12 +148,7 @@ fn a_draft_is_signed_once_and_never_undoes_a_later_decision() {
     };
     let (scribe, triage) = (prepare("scribe"), prepare("triage"));
     assert_eq!(prepare("scribe"), scribe);
-    assert!(
-        chair
-            .get("/")
-            .text()
-            .contains("Prepared for your signature — 2")
-    );
+    assert_eq!(chair.get("/").text().matches("Read and sign").count(), 2);
 
     let token = group.token(&[TokenScope::Sign]);
     server.post(&scribe, &token, "approve=on").is(303);
@@ -168,7 +163,7 @@ fn a_draft_is_signed_once_and_never_undoes_a_later_decision() {
     );
     assert!(chair.get(&triage).text().contains("has been made since"));
     chair.post(&format!("{triage}/discard"), "").is(303);
-    assert!(!chair.get("/").text().contains("Prepared for"));
+    assert!(!chair.get("/").text().contains("Read and sign"));
     assert_eq!(
         group.ledger.view().unwrap().state.proposals.iter().count(),
         2

@@ -5,18 +5,23 @@ use std::collections::BTreeSet;
 use maud::{Markup, html};
 
 use super::card::Card;
+use super::icons::Icon;
 use crate::SettledState;
 use crate::evidence::EvidenceSummary;
+use crate::model::inventory::MAY_BE_RUNNING;
 use crate::model::notices::{Notice, Topic};
-use crate::model::timeline::{Event, Timeline};
-use crate::pages::{LinkStyle, parts, uses};
+use crate::model::switch_off::{Ending, StoppedUse};
+use crate::model::timeline::Timeline;
+use crate::pages::{LinkStyle, effect, links, parts, uses};
 use crate::status::{NOTHING_WAITS, StatusItem, StatusSection};
-use crate::text::{distance, escaped, plural, time_between};
+use crate::text::{distance, escaped, time_between};
 use crate::uses::{UnauthorizedUse, UnjudgedCalls, plural_uses};
+use crate::wording::effect::Label;
 use crate::wording::names::Names;
-use crate::wording::words;
+use crate::wording::owners::OWNER_UNTOLD;
+use crate::wording::words::{capitalized, shortened};
 use althing::plan::outgrown::is_outgrown;
-use althing::{NodeId, ProposalId};
+use althing::{GrantKind, NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 /// The rows of one list. A link leads to the rest.
@@ -37,8 +42,12 @@ pub struct Today<'a> {
     pub needs_attention: bool,
     /// What only this server knows, such as pending stops.
     pub local: Markup,
-    /// What a secretary has prepared.
-    pub drafts: Markup,
+    /// The stopped uses that somebody has to switch off.
+    pub not_switched_off: &'a [StoppedUse],
+    /// Whether the reader may record that a use is off.
+    pub may_record: bool,
+    /// One row for each thing that a secretary has prepared.
+    pub drafts: Vec<Markup>,
     /// How far a stop has come, counting the approvals that the ledger does not show.
     pub unrecorded: &'a dyn Fn(ProposalId) -> Option<String>,
 }
@@ -53,40 +62,45 @@ struct OpenVotes {
 }
 
 impl Today<'_> {
+    /// The page, with its own title.
     pub fn page(&self) -> Markup {
         let votes = self.open_votes(self.notices);
-        let recent = Vec::from_iter(self.timeline.recent_decisions());
-        let decided = Vec::from_iter(recent.iter().map(|event| event.proposal.id));
         let others = if votes.awaiting_reader.is_empty() {
             "Open votes"
         } else {
             "Other open votes"
         };
-        let alerts = self.alerts(self.notices);
-        let waiting = html! {
-            (self.cards("A colleague objects to what you approved", &votes.disputed, "/proposals?status=open"))
-            (self.cards(StatusSection::YOURS, &votes.awaiting_reader, "/review"))
-            (self.drafts)
-            (self.tasks(self.notices))
-            (self.cards(others, &votes.others, "/proposals?status=open"))
+        let review_all = html! { @if votes.awaiting_reader.len() > 1 { a.link href="/review" { "Review all" } } };
+        let beside_title = html! {
+            span.soft { (parts::day(self.state.at)) }
+            p.propose {
+                a.button.stop href="/stop" { (Icon::Stop) "Stop a system" }
+                a.button href="/propose" { (Icon::Plus) "Propose something" }
+            }
         };
+
         html! {
-            (alerts)
+            (parts::title("Today", &beside_title))
+            (self.local)
+            (self.alerts())
             div.columns.today {
                 div {
-                    @if !self.needs_attention && self.drafts.0.is_empty() { p.card.calm { (NOTHING_WAITS) } }
-                    (waiting)
-                    (self.cards("Decided in the last 30 days", &decided, "/proposals"))
+                    @if !self.needs_attention && self.drafts.is_empty() { h3.label { "Waiting" } p.card { (NOTHING_WAITS) } }
+                    (self.votes("A colleague objects to what you approved", &votes.disputed, &html! {}))
+                    (self.votes(StatusSection::YOURS, &votes.awaiting_reader, &review_all))
+                    (self.to_propose_again())
+                    (self.to_prepare())
+                    (self.votes(others, &votes.others, &html! {}))
                 }
-                div {
-                    p.propose {
-                        @if votes.awaiting_reader.len() > 1 { a href="/review" { "Review all " (votes.awaiting_reader.len()) } }
-                        a href="/propose" { "Propose something" }
-                        a.stop href="/stop" { "Stop a system" }
-                    }
+                aside aria-label="The last 30 days" {
                     (self.unauthorized())
                     (self.unjudged())
-                    (figures(&recent))
+                    (self.decided())
+                    p.foot {
+                        a.link href="/calendar.ics" { "Calendar" }
+                        a.link href="/feed.atom" { "Feed" }
+                        a.link href="/verify" { "Verify the history" }
+                    }
                 }
             }
         }
@@ -124,60 +138,108 @@ impl Today<'_> {
         Some(card.with_status((self.unrecorded)(id)).read_by(self.reader))
     }
 
-    fn alerts(&self, notices: &[Notice]) -> Markup {
-        let alarms = Vec::from_iter(notices.iter().filter(|notice| notice.topic.is_alarm()));
-
-        html! {
-            (self.local)
-            @for notice in alarms.iter().take(ALARMS) { (alarm(self.state, self.names, notice)) }
-            @if alarms.len() > ALARMS { p { a href="/authorizations?sort=status" { (alarms.len() - ALARMS) " more" } } }
-            @for found in self.conflicts {
-                div.alert { p { (escaped(&found.sentence)) } (button(&LINKS.evidence(found.seq), "See the conflict")) }
-            }
-        }
-    }
-
-    fn cards(&self, title: &str, ids: &[ProposalId], rest: &str) -> Markup {
-        let rows = ids.iter().take(MOST).filter_map(|id| self.card(*id)).map(|card| {
-            let link = LINKS.proposal(card.view.summary.proposal_id);
-            card.brief(&html! { @if card.waits_for(self.reader) { (button(&link, "Review and vote")) } })
-        });
-        list(title, &Vec::from_iter(rows), ids.len(), rest)
-    }
-
-    /// Votes that must be proposed again, grants that end or start, and reviews.
-    fn tasks(&self, notices: &[Notice]) -> Markup {
-        let is_task = |notice: &&Notice| match notice.topic {
-            Topic::ProposeAgain => {
-                let proposal = self.state.proposals.get(notice.proposal_id);
-                proposal.is_some_and(|proposal| !self.names.is_cancelled(&proposal.content.action))
-            }
-            Topic::RevocationLapsed
-            | Topic::Expired
-            | Topic::Expiring
-            | Topic::ReviewDue
-            | Topic::Starting => true,
-            _ => false,
-        };
-        let tasks = Vec::from_iter(notices.iter().filter(is_task));
-        let rows = Vec::from_iter(
-            tasks
+    fn alerts(&self) -> Markup {
+        let stops = Vec::from_iter(
+            self.not_switched_off
                 .iter()
-                .take(MOST)
-                .filter_map(|notice| self.task(notice)),
+                .filter(|stop| stop.needs_attention()),
         );
-        list(
-            "Somebody has to act",
-            &rows,
-            tasks.len(),
-            "/authorizations?sort=review",
-        )
+        let alarms = Vec::from_iter(self.notices.iter().filter(|notice| notice.topic.is_alarm()));
+        let running = links::query("/authorizations", [("status", MAY_BE_RUNNING)]);
+
+        parts::alerts(&html! {
+            @for stop in stops.iter().take(MOST) { (self.not_switched_off(stop)) }
+            @if stops.len() > MOST { p { a href=(running) { (stops.len() - MOST) " more may still be running" } } }
+            @for notice in alarms.iter().take(ALARMS) { (alarm_row(self.state, self.names, notice)) }
+            @if alarms.len() > ALARMS { p { a href="/authorizations" { (alarms.len() - ALARMS) " more" } } }
+            @for found in self.conflicts {
+                (parts::alert(&html! { p { (escaped(&found.sentence)) } }, &button(&LINKS.evidence(found.seq), "See the conflict")))
+            }
+        })
     }
 
-    fn task(&self, notice: &Notice) -> Option<Markup> {
-        if notice.topic == Topic::ProposeAgain {
-            return Some(self.card(notice.proposal_id)?.brief(&remedies(notice)));
+    fn not_switched_off(&self, stop: &StoppedUse) -> Markup {
+        let stopped = &stop.stopped;
+        let grant = self.state.grants.get(stopped.id);
+        let kind = grant.map_or(GrantKind::Model, |grant| grant.kind);
+        let label = Label::of_use(
+            self.names,
+            kind,
+            stopped.subject.as_str(),
+            &stopped.facts.name,
+        );
+        let text = html! {
+            p { (effect::name(&label, None)) " " strong { (MAY_BE_RUNNING) } }
+            small {
+                @match stop.cause { Ending::Freeze => "Frozen", Ending::Revocation => "Revoked", Ending::Expiry => "Expired" }
+                " on " (parts::day(stop.decided_at)) ". "
+                @match stopped.facts.owner.as_str() {
+                    "" => "No owner is on record. Ask those who run it to switch it off.",
+                    owner => { "Ask its owner, " (escaped(&shortened(owner, 120))) ", to switch it off." },
+                }
+                @if stop.is_owner_untold { (OWNER_UNTOLD) }
+            }
+        };
+        let words = if self.may_record {
+            "Record that it is off"
+        } else {
+            "Open"
+        };
+        parts::alert(&text, &button(&LINKS.grant(stopped.id), words))
+    }
+
+    fn votes(&self, title: &str, ids: &[ProposalId], link: &Markup) -> Markup {
+        let cards = ids.iter().take(MOST).filter_map(|id| self.card(*id));
+        html! {
+            @if !ids.is_empty() {
+                (heading(title, ids.len(), link))
+                div.cards { @for card in cards { (card.row(&html! {})) } }
+                (more(ids.len(), "/proposals?status=open"))
+            }
         }
+    }
+
+    /// Votes that can no longer pass, because the members have changed.
+    fn to_propose_again(&self) -> Markup {
+        let notices = Vec::from_iter(self.notices.iter().filter(|notice| {
+            let proposal = self.state.proposals.get(notice.proposal_id);
+            notice.topic == Topic::ProposeAgain
+                && proposal
+                    .is_some_and(|proposal| !self.names.is_cancelled(&proposal.content.action))
+        }));
+        html! {
+            @if !notices.is_empty() {
+                (heading(Topic::ProposeAgain.heading(), notices.len(), &html! {}))
+                div.cards {
+                    @for notice in notices.iter().take(MOST) {
+                        @if let Some(card) = self.card(notice.proposal_id) { (card.row(&remedies(notice))) }
+                    }
+                }
+                (more(notices.len(), "/proposals"))
+            }
+        }
+    }
+
+    /// Drafts, approvals that end or start, and reviews.
+    fn to_prepare(&self) -> Markup {
+        let is_task = |notice: &&Notice| {
+            notice.topic.is_about_grant() || notice.topic == Topic::RevocationLapsed
+        };
+        let tasks = Vec::from_iter(self.notices.iter().filter(is_task));
+        let count = self.drafts.len() + tasks.len();
+        html! {
+            @if count > 0 {
+                (heading("To prepare", count, &html! {}))
+                ul.cards {
+                    @for draft in &self.drafts { (draft) }
+                    @for notice in tasks.iter().take(MOST) { (self.task(notice)) }
+                }
+                (more(tasks.len(), "/authorizations?sort=review"))
+            }
+        }
+    }
+
+    fn task(&self, notice: &Notice) -> Markup {
         let now = self.state.at;
         let is_review = notice.topic == Topic::ReviewDue;
         let is_late = notice.label == "overdue" || notice.topic == Topic::Expired;
@@ -186,44 +248,61 @@ impl Today<'_> {
             _ if is_review && notice.at <= now => "today".to_owned(),
             distance => distance,
         };
-        Some(html! {
-            div.lede {
-                div { h4 { a href=(notice.link()) { (parts::said(&notice.headline)) } } }
-                p.when.soon[!is_late].late[is_late] {
-                    (when) small { @if is_review { (words::day(notice.at)) } @else { (parts::utc(notice.at)) } }
+        html! {
+            li.row {
+                @if is_late { span.symbol.open { (Icon::Clock) } } @else { span.symbol { (Icon::Calendar) } }
+                div {
+                    p { a.name href=(notice.link()) { (parts::said(&notice.headline)) } }
+                    small {
+                        (capitalized(&when)) ": " @if is_review { (parts::day(notice.at)) } @else { (parts::utc(notice.at)) }
+                        ". " (escaped(&notice.detail))
+                    }
                 }
+                (remedies(notice))
             }
-            div.standing { p.soft { (escaped(&notice.detail)) } (remedies(notice)) }
-        })
+        }
+    }
+
+    fn decided(&self) -> Markup {
+        let recent = self.timeline.recent_decisions().take(MOST);
+        let cards = Vec::from_iter(recent.filter_map(|event| self.card(event.proposal.id)));
+        html! {
+            div.label { h3 { "Decided" } a.link href="/proposals" { "All decisions" } }
+            @if cards.is_empty() { p.card.soft { "Nothing in the last 30 days." } }
+            @else { ul.cards.recent { @for card in &cards { (card.recent()) } } }
+        }
     }
 
     fn unjudged(&self) -> Markup {
         html! {
             @if !self.unjudged.is_empty() {
-                div.card {
-                    h3.label { "Could not be judged, last 30 days" }
+                h3.label { "Could not be judged, last 30 days" }
+                ul.cards {
                     @for found in self.unjudged.iter().take(MOST) {
-                        p { (parts::said(&self.names.system(&found.name))) ": " (plural_uses(found.kind, found.calls)) }
+                        li { (parts::said(&self.names.system(&found.name))) ": " (plural_uses(found.kind, found.calls)) }
                     }
-                    @if self.unjudged.len() > MOST { p { a href=(uses::TABLE) { (self.unjudged.len() - MOST) " more" } } }
                 }
+                (more(self.unjudged.len(), uses::TABLE))
             }
         }
     }
 
     fn unauthorized(&self) -> Markup {
         let found = self.unauthorized;
+        let total: u64 = found.iter().map(|one| one.uses).sum();
         html! {
             @if !found.is_empty() {
-                div.card {
-                    h3.label { (StatusSection::UNAUTHORIZED) ", last 30 days" }
-                    (uses::denied(self.state.at, found))
-                    @for item in found.iter().take(MOST).map(StatusItem::from) {
-                        p.use { a href=(item.subject.link(LINKS)) { (escaped(&item.sentence)) } }
+                h3.label { "Used without approval" }
+                div.cards {
+                    div {
+                        p { span.figure { (total) } " " span.soft { "in the last 30 days, on this server" } }
+                        (uses::denied(self.state.at, found))
                     }
-                    @if found.len() > MOST { p { a href="/authorizations?sort=-used" { (found.len() - MOST) " more" } } }
-                    p { small { "From this server's records, not the shared ledger." } }
+                    @for item in found.iter().take(MOST).map(StatusItem::from) {
+                        p { a.whole href=(item.subject.link(LINKS)) { (escaped(&item.sentence)) } }
+                    }
                 }
+                (more(found.len(), "/authorizations?sort=-used"))
             }
         }
     }
@@ -231,6 +310,10 @@ impl Today<'_> {
 
 /// A freeze, its end, or a failed review, with the reason that members gave and what to do about it.
 pub fn alarm(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Markup {
+    parts::alerts(&alarm_row(state, names, notice))
+}
+
+fn alarm_row(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Markup {
     let card = state
         .proposals
         .get(notice.proposal_id)
@@ -242,21 +325,21 @@ pub fn alarm(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
             .map(|cause| format!("Reason for the freeze: {cause}")),
     });
     let when = html! { (parts::utc(notice.at)) " (" (distance(state.at, notice.at)) ")" };
-    html! {
-        div.alert data-topic=(notice.topic.name()) {
+
+    let text = html! {
+        div data-topic=(notice.topic.name()) {
             p {
-                a href=(notice.link()) { strong { (parts::said(&notice.headline)) } }
+                a.name href=(notice.link()) { strong { (parts::said(&notice.headline)) } }
                 @match notice.topic {
                     Topic::Frozen | Topic::FreezeEnding => { " until " (when) },
                     Topic::FreezeEnded => { " since " (when) },
                     _ => {},
                 }
-                ". " (escaped(&notice.detail)) " "
-                @if let Some(reason) = reason { span.soft { (parts::prose(&reason)) } }
             }
-            (remedies(notice))
+            small { (escaped(&notice.detail)) @if let Some(reason) = reason { " " (parts::prose(&reason)) } }
         }
-    }
+    };
+    parts::alert(&text, &remedies(notice))
 }
 
 /// What only this server knows, such as a ballot that the host has left out. Each has a label and a sentence.
@@ -269,25 +352,10 @@ pub fn local_alerts(alerts: impl ExactSizeIterator<Item = (&'static str, String)
 }
 
 fn remedies(notice: &Notice) -> Markup {
-    html! { div.remedies { @for remedy in &notice.remedies { (button(&remedy.link, remedy.label)) } } }
-}
-
-fn figures(ended: &[&Event<'_>]) -> Markup {
-    let mut hours = Vec::from_iter(ended.iter().map(|event| {
-        (event.at.as_micros()).saturating_sub(event.proposal.opened_at.as_micros()) / 3_600_000_000
-            + 1
-    }));
-    hours.sort_unstable();
     html! {
-        div.card {
-            h3.label { "Decisions" }
-            p.spread { span.soft { "In the last 30 days" } strong { (hours.len()) } }
-            @if let Some(median) = hours.get(hours.len().saturating_sub(1) / 2) {
-                p.spread { span.soft { "Half took less than" } strong { (plural(usize::try_from(*median).unwrap_or(usize::MAX), "hour")) } }
-            }
-            p.spread { span.soft { "Follow them" } span { a href="/calendar.ics" { "Calendar" } " · " a href="/feed.atom" { "Feed" } } }
+        @if !notice.remedies.is_empty() {
+            div.remedies { @for remedy in &notice.remedies { (button(&remedy.link, remedy.label)) } }
         }
-        p { small { a href="/verify" { "Verify the ledger in this browser" } } }
     }
 }
 
@@ -295,12 +363,11 @@ fn button(link: &str, label: &str) -> Markup {
     html! { a.button href=(link) { (label) } }
 }
 
-fn list(title: &str, rows: &[Markup], all: usize, rest: &str) -> Markup {
-    html! {
-        @if all > 0 {
-            h3.label { (title) " — " (all) }
-            div.cards { @for row in rows.iter().take(MOST) { article { (row) } } }
-            @if all > MOST { p { a href=(rest) { (all - MOST) " more" } } }
-        }
-    }
+fn heading(title: &str, count: usize, link: &Markup) -> Markup {
+    html! { div.label { h3 { (title) } " " span.count { (count) } (link) } }
+}
+
+/// The link to the rest of a list of `all` rows.
+fn more(all: usize, link: &str) -> Markup {
+    html! { @if all > MOST { p.foot { a.link href=(link) { (all - MOST) " more" } } } }
 }

@@ -209,7 +209,7 @@ fn decision(what: &str, decision: &ProposalView, links: LinkStyle) -> Markup {
         ul {
             @for vote in decision.votes.iter().filter(|it| it.decision.is_some()) {
                 li {
-                    p { (parts::node(&vote.voter, links)) ", weight " (vote.weight) ": "
+                    p { (parts::node(&vote.voter, links)) @if vote.weight != 1 { " (" (vote.weight) " votes)" } ": "
                         @if let Some(decision) = vote.decision { strong { (decision) } }
                         @if let Some(remark) = vote.remark { ", " (remark) } }
                     @if let Some(why) = vote.rationale.as_ref().filter(|it| !it.is_empty()) {

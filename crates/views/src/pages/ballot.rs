@@ -2,13 +2,14 @@
 
 use maud::{Markup, html};
 
+use super::icons::Icon;
 use super::parts;
 use super::signing::{ServerSigner, Signing};
 use crate::SettledState;
 use crate::proposals::ProposalView;
 use crate::wording::consequences;
 use crate::wording::names::Names;
-use althing::{Decision, NodeId, ProposalStatus};
+use althing::{Action, Decision, NodeId, ProposalStatus};
 
 /// Everything that a ballot on one proposal is made of.
 #[derive(Debug)]
@@ -84,23 +85,23 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
         .find(|vote| Some(vote.voter.id) == form.voter);
     let path = format!("/proposals/{}", form.proposal.summary.proposal_id);
     html! {
-        section.ballot aria-labelledby="vote" {
-            h3.label #vote { "Your vote" }
+        div.ballot #vote {
             @if form.voter.is_some() && own.is_none() {
                 p { "This vote opened before you joined, so you can't take part in it. You can vote on everything proposed since." }
             } @else {
                 @if let Some((own, decision)) = own.and_then(|own| Some((own, own.decision?))) {
                     p role="status" {
-                        (parts::said(&own.voter.name)) " has voted: " strong { (decision) } "." @if !form.is_late() { " You can change that until the vote ends." }
+                        (parts::said(&own.voter.name)) " has voted: " strong { (choice_label(&form.proposal.action, decision)) } "." @if !form.is_late() { " You can change that until the vote ends." }
                     }
-                }
-                @if form.is_late() {
-                    p { "This is decided. You can still record your vote or an objection until " (parts::utc(form.proposal.summary.deadline)) ", but that does not change the result." }
                 }
                 @let if_rejected = if form.is_late() { "" } else { form.if_rejected.as_str() };
                 @let ballot = form.signing.form(&path, &choice(form.proposal, if_rejected, false), "vote");
-                @if form.is_late() && own.is_some_and(|own| own.decision.is_some()) {
-                    details.more { summary { "Record another vote" } (ballot) }
+                @if form.is_late() {
+                    details.more {
+                        summary { "Record a late vote or an objection" }
+                        p { "This is decided. You can still record your vote or an objection until " (parts::utc(form.proposal.summary.deadline)) ", but that does not change the result." }
+                        (ballot)
+                    }
                 } @else {
                     (ballot)
                 }
@@ -109,6 +110,22 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
                 }
             }
         }
+    }
+}
+
+/// A choice, named by its result where "Approve" could be read as approving the system.
+pub(super) fn choice_label(action: &Action, decision: Decision) -> &'static str {
+    let (approve, reject) = match action {
+        _ if action.revokes().is_some() => ("Revoke it", "Keep it"),
+        Action::EmergencyFreeze { .. } => ("Freeze it", "Don’t freeze"),
+        Action::LiftFreeze { .. } => ("Unfreeze it", "Keep frozen"),
+        Action::RemoveNode { .. } => ("Remove them", "Keep them"),
+        _ => ("Approve", "Reject"),
+    };
+    match decision {
+        Decision::Approve => approve,
+        Decision::Reject => reject,
+        Decision::Abstain => "Abstain",
     }
 }
 
@@ -124,16 +141,22 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
         div data-ballot=(proposal.proposal_hash) {
             fieldset.choice {
                 legend.unseen { "Your vote" }
-                @for (decision, word) in [(Decision::Approve, "Approve"), (Decision::Reject, "Reject"), (Decision::Abstain, "Abstain")] {
-                    label { input type="radio" name={ "decision" (id) } value=(decision) required; " " (word) }
+                @for decision in [Decision::Approve, Decision::Reject, Decision::Abstain] {
+                    label.bad[decision == Decision::Approve && proposal.action.is_stop()] {
+                        input type="radio" name={ "decision" (id) } value=(decision) required;
+                        (choice_label(&proposal.action, decision))
+                    }
                 }
                 @if is_one_of_several { label { input type="radio" name={ "decision" (id) } value="" checked; " Later" } }
             }
-            p.soft.if-rejected { (crate::text::escaped(if_rejected)) }
-            label.field {
-                "Reason (optional, stays in the ledger)"
-                textarea name={ "rationale" (id) } rows=(if is_one_of_several { 1 } else { 3 }) maxlength="4000" {}
-                small { (crate::pages::card::NOT_ENFORCED) }
+            @if !if_rejected.is_empty() { p.if-rejected { (crate::text::escaped(if_rejected)) } }
+            details.reason {
+                summary { (Icon::Plus) "Add a reason or a question" }
+                div { label.field {
+                    "Your reason"
+                    textarea name={ "rationale" (id) } rows="3" maxlength="4000" {}
+                    small { "It can never be erased. " (crate::pages::card::NOT_ENFORCED) }
+                } }
             }
         }
     }

@@ -5,16 +5,20 @@
 
 pub mod account;
 pub mod copy;
+pub mod decisions;
 pub mod drafts;
+pub mod first_steps;
 pub mod founders;
 pub mod hosting;
 pub mod import;
 pub mod inventory;
+pub mod inventory_rows;
 pub mod join;
 pub mod members;
 pub mod plan;
 pub mod report;
 pub mod requests;
+pub mod running;
 pub mod stop;
 pub mod switch_off;
 pub mod system;

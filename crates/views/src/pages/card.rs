@@ -1,16 +1,16 @@
 //! One decision, shown the same way on pages, in mail and in the report.
 
-use maud::{Markup, html};
+mod markup;
 
 use crate::SettledState;
-use crate::model::facts::{CONDITIONS, Citation, FactChange, SystemFacts};
+use crate::model::facts::{CONDITIONS, FactChange, SystemFacts};
 use crate::model::outcome::Outcome;
 use crate::model::register::changed_facts;
-use crate::pages::markdown::markdown;
-use crate::pages::{LinkStyle, decision, parts};
+use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
-use crate::text::{distance, escaped, escaped_lines, plural};
+use crate::text::escaped_lines;
 use crate::wording::consequences;
+use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::owners::is_question;
 use crate::wording::progress::{self, CANCELLED, OUTGROWN};
@@ -19,11 +19,9 @@ use althing::model_files::{ModelFiles, ProposedFiles};
 use althing::plan::outgrown;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
-use althing::values::time::Seconds;
 use althing::{Decision, NodeId, State, Timestamp};
 
-/// What a card in a list shows of the reasons. The proposal's page has all of them.
-const BRIEF_REASONS: usize = 4;
+/// What a card in a list shows of a reason. The proposal's page has all of it.
 const BRIEF_CHARS: usize = 280;
 
 pub const NOT_ENFORCED: &str =
@@ -81,9 +79,12 @@ impl Reason {
 pub struct Card {
     /// With display names for the members.
     pub view: ProposalView,
-    /// The proposer's title. The effect, which is made from the signed terms, always follows it.
+    /// The proposer's title, which never stands without the effect.
     pub heading: String,
+    /// The effect in sentences, for text.
     pub effect: String,
+    /// The effect as a verb, a name and a term, for pages.
+    pub outline: Effect,
     /// The approved facts that it changes.
     pub changes: Vec<FactChange>,
     /// What stops if it passes, or what its failure has left running.
@@ -99,6 +100,8 @@ pub struct Card {
     decisive: Option<u64>,
     /// What stands in its way, or who can remove that.
     status: Option<String>,
+    /// Whether the status is that the reader can decide it.
+    is_up_to_reader: bool,
     reasons: Vec<Reason>,
     now: Timestamp,
     link: String,
@@ -138,6 +141,7 @@ impl Card {
         Self {
             heading: view.summary.title.clone(),
             effect: words::effect(state, names, proposal),
+            outline: Effect::of(state, names, proposal),
             changes: changed_facts(state, proposal),
             consequences,
             if_rejected,
@@ -149,6 +153,7 @@ impl Card {
                 .or_else(|| is_cancelled.then(|| CANCELLED.to_owned()))
                 .or_else(|| outgrown::is_outgrown(state, proposal).then(|| OUTGROWN.to_owned()))
                 .or_else(|| progress::caveat(state, names, proposal)),
+            is_up_to_reader: false,
             reasons: all_reasons,
             now: state.at,
             link: LinkStyle::Paths.proposal(proposal.id),
@@ -182,6 +187,7 @@ impl Card {
             && approving >= self.decisive
         {
             self.status = Some("your approving vote can decide it".to_owned());
+            self.is_up_to_reader = true;
         }
         self
     }
@@ -258,70 +264,6 @@ impl Card {
         Some(shortened(&reason.line(), BRIEF_CHARS))
     }
 
-    /// The card in a list of a server. `action` stands beside the tally.
-    pub fn brief(&self, action: &Markup) -> Markup {
-        let link = &self.link;
-        let more = self.reasons.len().saturating_sub(BRIEF_REASONS);
-        html! {
-            (self.head(&html! { a href=(link) { (parts::said(&self.heading)) } }))
-            @if let Some(why) = self.why() { p { (parts::prose(&why)) } }
-            div.standing { (self.tally()) (action) }
-            (self.said(BRIEF_REASONS, BRIEF_CHARS))
-            @if more > 0 { p { a href=(link) { (plural(more, "more reason")) } } }
-            (self.terms())
-        }
-    }
-
-    /// The card with every voter, reason and cited file, and without links.
-    pub fn complete(&self) -> Markup {
-        let voters = |decision| {
-            let votes = self
-                .view
-                .votes
-                .iter()
-                .filter(|vote| vote.decision == Some(decision));
-            let names = votes.map(|vote| match vote.remark {
-                Some(remark) => format!("{} ({remark})", vote.voter.name),
-                None => vote.voter.name.clone(),
-            });
-            Vec::from_iter(names).join(", ")
-        };
-        html! {
-            (self.head(&parts::said(&self.heading)))
-            @if let Some(conditions) = self.conditions() { p { (parts::prose(&conditions)) } }
-            @if !self.view.description.is_empty() { div.prose { (markdown(&self.view.description)) } }
-            div.standing { (self.tally()) }
-            @for (decision, label) in [(Decision::Approve, "For"), (Decision::Reject, "Against"), (Decision::Abstain, "Abstained")] {
-                @let names = voters(decision);
-                @if !names.is_empty() { p.soft { (label) ": " (parts::said(&names)) } }
-            }
-            (self.said(usize::MAX, usize::MAX))
-            @for citation in Citation::all(&self.view.parameters) {
-                p.soft { "Cited file: " (parts::said(citation.name.as_str())) " " (parts::said(&citation.link)) " SHA-256 " (parts::hash(&citation.sha256)) }
-            }
-            (self.terms())
-        }
-    }
-
-    fn head(&self, heading: &Markup) -> Markup {
-        let summary = &self.view.summary;
-        let is_soon = summary.deadline < self.now.saturating_add(Seconds::days(3));
-        html! {
-            div.lede {
-                div {
-                    h4 { (heading) }
-                    p.effect { (self.verdict()) (escaped(&self.effect)) }
-                    @for change in &self.changes { p.soft { (escaped(&change.to_string())) } }
-                    @for consequence in &self.consequences { p.consequence { (escaped(consequence)) } }
-                }
-                @match summary.ended_at {
-                    Some(end) => p.when { (parts::outcome(Outcome::of_summary(summary))) small { (parts::utc(end)) } },
-                    None => p.when.soon[is_soon] { "closes " (distance(self.now, summary.deadline)) small { (parts::utc(summary.deadline)) } },
-                }
-            }
-        }
-    }
-
     /// On its own, the effect of a proposal that has not passed would read as a fact.
     pub fn verdict(&self) -> &'static str {
         match Outcome::of_summary(&self.view.summary) {
@@ -335,51 +277,6 @@ impl Card {
     fn why_still_open(&self) -> Option<&str> {
         let has_enough = self.view.summary.approve_weight >= self.needed;
         self.outlook.as_deref().filter(|_| has_enough)
-    }
-
-    fn tally(&self) -> Markup {
-        let awaited = self
-            .view
-            .votes
-            .iter()
-            .filter(|vote| vote.is_awaited)
-            .count();
-        html! {
-            div {
-                (decision::bar(&self.view.summary, Some(self.needed)))
-                p.soft {
-                    (self.count())
-                    @if let Some(status) = &self.status { " · " strong { (escaped(status)) } }
-                    @else if awaited > 0 { " · " (awaited) " yet to vote" }
-                }
-                @if let Some(why) = self.why_still_open() { p.soft { (escaped(why)) } }
-            }
-        }
-    }
-
-    fn said(&self, most: usize, longest: usize) -> Markup {
-        html! {
-            @if !self.reasons.is_empty() {
-                ul.reasons {
-                    @for reason in self.reasons.iter().take(most) {
-                        li class=(reason.decision) {
-                            strong { (parts::said(&reason.who)) } " " (reason.verb())
-                            @if !reason.text.is_empty() { ": " (parts::prose(&shortened(&reason.text, longest))) }
-                        }
-                    }
-                }
-            }
-        }
-    }
-
-    fn terms(&self) -> Markup {
-        let summary = &self.view.summary;
-        html! {
-            details.terms {
-                summary { "Signed terms" }
-                p { (summary.preview.sentence) " Proposal " (summary.proposal_id.short()) ", by " (parts::said(&summary.proposer.name)) ". " (NOT_ENFORCED) }
-            }
-        }
     }
 
     /// The card as plain text, for mail.

@@ -1,117 +1,193 @@
-//! One proposal: what it does, the evidence for it, the votes and the tally.
+//! One proposal: its effect, the ballot, the case for it and the votes.
 
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
+use super::card::{Card, NOT_ENFORCED};
 use super::links::{LinkStyle, NavItem, proposal_anchor, query};
 use super::markdown::{address, markdown};
-use super::{model_files, parts};
+use super::tally::Tally;
+use super::votes::Votes;
+use super::{effect, model_files, parts};
 use crate::model::facts::{Citation, FactChange, SystemFacts};
 use crate::model::outcome::Outcome;
-use crate::pages::card::{NOT_ENFORCED, objections_first};
-use crate::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
-use crate::text::escaped_lines;
+use crate::proposals::{ProposalEnd, ProposalView};
+use crate::text::{escaped, escaped_lines};
+use crate::wording::effect::Verb;
 use crate::wording::words;
-use althing::Ballot;
-use althing::model_files::{ModelFiles, ProposedFiles};
+use althing::model_files::ProposedFiles;
+use althing::rules::action::Matter;
+use althing::{Ballot, NodeId};
 
-/// What a server knows about a proposal beyond its view.
-#[derive(Default)]
+/// What a server knows about a proposal beyond its card.
 pub struct Extras {
-    /// Shown above everything else.
+    /// Whether what it stops is running.
+    pub running: Markup,
+    /// What to know before voting.
     pub notices: Markup,
-    /// The approved facts that it changes.
-    pub changes: Vec<FactChange>,
     /// The form to vote.
     pub ballot: Markup,
-    /// What it does, in everyday words.
-    pub effect: Markup,
-    /// The approving weight that it needs.
-    pub needed: Option<u64>,
-    /// See [`outlook`](crate::wording::progress::outlook).
-    pub outlook: Option<String>,
+    /// The download of a stop's proof.
+    pub proof: Markup,
+    /// Further [folded](parts::folded) rows.
+    pub details: Markup,
+    /// The link to its system.
+    pub system_link: Markup,
+    /// Who had this server sign.
+    pub signatures: Markup,
     /// Every ballot on the proposal, including replaced ones, the oldest first.
     pub ballots: Vec<Ballot>,
-    /// Its files, also where only an earlier proposal lists them.
-    pub model_files: Option<Vec<ModelFiles>>,
+    /// The member that the reader votes as.
+    pub reader: Option<NodeId>,
 }
 
-/// The page of one proposal, below the sentence that says what it does.
-pub fn page(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
-    let id = view.summary.proposal_id;
+/// A server's page, with its own title. On a phone, the choices follow the effect, the warnings and the objections.
+pub fn page(card: &Card, extras: &Extras) -> Markup {
+    let links = LinkStyle::Paths;
+    let view = &card.view;
+    let label = &card.outline.label;
+    let heading = html! { h2 #title { (parts::said(&label.name)) (effect::tag(label)) } };
+    let votes = Votes {
+        view,
+        ballots: &extras.ballots,
+        reader: extras.reader,
+        links,
+    };
     let entries = query(
         &links.place(NavItem::Timeline),
-        [("proposal", id.to_string())],
+        [("proposal", view.summary.proposal_id.to_string())],
     );
+
+    // Once a stop has passed, what became of it matters more than why it was proposed.
+    let is_stopped = view.action.is_stop() && card.outcome() == Outcome::Passed;
+    let changes =
+        html! { (parts::change_table(&view.summary.preview)) (fact_changes(&card.changes)) };
+    let is_only_changes =
+        card.outline.verb == Verb::Continue || view.action.matter() == Matter::Order;
+    let long_description = card.long_description();
+    let use_facts = use_facts(card);
+
     html! {
-        article.decision id=(proposal_anchor(id)) { (detail(view, extras, links)) }
-        p { a href=(entries) { "Every entry about it" } " · " a href=(links.place(NavItem::Proposals)) { "All decisions" } }
+        article.columns.vote id=(proposal_anchor(view.summary.proposal_id)) {
+            div.case {
+                div #effect { (card.head(&heading)) }
+                (extras.running)
+                @for warning in &view.summary.preview.warnings { p.notice.open { (warning) } }
+                (card.warnings())
+                (extras.notices)
+                @if is_only_changes && !changes.0.is_empty() { div.card { (changes) } }
+                @if !is_stopped { (card.proposers_words()) }
+                @if view.ended.is_none() { (card.objections()) }
+            }
+            aside aria-label="The vote" {
+                (extras.proof)
+                div.card.verdict {
+                    (card.standing())
+                    @if let Some(end) = &view.ended { (ended(end, links)) }
+                    (extras.ballot)
+                    @if let Some(outlook) = &card.outlook {
+                        p.outlook { "Voting closes on " (parts::utc(view.summary.deadline)) ". " (escaped(outlook)) }
+                    }
+                }
+            }
+            div {
+                @if is_stopped { h3.label { "Why" } (card.proposers_words()) }
+                @if !long_description.0.is_empty() { h3.label { "The proposer’s case" } div.card { (long_description) } }
+                @if !is_only_changes && !view.action.is_stop() && !changes.0.is_empty() { h3.label { "What changes" } div.card { (changes) } }
+                @if !use_facts.0.is_empty() { h3.label { "About this use" } (use_facts) }
+                h3.label { "What members said" }
+                (votes.list())
+                (model_files::all(&card.model_files))
+                div.cards.folded {
+                    (extras.details)
+                    (citations(&view.parameters, links))
+                    (rules(view))
+                    (signed_terms(view, links))
+                }
+                p.foot { (extras.system_link) a.link href=(entries) { "Every entry about it" } a.link href=(links.place(NavItem::Proposals)) { "All decisions" } }
+                (extras.signatures)
+            }
+        }
     }
 }
 
-pub(super) fn detail(view: &ProposalView, extras: &Extras, links: LinkStyle) -> Markup {
-    let summary = &view.summary;
-    let terms = serde_json::json!({"action": view.action, "parameters": model_files::abridged(&view.parameters)});
-    let files = match &extras.model_files {
-        Some(known) => model_files::all(known),
-        None => model_files::stated(&ProposedFiles::stated(&view.action, &view.parameters)),
-    };
-    let case = html! { (extras.effect) (parts::changes(&summary.preview)) (fact_changes(&extras.changes)) (case(&view.description, &view.parameters, links)) (files) };
+/// The facts, the long description and the cited files, for a card that has no room for their headings.
+pub(super) fn grounds(card: &Card) -> Markup {
+    let cited = citations(&card.view.parameters, LinkStyle::Paths);
     html! {
-        p {
-            "Proposed by " (parts::node(&summary.proposer, links))
-            // A server's page has the title as its heading.
-            @if extras.effect.0.is_empty() { " as “" (parts::said(&summary.title)) "” " } @else { " on " (words::day(summary.opened_at)) " · " }
-            (parts::outcome(Outcome::of_summary(summary)))
+        (use_facts(card))
+        (card.long_description())
+        @if !cited.0.is_empty() { div.cards { (cited) } }
+    }
+}
+
+/// The facts that the head does not show.
+fn use_facts(card: &Card) -> Markup {
+    let facts = &card.outline.facts;
+    let review = words::stated_day(&facts.review_date);
+    let rows = html! {
+        @for (label, value) in [("Purpose", &facts.purpose), ("Review", &review)] {
+            @if !value.is_empty() { div { dt { (label) } dd { (parts::prose(value)) } } }
         }
-        (extras.notices)
-        div.columns {
-            div {
-                @if !case.0.is_empty() { div.card { h3.label { "The proposal" } (case) } }
-                @if view.votes.iter().any(|vote| has_row(vote, links)) { div.card { (votes(view, &extras.ballots, links)) } }
-            }
-            div.card.verdict {
-                h3.label { "Where it stands" }
-                (tally(view, extras.needed))
-                (extras.ballot)
-                @match &view.ended {
-                    Some(end) => (ended(end, links)),
-                    None => (open(view, extras.outlook.as_deref())),
-                }
-                (absent(view, links))
-            }
+        @if !facts.conditions.is_empty() {
+            div { dt { "Conditions" } dd { (parts::prose(&facts.conditions)) small { "Not enforced by software" } } }
         }
-        details.more {
-            summary { "The signed terms" }
-            p { (summary.preview.sentence) }
-            dl.facts {
-                dt { "Opened" } dd { (parts::utc(summary.opened_at)) ", " (parts::entry(view.seq, links)) }
-                dt { "Deadline" } dd { (parts::utc(summary.deadline)) }
-                dt { "Proposal" } dd { code.hash { (summary.proposal_id) } }
-                dt { "Hash" } dd { (parts::hash(&view.proposal_hash)) }
-            }
-            pre tabindex="0" { (escaped_lines(&format!("{terms:#}")).join("\n")) }
+    };
+    html! { @if !rows.0.is_empty() { dl.cards.facts { (rows) } } }
+}
+
+/// A proposal below its signed sentence, where only its view is known, as in an exported file.
+pub(super) fn detail(view: &ProposalView, ballot: &Markup, links: LinkStyle) -> Markup {
+    let summary = &view.summary;
+    let tally = Tally::of(summary);
+    let votes = Votes {
+        view,
+        ballots: &[],
+        reader: None,
+        links,
+    };
+    html! {
+        p.words { (parts::node(&summary.proposer, links)) ": " q { (parts::said(&summary.title)) } }
+        (parts::changes(&summary.preview))
+        (case(&view.description, &view.parameters, links))
+        (model_files::stated(&ProposedFiles::stated(&view.action, &view.parameters)))
+        p { strong { (tally.count()) } ", of " (tally.total) (tally.bar(None)) }
+        @match &view.ended {
+            Some(end) => (ended(end, links)),
+            None => p.outlook {
+                "Voting closes on " (parts::utc(summary.deadline)) ". As it stands, it "
+                @if view.shortfalls.is_empty() { "passes then." } @else { "does not pass." }
+            },
         }
+        (ballot)
+        (votes.list())
+        div.cards { (rules(view)) (signed_terms(view, links)) }
     }
 }
 
 /// The proposer's facts, arguments and cited files.
 pub fn case(description: &str, parameters: &Map<String, Value>, links: LinkStyle) -> Markup {
+    let cited = citations(parameters, links);
     html! {
         (facts(&SystemFacts::of(parameters)))
         @if !description.is_empty() { div.prose { (markdown(description)) } }
+        @if !cited.0.is_empty() { div.cards { (cited) } }
+    }
+}
+
+fn citations(parameters: &Map<String, Value>, links: LinkStyle) -> Markup {
+    html! {
         @for citation in Citation::all(parameters) {
-            div.notice data-sha256=(citation.sha256) {
-                p {
-                    "Cited file: " strong { (parts::said(citation.name.as_str())) }
-                    @if !citation.link.is_empty() { br; span.hash { (address(&citation.link)) } }
-                    br; small { "SHA-256 " (parts::hash(&citation.sha256)) }
+            (parts::folded(&format!("Cited file: {}", citation.name), &html! {
+                div data-sha256=(citation.sha256) {
+                    @if !citation.link.is_empty() { p.hash { (address(&citation.link)) } }
+                    p { small { "SHA-256 " } (parts::hash(&citation.sha256)) }
+                    @if links == LinkStyle::Paths {
+                        label.field.needs-script hidden { "Check your copy (it stays on your device)" input type="file"; }
+                        div role="alert" {}
+                    }
                 }
-                @if links == LinkStyle::Paths {
-                    label.field.needs-script hidden { "Check your copy (it stays on your device)" input type="file"; }
-                    div role="alert" {}
-                }
-            }
+            }))
         }
     }
 }
@@ -120,145 +196,68 @@ pub fn case(description: &str, parameters: &Map<String, Value>, links: LinkStyle
 pub fn facts(facts: &SystemFacts) -> Markup {
     html! {
         @if facts.stated().next().is_some() {
-            dl.facts { @for (label, value) in facts.stated() { dt { (label) } dd { (parts::prose(value)) } } }
+            dl.facts { @for (label, value) in facts.stated() { dt { (label) } dd { (fact(value)) } } }
         }
     }
+}
+
+fn fact(value: &str) -> Markup {
+    parts::prose(&words::stated_day(value))
 }
 
 /// Facts before and after.
 pub fn fact_changes(changes: &[FactChange]) -> Markup {
     let rows = html! {
         @for change in changes {
-            tr { th scope="row" { (change.label) } td { (parts::prose(&change.old)) } td { strong { (parts::prose(&change.new)) } } }
+            tr { th scope="row" { (change.label) } td { (fact(&change.old)) } td { strong { (fact(&change.new)) } } }
         }
     };
     html! { @if !changes.is_empty() { (parts::table("Changed facts", &["Fact", "Before", "After"], &rows)) } }
 }
 
-/// The votes as a bar, with a mark at the weight that is needed.
-pub(crate) fn bar(summary: &ProposalSummary, needed: Option<u64>) -> Markup {
-    let (approve, reject, total) = (
-        summary.approve_weight,
-        summary.reject_weight,
-        summary.total_weight,
-    );
-    let x = |weight: u64| weight * 300 / total.max(1);
-    html! {
-        svg.tally viewBox="0 0 300 16" preserveAspectRatio="none" aria-hidden="true" {
-            rect.all y="4" width="300" height="8" {}
-            rect.approve y="4" width=(x(approve)) height="8" {}
-            // From the right, so that rejections never seem to help towards the threshold.
-            rect.reject x=(x(total.saturating_sub(reject))) y="4" width=(x(reject)) height="8" {}
-            @if let Some(needed) = needed { rect.needed x=(x(needed).saturating_sub(2)) width="2" height="16" {} }
-        }
-    }
-}
-
-fn tally(view: &ProposalView, needed: Option<u64>) -> Markup {
-    let (summary, total) = (&view.summary, view.summary.total_weight);
-    html! {
-        (bar(summary, needed))
-        p.spread {
-            span { "For " (summary.approve_weight) " · against " (summary.reject_weight) } " "
-            strong { @match needed { Some(needed) => { (needed) " of " (total) " needed" }, None => { "of " (total) } } }
-        }
-    }
-}
-
-fn open(view: &ProposalView, outlook: Option<&str>) -> Markup {
-    let summary = &view.summary;
-    let as_it_stands = if view.shortfalls.is_empty() {
-        "As it stands, it passes then."
-    } else {
-        "As it stands, it does not pass."
-    };
-    html! {
-        p.outlook { "Voting closes on " (parts::utc(summary.deadline)) ". " (outlook.unwrap_or(as_it_stands)) }
-        details.more {
-            summary { "The rules of this vote" }
-            ul.plain {
-                @for need in &view.needs { li { (need) } }
-                @for missing in &view.shortfalls { li { "Not met: " (missing) } }
-            }
-            @if view.votes.iter().all(|vote| vote.decision.is_none() || vote.voter == summary.proposer) {
-                p {
-                    "Until someone else votes, " (parts::said(&summary.proposer.name)) " can withdraw it: "
-                    code { "althing withdraw " (summary.proposal_id.short()) }
-                }
-            }
-        }
-    }
-}
-
 fn ended(end: &ProposalEnd, links: LinkStyle) -> Markup {
     html! {
-        p { "Ended " (parts::utc(end.at)) @if let Some(seq) = end.seq { ", " (parts::entry(seq, links)) } "." }
+        p.outlook { "The vote ended on " (parts::utc(end.at)) @if let Some(seq) = end.seq { ", in " (parts::entry(seq, links)) } "." }
         @if let Some(later) = end.superseded_by { p { a href=(links.proposal(later)) { "The later decision" } } }
-        details.more {
-            summary { "How it was counted" }
-            ul.plain { @for reason in &end.reasons { li { (reason) } } }
-        }
     }
 }
 
-/// A served page names absent voters after the ballot, so that nobody has to scroll past them on a phone.
-fn has_row(vote: &MemberVote, links: LinkStyle) -> bool {
-    vote.decision.is_some() || vote.remark.is_some() || links == LinkStyle::Anchors
-}
+fn rules(view: &ProposalView) -> Markup {
+    if let Some(end) = &view.ended {
+        let reasons = html! { ul.plain { @for reason in &end.reasons { li { (reason) } } } };
+        return parts::folded("How it was counted", &reasons);
+    }
 
-fn absent(view: &ProposalView, links: LinkStyle) -> Markup {
-    let absent = Vec::from_iter(view.votes.iter().filter(|vote| !has_row(vote, links)));
-    html! {
-        @if !absent.is_empty() {
-            details.more #absent {
-                summary { "Not voted: " (absent.len()) }
-                ul.plain { @for vote in absent { li { (parts::node(&vote.voter, links)) ", weight " (vote.weight) } } }
+    let proposer = &view.summary.proposer;
+    let mut votes = view.votes.iter();
+    let can_withdraw = votes.all(|vote| vote.decision.is_none() || vote.voter == *proposer);
+    let rules = html! {
+        ul.plain {
+            @for need in &view.needs { li { (need) } }
+            @for missing in &view.shortfalls { li { "Not met: " (missing) } }
+        }
+        @if can_withdraw {
+            p {
+                "Until someone else votes, " (parts::said(&proposer.name)) " can withdraw it: "
+                code { "althing withdraw " (view.summary.proposal_id.short()) }
             }
         }
-    }
+    };
+    parts::folded("Rules of this vote", &rules)
 }
 
-fn votes(view: &ProposalView, ballots: &[Ballot], links: LinkStyle) -> Markup {
-    let mut votes = Vec::from_iter(view.votes.iter().filter(|vote| has_row(vote, links)));
-    votes.sort_by_key(|vote| objections_first(vote.decision));
-    html! {
-        h3.label { "What members said" }
-        div.scroll tabindex="0" role="group" aria-label={ "Votes on proposal " (view.summary.proposal_id.short()) } {
-            table.votes {
-                thead { tr { th scope="col" { "Member" } th.number scope="col" { "Weight" } th scope="col" { "Vote" } th scope="col" { "Reason" } } }
-                tbody { @for vote in votes { (row(vote, ballots, links)) } }
-            }
+fn signed_terms(view: &ProposalView, links: LinkStyle) -> Markup {
+    let summary = &view.summary;
+    let terms = serde_json::json!({"action": view.action, "parameters": model_files::abridged(&view.parameters)});
+    let details = html! {
+        p { (summary.preview.sentence) " " (NOT_ENFORCED) }
+        dl.facts {
+            dt { "Opened" } dd { (parts::utc(summary.opened_at)) ", " (parts::entry(view.seq, links)) }
+            dt { "Deadline" } dd { (parts::utc(summary.deadline)) }
+            dt { "Proposal" } dd { code.hash { (summary.proposal_id) } }
+            dt { "Hash" } dd { (parts::hash(&view.proposal_hash)) }
         }
-        p { small { (NOT_ENFORCED) } }
-    }
-}
-
-fn row(vote: &MemberVote, ballots: &[Ballot], links: LinkStyle) -> Markup {
-    let others = ballots
-        .iter()
-        .rev()
-        .filter(|ballot| ballot.voter == vote.voter.id && Some(ballot.cast_at) != vote.cast_at);
-    html! {
-        tr {
-            th scope="row" { (parts::node(&vote.voter, links)) }
-            td.number { (vote.weight) @if vote.weight_now != vote.weight { " (now " (vote.weight_now) ")" } }
-            td {
-                @match vote.decision.zip(vote.seq) {
-                    Some((decision, _)) if vote.is_awaited => s { (decision) },
-                    Some((decision, seq)) => a href=(links.entry(seq)) { (parts::decision(decision)) },
-                    None => span.quiet { "not voted" },
-                }
-                @if let Some(remark) = vote.remark { br; small { (remark) } }
-            }
-            td {
-                (parts::prose(vote.rationale.as_deref().unwrap_or_default()))
-                @for ballot in others {
-                    p.earlier {
-                        @if Some(ballot.cast_at) < vote.cast_at { "Earlier" } @else { "After the decision" }
-                        " (" (parts::utc(ballot.cast_at)) "): " strong { (ballot.decision) } ". " (parts::prose(ballot.rationale.as_str()))
-                    }
-                }
-            }
-        }
-    }
+        pre tabindex="0" { (escaped_lines(&format!("{terms:#}")).join("\n")) }
+    };
+    parts::folded("Signed terms", &details)
 }

@@ -21,7 +21,7 @@ fn detail(evidence: &EvidenceView, links: LinkStyle) -> Markup {
         article.evidence id=(evidence_anchor(summary.seq)) {
             h3 { (summary.sentence) }
             p {
-                "In the ledger as " (parts::entry(summary.seq, links)) ", " (parts::utc(summary.at)) ", about "
+                "Recorded as " (parts::entry(summary.seq, links)) ", " (parts::utc(summary.at)) ", about "
                 (parts::node(&summary.node, links))
                 @if let Some(proposal) = summary.proposal_id {
                     ", on " a href=(links.proposal(proposal)) { "proposal " (proposal.short()) }
@@ -38,7 +38,7 @@ fn detail(evidence: &EvidenceView, links: LinkStyle) -> Markup {
                     tbody { @for pair in &evidence.compared() { (row(pair)) } }
                 }
             }
-            p.quiet { "Both signatures were checked when this entered the ledger." }
+            p.quiet { "Both signatures were checked when this was recorded." }
         }
     }
 }

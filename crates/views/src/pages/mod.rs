@@ -50,10 +50,12 @@ pub mod signing;
 pub mod story;
 #[doc(hidden)]
 pub mod table;
+mod tally;
 pub mod timeline;
 pub mod today;
 pub mod uses;
 pub mod verify;
+mod votes;
 
 pub use document::LedgerDocument;
 pub use frame::{ICON, SCRIPT, SERVED_SCRIPT, STYLE, csp, file};

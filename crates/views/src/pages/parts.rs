@@ -12,7 +12,7 @@ use crate::wording::words;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::Preview;
 use althing::values::display_text;
-use althing::{Decision, Digest, ProposalStatus, Timestamp};
+use althing::{Digest, ProposalStatus, Timestamp};
 
 /// A line of text from the ledger: no character of it moves another one, or is invisible.
 pub fn said(text: &str) -> Markup {
@@ -65,6 +65,16 @@ pub fn folded(summary: &str, details: &Markup) -> Markup {
 /// The block that says whether something is running.
 pub fn state(tone: &str, icon: Icon, heading: &str, text: &Markup) -> Markup {
     html! { p class={ "state " (tone) } { (icon) span { strong { (heading) } " " (text) } } }
+}
+
+/// A row of a `div.cards.alerts`. The `buttons` stand beside its text.
+pub fn alert(text: &Markup, buttons: &Markup) -> Markup {
+    html! { div.row { span.symbol.bad { (Icon::Warning) } div { (text) } (buttons) } }
+}
+
+/// A list of [alerts](alert); nothing if there are none.
+pub fn alerts(rows: &Markup) -> Markup {
+    html! { @if !rows.0.is_empty() { div.cards.alerts { (rows) } } }
 }
 
 /// A [`badge`] with an icon.
@@ -123,10 +133,17 @@ pub fn proposable(forms: &[(&str, ProposalForm)], links: LinkStyle) -> Markup {
 
 /// Everything that an action changes, from today to then.
 pub fn changes(preview: &Preview) -> Markup {
+    html! {
+        @for warning in &preview.warnings { p.notice.open { (warning) } }
+        (change_table(preview))
+    }
+}
+
+/// As [`changes`], without the warnings.
+pub(super) fn change_table(preview: &Preview) -> Markup {
     let changes = preview.changes.iter().filter(|it| it.today != it.after);
     let changes: Vec<_> = changes.collect();
     html! {
-        @for warning in &preview.warnings { p.notice.open { (warning) } }
         @if !changes.is_empty() {
             div.scroll tabindex="0" role="group" aria-label="Changes" {
                 table.changes {
@@ -154,16 +171,6 @@ pub(super) fn raw(text: &str) -> Markup {
         }
     }
     PreEscaped(out)
-}
-
-/// A member's vote.
-pub(super) fn decision(decision: Decision) -> Markup {
-    let tone = match decision {
-        Decision::Approve => "good",
-        Decision::Reject => "bad",
-        Decision::Abstain => "over",
-    };
-    badge(tone, decision.name())
 }
 
 /// A link to hand to someone else.

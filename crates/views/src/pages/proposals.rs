@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use super::ballot::{self, BallotForm};
-use super::decision::{self, Extras};
+use super::decision;
 use super::links::{LinkStyle, NavItem, proposal_anchor};
 use super::lists::ListPage;
 
@@ -28,7 +28,7 @@ pub fn page(proposals: &[ProposalView], links: LinkStyle) -> Markup {
             article.proposal id=(proposal_anchor(summary.proposal_id)) {
                 details open[!folds || summary.status == ProposalStatus::Open] {
                     summary { h3 { (summary.preview.sentence) } " " (parts::outcome(Outcome::of_summary(summary))) }
-                    (decision::detail(proposal, &Extras::default(), links))
+                    (decision::detail(proposal, &html! {}, links))
                 }
             }
         }
@@ -44,7 +44,7 @@ pub fn cut(
 ) -> Markup {
     let page = links.place(NavItem::Proposals);
     html! {
-        p.propose { a href="/propose" { "Propose something" }  }
+        p.propose { a href="/propose" { "Propose something" } }
         form.filters method="get" action=(page) aria-label="Filters" {
             label { "Status " select name="status" {
                 option value="" { "any" }
@@ -66,8 +66,8 @@ pub fn cut(
 
 fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkStyle) -> Markup {
     html! {
-        div.scroll tabindex="0" role="group" aria-label="List of proposals" {
-            table.proposals {
+        div.scroll.card tabindex="0" role="group" aria-label="List of proposals" {
+            table {
                 thead { tr {
                     th scope="col" { "If it passes" } th scope="col" { "Status" } th scope="col" { "Ends" }
                     th.number scope="col" { "Approve" } th.number scope="col" { "Reject" }
@@ -81,7 +81,7 @@ fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkSty
                                 br; small { (parts::said(&summary.title)) }
                             }
                             td { (parts::outcome(Outcome::of_summary(summary))) }
-                            td { (parts::time(summary.ended_at.unwrap_or(summary.deadline))) }
+                            td { (parts::day(summary.ended_at.unwrap_or(summary.deadline))) }
                             td.number { (summary.approve_weight) } td.number { (summary.reject_weight) }
                             td.number { (summary.total_weight) }
                         }
@@ -95,12 +95,11 @@ fn list<'a>(summaries: impl Iterator<Item = &'a ProposalSummary>, links: LinkSty
 /// The page of one proposal, with a form to vote where there is one.
 #[must_use]
 pub fn single(proposal: &ProposalView, vote: Option<&BallotForm<'_>>, links: LinkStyle) -> Markup {
-    let extras = Extras {
-        ballot: vote.map(ballot::form).unwrap_or_default(),
-        ..Extras::default()
-    };
+    let ballot = vote.map(ballot::form).unwrap_or_default();
     html! {
-        h3 { (proposal.summary.preview.sentence) }
-        (decision::page(proposal, &extras, links))
+        article id=(proposal_anchor(proposal.summary.proposal_id)) {
+            h3 { (proposal.summary.preview.sentence) " " (parts::outcome(Outcome::of_summary(&proposal.summary))) }
+            (decision::detail(proposal, &ballot, links))
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
 use super::card::Card;
-use super::table::{COLUMNS, sort, table};
+use super::table::{sort, table};
 use crate::SettledState;
 use crate::model::integrity::Integrity;
 use crate::model::inventory::{System, by_use, mark_running};
@@ -13,12 +13,12 @@ use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
 use crate::model::switch_off::StoppedUse;
 use crate::pages::parts::{self, said};
-use crate::pages::{self, STYLE};
-use crate::text::{escaped, plural, time};
+use crate::pages::{self, STYLE, icons};
+use crate::text::{escaped, plural};
 use crate::uses::{ChartDay, by_reason, date, denied_of, sum};
 use crate::wording::members;
 use crate::wording::names::Names;
-use crate::wording::owners;
+use crate::wording::{owners, words};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{COVERAGE, GroupOutcome, duration};
 use althing::records::{UseCounts, day_before};
@@ -86,8 +86,8 @@ impl Report<'_> {
     pub fn title(&self) -> String {
         format!(
             "AI governance report, {} to {}",
-            date(self.period.first),
-            date(self.period.last)
+            words::day(self.period.first),
+            words::day(self.period.last)
         )
     }
 
@@ -105,8 +105,8 @@ impl Report<'_> {
                     style { (PreEscaped(STYLE)) }
                 }
                 body {
-                    header { h1 { (group) } }
-                    main { h2 { (self.title()) } (self.body()) }
+                    header.top { h1 { (icons::logo()) (group) } }
+                    main { (parts::title(&self.title(), &html! {})) (self.body()) }
                 }
             }
         };
@@ -126,10 +126,9 @@ impl Report<'_> {
         mark_running(&mut systems, &self.unenforced_now, last);
         sort(state, &mut systems, "name", false);
         let settled = SettledState::of(self.authorizer);
-        let headings = html! { @for (_, heading) in COLUMNS { th scope="col" { (heading) } } };
         html! {
             div.report {
-                p { "Made on " (time(self.authorizer.now())) ". All times are UTC." }
+                p { "Made on " (parts::utc(self.authorizer.now())) ". All times are UTC." }
                 @if let Some(warning) = self.authorizer.health().warning() { p.notice.bad { (escaped(&warning)) } }
                 @for problem in self.integrity.iter().flat_map(|it| it.failure.iter().chain(&it.warnings)) {
                     p.notice.bad { strong { "Warning: " } (escaped(problem)) "." }
@@ -138,15 +137,15 @@ impl Report<'_> {
                 (self.summary(&systems, &decided))
                 h3 { "Members" }
                 (self.members(&decided))
-                h3 { "Inventory on " (date(last)) }
-                (table(state, &self.names, &systems, &headings, false))
+                h3 { "Inventory on " (parts::day(last)) }
+                (table(state, &self.names, &systems))
                 h3 { "Decisions" }
                 @if decided.is_empty() { p { "None in this period." } } @else {
                     div.cards { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal).complete()) } } }
                 }
                 h3 { "Revocations and freezes" }
                 (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
-                p.quiet { "Time to stop runs from the decision's entry in the ledger until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
+                p.quiet { "Time to stop runs from the decision's entry in the history until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
                 p.quiet { "A confirmation is limited in the same way as a receipt. " (COVERAGE) }
                 h3 { "Use" }
                 @match &self.uses {
@@ -206,15 +205,15 @@ impl Report<'_> {
                     th scope="row" { (said(&self.names.person(node))) }
                     // Weights change, so this is the one that they last voted with.
                     td { (seats.last().map_or(member.weight, |seat| seat.weight)) }
-                    td { (date(member.joined_at)) }
-                    td { @if let Some(left) = member.left_at.filter(|left| *left <= last) { (date(left)) } }
+                    td { (parts::day(member.joined_at)) }
+                    td { @if let Some(left) = member.left_at.filter(|left| *left <= last) { (parts::day(left)) } }
                     td { (seats.iter().filter(|seat| seat.vote.is_some()).count()) " of " (plural(seats.len(), "decision")) }
                 }
             }
         };
         listed(
             "Members",
-            &["Member", "Weight", "Joined", "Left", "Voted on"],
+            &["Member", "Votes", "Joined", "Left", "Voted on"],
             &rows,
         )
     }
@@ -269,12 +268,12 @@ impl Report<'_> {
                 tr {
                     th scope="row" {
                         @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.vote(proposal))) }
-                        br; small { (cause) }
+                        small { (cause) }
                         // Receipts and logs name the system by this.
                         details.terms { summary { "Identifier" } small { (target) } }
                     }
-                    td { (time(proposal.opened_at)) }
-                    td { (time(at)) }
+                    td { (parts::time(proposal.opened_at)) }
+                    td { (parts::time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
                     td { (self.enforcement(proposal)) }
                     td { @if self.uses.is_some() { (denied) } @else { "not included" } }
@@ -309,13 +308,13 @@ impl Report<'_> {
         let view = self.authorizer.view();
         html! {
             dl.facts {
-                dt { "Ledger" } dd { code.hash { (view.state.ledger) } }
+                dt { "Group" } dd { code.hash { (view.state.ledger) } }
                 dt { "Entries" } dd { (view.head.seq) }
                 dt { "Head" } dd { (parts::hash(&view.head.hash)) }
                 dt { "Root hash" } dd { (parts::hash(&view.merkle.root())) }
             }
             p {
-                "This report is a summary and is not signed. On any member's ledger, " code { "althing verify" }
+                "This report is a summary and is not signed. On any member's copy of the history, " code { "althing verify" }
                 " checks every signature and decision, and " code { "althing replay --at " (view.head.seq) } " must show this head. "
                 "On this installation, " code { "althing records verify" } " checks the records of use."
             }

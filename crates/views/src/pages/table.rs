@@ -1,33 +1,30 @@
-//! The inventory as an HTML table, and its sort orders.
+//! The inventory's sort orders and statuses, and its full table for the report.
 
 use maud::{Markup, html};
 
 use crate::model::facts::CONDITIONS;
 use crate::model::facts::SystemFacts;
-use crate::model::inventory::{Status, System, short_name, system_kind};
+use crate::model::inventory::{ReviewProblem, Status, System, system_kind};
 use crate::model::standing::end_of;
-use crate::model::subjects::subject_for;
-use crate::pages::parts::{badge, said};
-use crate::pages::{LinkStyle, links};
+use crate::pages::effect;
+use crate::pages::icons::Icon;
+use crate::pages::parts::{self, said};
 use crate::uses::date;
+use crate::wording::effect::Label;
 use crate::wording::names::Names;
 use crate::wording::words;
-use althing::{State, Subject};
+use althing::State;
 
-/// The columns: the value of `sort`, and the heading.
-pub const COLUMNS: [(&str, &str); 8] = [
-    ("name", "Name"),
-    ("owner", "Owner"),
-    ("purpose", "Purpose"),
-    ("risk", "Risk class"),
-    ("status", "Status"),
-    ("approvers", "Approved by"),
-    ("review", "Review date"),
-    ("used", "Last use"),
+const HEADINGS: [&str; 8] = [
+    "Name",
+    "Owner",
+    "Purpose",
+    "Risk class",
+    "Status",
+    "Approved by",
+    "Review date",
+    "Last use",
 ];
-
-/// The grants that a row lists, if it links to a page with all of them.
-const GRANTS: usize = 3;
 
 /// Common risk classes, the most severe first. Others sort after them.
 const RISKS: [&str; 8] = [
@@ -68,102 +65,92 @@ pub fn sort(state: &State, systems: &mut [System<'_>], column: &str, is_descendi
     }
 }
 
-pub fn status(status: Status) -> Markup {
-    let tone = match status {
-        Status::Approved => "good",
-        Status::Pending | Status::Scheduled | Status::Unknown => "open",
-        Status::Expired | Status::Rejected | Status::Lapsed | Status::Withdrawn => "over",
-        _ => "bad",
-    };
-    badge(tone, status.name())
-}
-
-/// The table. With `links`, rows lead to their systems, and long texts are cut short.
-pub fn table(
-    state: &State,
-    names: &Names<'_>,
-    systems: &[System<'_>],
-    headings: &Markup,
-    links: bool,
-) -> Markup {
-    html! {
-        div.scroll tabindex="0" role="group" aria-label="Inventory" {
-            table.inventory {
-                thead { tr { (headings) @if links { th scope="col" { span.unseen { "Action" } } } } }
-                tbody { @for system in systems { (row(state, names, system, links)) } }
-            }
-        }
+fn look(status: Status) -> (&'static str, Icon) {
+    match status {
+        Status::Approved => ("good", Icon::Passed),
+        Status::Pending => ("allows", Icon::HalfDone),
+        Status::Scheduled => ("allows", Icon::Calendar),
+        Status::Unknown => ("open", Icon::Missing),
+        Status::Unregistered => ("open", Icon::Running),
+        Status::Frozen | Status::Suspended => ("bad", Icon::Freeze),
+        Status::Blocked => ("bad", Icon::Stop),
+        Status::Revoked | Status::Expired => ("over", Icon::Stop),
+        Status::Rejected => ("over", Icon::Rejected),
+        Status::Lapsed | Status::Withdrawn => ("over", Icon::Missing),
     }
 }
 
-fn row(state: &State, names: &Names<'_>, system: &System<'_>, has_links: bool) -> Markup {
-    let text = |text: &str| {
-        let line = text.replace('\n', " ");
-        match line.char_indices().nth(120).filter(|_| has_links) {
-            Some((end, _)) => said(&format!("{}…", &line[..end])),
-            None => said(&line),
-        }
+/// A status or a flag as a page says it.
+pub(crate) fn status_words(name: &str) -> String {
+    if name == Status::Pending.name() {
+        return "Being voted on".to_owned();
+    }
+    words::capitalized(name)
+}
+
+pub fn status(status: Status) -> Markup {
+    let (tone, icon) = look(status);
+    parts::marked(tone, icon, &status_words(status.name()))
+}
+
+/// A row's status, and what needs attention: "Revoked, may still be running".
+pub(crate) fn statuses(system: &System<'_>) -> Markup {
+    let (tone, icon) = match system.review_problem {
+        _ if system.may_be_running => ("bad", Icon::Warning),
+        Some(ReviewProblem::Failed) => ("bad", Icon::Warning),
+        Some(ReviewProblem::Overdue) if system.status == Status::Approved => ("open", Icon::Clock),
+        _ => look(system.status),
     };
-    let most = if has_links { GRANTS } else { usize::MAX };
-    let fact = |label: &str, field: fn(&SystemFacts) -> &String| {
-        let (approved, proposed) = (field(&system.approved), field(&system.proposed));
+    let mut text = status_words(system.status.name());
+    for flag in system.flags() {
+        text += &format!(", {flag}");
+    }
+    if let (Status::Unregistered, Some(day)) = (system.status, system.last_use) {
+        text += &format!(", used {}", words::day(day));
+    }
+    parts::marked(tone, icon, &text)
+}
+
+/// Every fact and approval of each use, without links.
+pub(super) fn table(state: &State, names: &Names<'_>, systems: &[System<'_>]) -> Markup {
+    let rows = html! { @for system in systems { (row(state, names, system)) } };
+    parts::table("Inventory", &HEADINGS, &rows)
+}
+
+fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
+    let text = |text: &str| said(&words::stated_day(text).replace('\n', " "));
+    let fact = |field: fn(&SystemFacts) -> &String| {
+        let approved = field(&system.approved);
+        let proposed = field(&system.proposed);
         html! {
-            td data-label=(label) {
+            td {
                 @if !approved.is_empty() { (text(approved)) " " }
-                @if !proposed.is_empty() && proposed != approved { small.proposed { "proposed: " (text(proposed)) } }
+                @if !proposed.is_empty() && proposed != approved { small { i { "proposed: " (text(proposed)) } } }
             }
         }
     };
+    let label = Label::of_use(names, system.kind, system.id, system.name());
+    let approvers = Vec::from_iter(system.approving().map(|node| names.person(node)));
+
     html! {
         tr {
-            th scope="row" {
-                @if has_links && system.id.parse::<Subject>().is_ok() {
-                    a href=(link(system)) { (text(system.name())) }
-                } @else { (text(system.name())) }
-                small {
-                    (system_kind(system.kind))
-                    @if names.is_shared(system.name()) || !subject_for(system.name(), system.kind).is_ok_and(|subject| subject.as_str() == system.id) { " " (said(short_name(system.id))) }
-                }
-            }
-            (fact("Owner", |facts| &facts.owner))
-            (fact("Purpose", |facts| &facts.purpose))
-            (fact("Risk", |facts| &facts.risk))
-            td.terms-of-use {
+            th scope="row" { (effect::name(&label, None)) small { (system_kind(system.kind)) } }
+            (fact(|facts| &facts.owner))
+            (fact(|facts| &facts.purpose))
+            (fact(|facts| &facts.risk))
+            td {
                 (statuses(system))
-                @for grant in system.live(state).take(most) {
+                @for grant in system.live(state) {
                     small {
                         " " (text(&words::limits(&grant.terms.scope)))
-                        @match end_of(state, grant) { Some(end) => { ", until " time { (date(end)) } }, None => ", no end date" }
+                        @match end_of(state, grant) { Some(end) => { ", until " (parts::day(end)) }, None => ", no end date" }
                     }
                 }
-                @if system.grants.len() > most { small { " and " (system.grants.len() - most) " more" } }
                 @if !system.approved.conditions.is_empty() { small { " " (CONDITIONS) ": " (text(&system.approved.conditions)) } }
             }
-            td data-label="Approved by" { @if system.decision.is_some() { (text(&Vec::from_iter(system.approving().map(|node| names.person(node))).join(", "))) } }
-            (fact("Review", |facts| &facts.review_date))
-            td data-label="Last use" { @if let Some(day) = system.last_use { time { (date(day)) } @if system.is_one_of_several { small { " in any use" } } } }
-            @if has_links {
-                td {
-                    @if system.status.can_be_stopped() {
-                        a.stop href=(links::query("/stop", [("subject", system.id)])) { "Stop" }
-                    }
-                }
-            }
+            td { (text(&approvers.join(", "))) }
+            (fact(|facts| &facts.review_date))
+            td { @if let Some(day) = system.last_use { (parts::day(day)) @if system.is_one_of_several { small { " in any use" } } } }
         }
-    }
-}
-
-/// A row's status, and what needs attention.
-pub(crate) fn statuses(system: &System<'_>) -> Markup {
-    html! {
-        (status(system.status))
-        @for flag in system.flags() { " " (badge("bad", flag)) }
-    }
-}
-
-fn link(system: &System<'_>) -> String {
-    match system.decision {
-        Some(decision) if system.is_one_of_several => LinkStyle::Paths.grant(decision.id),
-        _ => LinkStyle::Paths.uses(system.kind, system.id),
     }
 }

@@ -16,7 +16,7 @@ use althing::rules::event::OPERATIONS;
 pub const GROUPS: [(&str, &str); 6] = [
     ("proposals", "Proposals and decisions"),
     ("ballots", "Votes"),
-    ("grants", "Grants and freezes"),
+    ("grants", "Approvals and freezes"),
     ("nodes", "Members, keys and the policy"),
     ("byzantine", "Conflicts"),
     ("records", "Records"),

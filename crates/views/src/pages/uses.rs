@@ -6,9 +6,10 @@ use super::links::LinkStyle;
 use super::parts::said;
 use crate::SettledState;
 use crate::uses::{
-    ChartDay, DayStanding, UnauthorizedUse, by_reason, chart_of, chart_of_denied, date, denied_of,
+    ChartDay, DayStanding, UnauthorizedUse, by_reason, chart_of, chart_of_denied, denied_of,
     plural_uses, sum,
 };
+use crate::wording::words;
 use althing::records::{DailyUses, UseCounts, UsedName};
 use althing::{GrantKind, Subject, Timestamp};
 
@@ -148,7 +149,7 @@ pub(crate) fn chart(days: &[ChartDay], words: &str) -> Markup {
             rect.line x="0" y=(line) width=(days.len() * DAY) height="1" {}
         }
         @if let (Some(first), Some(last)) = ends {
-            p.days aria-hidden="true" { span { (date(first.day)) } span { "at most " (up.max(down)) " a day" } span { (date(last.day)) } }
+            p.days aria-hidden="true" { span { (words::day(first.day)) } span { "at most " (up.max(down)) " a day" } span { (words::day(last.day)) } }
         }
     }
 }

@@ -53,7 +53,7 @@ pub struct VerifyPage<'a> {
 pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
     let is_served = verify.lines == LineSource::Server;
     html! {
-        p { "Your browser computes every hash, every link and the root hash of this ledger itself, and checks the "
+        p { "Your browser computes every hash, every link and the root hash of this history itself, and checks the "
             "signatures of all members, from the lines as they were written" @if is_served { ", which it fetches from this server" } ". " }
         p.notice { "This shows that the history is consistent, but a rewritten history can be consistent too. Add a checkpoint "
             "from a member or from your last audit to prove that nothing it covers was changed or removed." }
@@ -68,7 +68,7 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
         }
         h3 { "What it is compared with" }
         dl.facts {
-            dt { "Ledger" } dd { code.hash { (verify.ledger) } }
+            dt { "Group" } dd { code.hash { (verify.ledger) } }
             dt { "Hosted by" } dd { (parts::node(verify.host, links)) }
             dt { "Entries" } dd { (verify.entries) }
             dt { "Head" } dd { (parts::hash(&verify.head)) }
@@ -97,7 +97,7 @@ fn form(lines: LineSource) -> Markup {
         div.needs-script hidden {
             @if lines == LineSource::Server {
                 p { a href="/v1/checkpoint" download="checkpoint.txt" { "Save today's checkpoint" }
-                    " and compare the ledger with it next time." }
+                    " and compare the history with it next time." }
             }
             p { label for="verify-note" { "Paste a checkpoint that you saved earlier:" } br;
                 textarea #verify-note rows="5" spellcheck="false" autocomplete="off" {} br;
@@ -106,9 +106,9 @@ fn form(lines: LineSource) -> Markup {
             details open[lines == LineSource::Files] {
                 summary { "Verify files of your own" }
                 @if lines == LineSource::Files {
-                    p { "The ledger is too large to include in this page. Choose its files." }
+                    p { "The history is too large to include in this page. Choose its files." }
                 }
-                p { label for="verify-files" { "Files of the ledger, " code { "*.jsonl" } ", all of them: " }
+                p { label for="verify-files" { "Files of the history, " code { "*.jsonl" } ", all of them: " }
                     input #verify-files type="file" multiple accept=".jsonl"; }
             }
             p { button #verify-start type="button" { "Verify in this browser" } }
@@ -121,7 +121,7 @@ fn note(checkpoint: &CheckpointView, links: LinkStyle) -> Markup {
         p { (signed(checkpoint)) }
         ul.plain {
             @for signer in &checkpoint.signers {
-                li { (parts::node(&signer.node, links)) ", weight " (signer.weight) }
+                li { (parts::node(&signer.node, links)) ", votes: " (signer.weight) }
             }
         }
         details {
@@ -135,7 +135,7 @@ fn note(checkpoint: &CheckpointView, links: LinkStyle) -> Markup {
 fn signed(checkpoint: &CheckpointView) -> Markup {
     html! {
         "Over " (checkpoint.size) " entries, signed by " (checkpoint.signed_weight) " of "
-        (checkpoint.total_weight) " weight: "
+        (checkpoint.total_weight) " votes: "
         @if checkpoint.is_settled { (parts::badge("good", "more than half")) }
         @else { (parts::badge("bad", "too few")) }
     }

@@ -70,7 +70,9 @@ pub(super) fn today(group: &TestGroup) -> String {
         unjudged: &[],
         needs_attention: !notices.is_empty(),
         local: maud::html! {},
-        drafts: maud::html! {},
+        not_switched_off: &[],
+        may_record: false,
+        drafts: Vec::new(),
         unrecorded: &|_| None,
     }
     .page()

@@ -4,6 +4,7 @@ mod authorizations;
 mod board;
 mod cards;
 mod crossing;
+mod effects;
 mod forms;
 mod history;
 mod margins;

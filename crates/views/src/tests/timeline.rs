@@ -342,7 +342,10 @@ fn a_vote_that_ran_out_has_lapsed() {
         }
         group.wait_days(7);
         assert_eq!(Outcome::of(group.proposal(id)), expected);
-        assert!(today(&group).contains(&format!(">{}<", expected.name())));
+        assert!(today(&group).contains(&format!(
+            ">{}<",
+            crate::wording::words::capitalized(expected.name())
+        )));
     }
 }
 

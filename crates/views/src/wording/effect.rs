@@ -2,14 +2,13 @@
 //!
 //! The verb and the term are computed from the signed action. Nothing that a proposer types can take their place.
 
-use super::consequences::covers;
 use super::names::{Names, PersonName};
 use super::{shared_model, words};
 use crate::layout::duration;
 use crate::model::facts::{SystemFacts, member_name, system_name};
 use crate::model::inventory::{short_name, system_kind};
 use crate::model::register::keeps_terms;
-use crate::model::standing::{KINDS, end_through_parent};
+use crate::model::standing::{KINDS, covers, end_through_parent};
 use crate::model::subjects::subject_for;
 use crate::model::system_uses::{Use, was_live};
 use crate::text::plural;
@@ -252,11 +251,14 @@ impl Effect {
         if let Action::Delegation { parent, .. } = action {
             effect.note(format!("It acts for {}.", names.grant(*parent)));
         }
-        // The verb already says that it replaces an approval of its own use.
-        for id in &terms.replaces {
-            if own.as_ref().is_none_or(|own| !own.grants.contains(id)) {
-                let other = names.grant(*id);
-                effect.note(format!("This replaces an earlier approval of {other}."));
+        // The verb says enough only if it replaces a single approval of its own use.
+        let is_own = |id| own.as_ref().is_some_and(|own| own.grants.contains(id));
+        if terms.replaces.len() > 1 || !terms.replaces.iter().all(is_own) {
+            effect.note(words::replacements(state, names, terms, false));
+        } else if verb == Verb::Renew {
+            let old = terms.replaces.first().and_then(|id| state.grants.get(*id));
+            if let Some(end) = old.and_then(|old| old.expires_at) {
+                effect.sentence.end += &format!(" The earlier end is {}.", words::moment(end));
             }
         }
         if verb != Verb::Continue {

@@ -244,7 +244,12 @@ fn described(
 }
 
 /// The approvals that a grant ends. If there are several, their limits tell them apart.
-fn replacements(state: &State, names: &Names<'_>, terms: &GrantTerms, is_renewal: bool) -> String {
+pub(super) fn replacements(
+    state: &State,
+    names: &Names<'_>,
+    terms: &GrantTerms,
+    is_renewal: bool,
+) -> String {
     let mut text = String::new();
     for id in &terms.replaces {
         let Some(old) = state.grants.get(*id) else {
@@ -343,6 +348,14 @@ pub(crate) fn short_digests<'a>(digests: impl IntoIterator<Item = &'a str>) -> S
 
 /// "everywhere", or "where environment is prod".
 pub fn limits(scope: &Scope) -> String {
+    match conditions_of(scope).as_str() {
+        "" => "everywhere".to_owned(),
+        conditions => format!("where {conditions}"),
+    }
+}
+
+/// "environment is prod and ward is 3"; empty for a scope without limits.
+pub(crate) fn conditions_of(scope: &Scope) -> String {
     let limits = scope.dimensions().map(|(key, dimension)| match dimension {
         ScopeDimension::Limit(limit) => format!("{key} is {limit}"),
         ScopeDimension::Values(_) if key.as_str() == ARTIFACT => {
@@ -358,8 +371,5 @@ pub fn limits(scope: &Scope) -> String {
             )
         }
     });
-    match Vec::from_iter(limits).join(" and ").as_str() {
-        "" => "everywhere".to_owned(),
-        limits => format!("where {limits}"),
-    }
+    Vec::from_iter(limits).join(" and ")
 }

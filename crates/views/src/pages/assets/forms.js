@@ -85,7 +85,7 @@
   sessionStorage.removeItem("posted");
   if (document.querySelector("form.login")) {
     if (posted) sessionStorage.setItem("interrupted", posted);
-    if (posted ?? interrupted) document.querySelector(".title")?.after(notice("plain", "Your login has ended. What you typed is kept: log in to continue."));
+    if (posted ?? interrupted) document.querySelector("main .title")?.after(notice("plain", "Your login has ended. What you typed is kept: log in to continue."));
   } else if (interrupted) {
     sessionStorage.removeItem("interrupted");
     restore(JSON.parse(interrupted));
@@ -98,6 +98,7 @@
       for (const field of /** @type {NodeListOf<HTMLInputElement>} */ (document.getElementsByName(name))) {
         if (field.type === "radio") field.checked = field.value === value;
         else if (field.type === "textarea") field.value = value;
+        if (field.type === "textarea" && value) field.closest("details")?.setAttribute("open", "");
       }
     }
   }

@@ -379,7 +379,7 @@ const home = document.currentScript.src.split("/assets/")[0];
     const { entries, head, root } = verifier.dataset;
     const { lines, total, served, note } = await source();
     if (!lines) {
-      report(false, "This page does not include the ledger: choose the ledger's files.", []);
+      report(false, "This page does not include the history: choose its files.", []);
       return;
     }
     const texts = [["The checkpoint of this page", byId("checkpoint-note")?.textContent], ["The server's own checkpoint", note],

@@ -4,6 +4,7 @@ use maud::{Markup, html};
 
 use crate::SettledState;
 use crate::model::facts::SystemFacts;
+use crate::pages::icons::Icon;
 use crate::pages::signing::Signing;
 use crate::pages::{parts, propose};
 use crate::text::{escaped, plural};
@@ -33,34 +34,27 @@ pub struct Ready {
     pub cluster_warning: Option<String>,
 }
 
+/// The row of *Today* that stands for drafts that can't be read.
 pub fn unreadable(problem: &str) -> Markup {
-    html! { p.notice.bad { "The drafts can't be read: " (escaped(problem)) } }
+    html! { li { p.notice.bad { "The drafts can't be read: " (escaped(problem)) } } }
 }
 
-/// The drafts on *Today*.
-pub fn waiting(drafts: &[Draft<'_>], member: Option<NodeId>) -> Markup {
-    let (heading, button) = match member {
-        Some(_) => ("Prepared for your signature", "Read and sign"),
-        None => ("Waiting for a member's signature", "Open"),
-    };
-
+/// A draft as a row of *Today*.
+pub fn waiting(draft: &Draft<'_>, member: Option<NodeId>) -> Markup {
     html! {
-        @if !drafts.is_empty() {
-            h3.label { (heading) " — " (drafts.len()) }
-            div.cards #drafts {
-                @for draft in drafts {
-                    article {
-                        div.lede { div { h4 { a href=(draft.path) { (parts::said(draft.title)) } } } }
-                        div.standing { p.soft { (origin(draft)) } a.button href=(draft.path) { (button) } }
-                    }
-                }
+        li.row data-draft {
+            span.symbol { (Icon::Document) }
+            div {
+                p { a.name href=(draft.path) { (parts::said(draft.title)) } }
+                small { (origin(draft)) " Nothing is proposed until a member signs it." }
             }
+            a.button href=(draft.path) { @if member.is_some() { "Read and sign" } @else { "Open" } }
         }
     }
 }
 
 fn origin(draft: &Draft<'_>) -> Markup {
-    html! { "Prepared by " (parts::said(draft.prepared_by)) " on " (parts::utc(draft.prepared_at)) "." }
+    html! { "Prepared by " (parts::said(draft.prepared_by)) " on " (parts::day(draft.prepared_at)) "." }
 }
 
 pub fn page(
@@ -134,6 +128,6 @@ fn facts_in_brief(proposal: &ProposalDraft) -> String {
     let facts = SystemFacts::of(&proposal.parameters);
     let stated = facts
         .stated()
-        .map(|(label, value)| format!("{label}: {}", shortened(value, 60)));
+        .map(|(label, value)| format!("{label}: {}", shortened(&words::stated_day(value), 60)));
     Vec::from_iter(stated).join(" · ")
 }

@@ -32,12 +32,12 @@ pub fn page(
 ) -> Markup {
     let standing = html! {
         h3 { "Take over hosting" }
-        p { "The server stays where it is, and signs the ledger's history in your name. You get a new passkey for this, so save a new recovery key file afterwards. More than half of the votes must agree." }
+        p { "The server stays where it is, and signs the history in your name. You get a new passkey for this, so save a new recovery key file afterwards. More than half of the votes must agree." }
     };
 
     html! {
         p.lead.slim {
-            "This server keeps the ledger on behalf of " strong #host { (parts::said(&names.person(state.host.node))) }
+            "This server keeps the history on behalf of " strong #host { (parts::said(&names.person(state.host.node))) }
             ", who can't leave the group until another member has taken over."
         }
         @if let Some(round) = round { (support(state, names, round, visitor)) }
@@ -66,7 +66,7 @@ fn support(state: &State, names: &Names<'_>, round: &Candidacy<'_>, visitor: &Vi
         div.card.slim.account data-fingerprint=[member.and_then(|member| member.voting_key()).map(althing::PublicKey::fingerprint)] {
             h3 { (parts::said(&candidate)) " wants to take over" }
             p role="status" { (round.weight) " of the " (needed) " votes needed: " (parts::said(&supporters)) "." }
-            p.quiet { "Agree on a time to do this. If anything enters the ledger before enough have signed, everyone signs again." }
+            p.quiet { "Agree on a time to do this. If anything is recorded before enough have signed, everyone signs again." }
             @if let Some(member) = member {
                 @let is_held = visitor.is_key_held;
                 @if is_held || member.machine_key.is_none() {

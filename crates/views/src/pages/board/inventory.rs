@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
-use crate::model::inventory::{System, system_kind};
-use crate::pages::links;
+use super::inventory_rows::{self, COLUMNS, Group};
+use crate::model::inventory::{MAY_BE_RUNNING, ReviewProblem, Status, System, system_kind};
+use crate::pages::icons::Icon;
 use crate::pages::lists::ListPage;
-use crate::pages::table::{self, COLUMNS};
+use crate::pages::table::status_words;
+use crate::pages::{links, parts};
 use crate::text::{escaped, plural};
 use crate::wording::names::Names;
 use althing::State;
@@ -74,30 +76,67 @@ impl Selection {
             && (self.words.is_empty() || has_words())
     }
 
-    pub fn form(&self, all: &[System<'_>]) -> Markup {
+    /// The counts that lead to the usual filters, and the form with all of them.
+    pub fn filters(&self, all: &[System<'_>]) -> Markup {
         let select = |name: &str, label: &str, chosen: &str, values: BTreeSet<&str>| {
             html! {
-                label {
-                    (label)
-                    select name=(name) {
-                        option value="" { "any" }
+                label.box {
+                    select name=(name) aria-label=(label) {
+                        option value="" { (label) }
                         @for value in values.into_iter().filter(|value| !value.is_empty()).take(OPTIONS) {
-                            option value=(value) selected[value == chosen] { (escaped(value)) }
+                            option value=(value) selected[value == chosen] { (escaped(&status_words(value))) }
                         }
                     }
+                    (Icon::Chevron)
                 }
             }
         };
         html! {
-            form.filters.wide method="get" action=(PATH) aria-label="Filters" autocapitalize="none" {
-                label { "Name, owner or purpose" input type="search" name="words" value=(self.words) maxlength="200"; }
+            (self.counts(all))
+            form.filters method="get" action=(PATH) aria-label="Filters" autocapitalize="none" {
+                label.box {
+                    (Icon::Search)
+                    input type="search" name="words" value=(self.words) maxlength="200" aria-label="Name, owner or purpose" placeholder="Name, owner or purpose";
+                }
                 (select("status", "Status", &self.status, all.iter().flat_map(statuses).collect()))
-                (select("risk", "Risk class", &self.risk, all.iter().map(risk).collect()))
+                (select("risk", "Risk", &self.risk, all.iter().map(risk).collect()))
                 (select("kind", "Kind", &self.kind, ["agent", "model"].into()))
                 input type="hidden" name="sort" value=(self.sort);
-                span.do { button.second type="submit" { "Filter" } }
+                button.button type="submit" { "Filter" }
             }
         }
+    }
+
+    fn counts(&self, all: &[System<'_>]) -> Markup {
+        let counted = [
+            ("over", Status::Approved.name()),
+            ("bad", MAY_BE_RUNNING),
+            ("bad", Status::Frozen.name()),
+            ("open", ReviewProblem::Overdue.name()),
+            ("open", Status::Unregistered.name()),
+            ("over", Status::Pending.name()),
+        ];
+        let tile = |tone: &str, status: &str, count: usize, label: &str| {
+            html! {
+                a class=(tone) href=(links::query(PATH, [("status", status)])) aria-current=[(self.status == status).then_some("true")] {
+                    span.figure { (count) } " " span.soft { (label) }
+                }
+            }
+        };
+        html! {
+            nav.cards.counts aria-label="Status" {
+                (tile("over", "", all.len(), "All uses"))
+                @for (tone, status) in counted {
+                    @let count = all.iter().flat_map(statuses).filter(|found| *found == status).count();
+                    @if count > 0 || status == Status::Approved.name() { (tile(tone, status, count, &status_words(status))) }
+                }
+            }
+        }
+    }
+
+    /// Whether the rows stand in [groups](Group), because the reader has chosen no order.
+    pub fn is_grouped(&self) -> bool {
+        self.sort.is_empty()
     }
 
     pub fn order(&self) -> (&str, bool) {
@@ -117,50 +156,77 @@ impl Selection {
         };
         html! {
             @for (column, heading) in COLUMNS {
-                @let sign = if column == sorted && !is_descending { "-" } else { "" };
-                th scope="col" aria-sort=[(column == sorted).then_some(direction)] {
-                    a href=(self.link(&format!("{sign}{column}"), "")) { (heading) }
+                @let is_sorted = column == Some(sorted) && !self.is_grouped();
+                th scope="col" aria-sort=[is_sorted.then_some(direction)] {
+                    @let sign = if is_sorted && !is_descending { "-" } else { "" };
+                    @match column {
+                        Some(column) => a href=(self.link(&format!("{sign}{column}"), "")) { (heading) },
+                        None => (heading),
+                    }
                 }
             }
+            th scope="col" { span.unseen { "Action" } }
         }
     }
 }
 
-/// What the line below the table says.
-pub struct Counts {
+pub struct Inventory<'a> {
+    pub state: &'a State,
+    pub names: &'a Names<'a>,
+    pub selection: &'a Selection,
+    /// See [`Selection::filters`].
+    pub filters: Markup,
+    /// The number of uses.
     pub all: usize,
-    pub matching: usize,
-    /// Whether any system has several rows.
-    pub has_shared_systems: bool,
+    /// The uses that the selection matches, on all pages.
+    pub matching: &'a [System<'a>],
+    /// Whether the reader may see this server's records of use.
     pub includes_use: bool,
 }
 
-pub fn page(
-    state: &State,
-    names: &Names<'_>,
-    selection: &Selection,
-    form: &Markup,
-    list: &ListPage<'_, System<'_>>,
-    counts: &Counts,
-) -> Markup {
-    html! {
-        p.propose {
-            a href="/propose?kind=authorize-model" { "Propose a model" }
-            a href="/propose?kind=authorize-agent" { "Propose an agent" }
-            a href="/requests" { "Requests from teams" }
-            a href="/inventory/import" { "Import a spreadsheet" }
-            a href=(selection.csv_link()) { "Download as CSV" }
-        }
-        (form)
-        div.card {
-            (table::table(state, names, list.shown, &selection.headings(), true))
-            p.quiet role="status" {
-                @if counts.matching < counts.all { (counts.matching) " of " } (plural(counts.all, if counts.has_shared_systems { "use" } else { "system" })) ". "
-                @if counts.includes_use { "“Last use” comes from this server's records of the last 90 days." }
-                @else { "This server's records are not available to you, so “Last use” is empty." }
+impl Inventory<'_> {
+    /// The page, with its own title.
+    pub fn page(&self, list: &ListPage<'_, System<'_>>) -> Markup {
+        let buttons = html! {
+            p.propose {
+                a.button href="/propose" { (Icon::Plus) span { "Propose" span.extra { " a system" } } }
+                a.button href="/inventory/import" { (Icon::Upload) span { "Import" span.extra { " a spreadsheet" } } }
+                a.button href="/requests" { span { "Requests" span.extra { " from teams" } } }
             }
+        };
+        html! {
+            (parts::title("Inventory", &buttons))
+            (self.filters)
+            @if !list.shown.is_empty() { (self.table(list.shown)) }
+            p.foot {
+                small role="status" {
+                    @if self.matching.len() < self.all { (self.matching.len()) " of " } (plural(self.all, "use")) ". "
+                    "Facts in " i { "italics" } " were proposed, and are not approved."
+                    @if !self.includes_use { " This server's records are not available to you, so systems that were never proposed are missing." }
+                }
+                a.link href=(self.selection.csv_link()) { (Icon::Download) "Download as CSV" }
+                a.link href="/grants.csv" { "All approvals as CSV" }
+                @if self.includes_use { a.link href="/uses.csv" { "Use by day as CSV" } }
+            }
+            (list.steps("Other systems"))
         }
-        (list.steps("Other systems"))
-        p { a href="/grants.csv" { "All approvals as CSV" } @if counts.includes_use { " · " a href="/uses.csv" { "Use by day as CSV" } } }
+    }
+
+    fn table(&self, shown: &[System<'_>]) -> Markup {
+        let group = |system: &System<'_>| self.selection.is_grouped().then(|| Group::of(system));
+        html! {
+            div.cards { table.inventory {
+                thead { tr { (self.selection.headings()) } }
+                @for systems in shown.chunk_by(|one, other| group(one) == group(other)) {
+                    tbody {
+                        @if let Some(group) = group(&systems[0]) {
+                            @let count = self.matching.iter().filter(|system| Group::of(system) == group).count();
+                            tr.group { th colspan=(COLUMNS.len() + 1) scope="rowgroup" { (group.heading()) " " span.count { (count) } } }
+                        }
+                        @for system in systems { (inventory_rows::row(self.state, self.names, system)) }
+                    }
+                }
+            } }
+        }
     }
 }

@@ -51,7 +51,7 @@ pub fn page(
         }
         (mail_form)
         @if visitor.may_invite {
-            form.card.slim method="post" action="/invitations" autocapitalize="none" {
+            form.card.slim #invite method="post" action="/invitations" autocapitalize="none" {
                 h3 { "Invite someone" }
                 label.field {
                     "Their name"

@@ -2,15 +2,19 @@
 
 use maud::{Markup, html};
 
+use crate::pages::parts;
 use crate::text::escaped;
 use crate::wording::plan::WordedPlan;
 
-/// What the reader's approval would do.
+/// The folded row with the approvals that gain or lose if it passes.
+pub fn changes(plan: &WordedPlan) -> Markup {
+    let lines = html! { @for change in &plan.changes { p { (escaped(change)) } } };
+    html! { @if !plan.changes.is_empty() { (parts::folded("What changes if it passes", &lines)) } }
+}
+
+/// What else the reader's approval would do.
 pub fn if_approved(plan: &WordedPlan) -> Markup {
     html! {
-        @if !plan.changes.is_empty() {
-            p.soft { "If it passes:" @for change in &plan.changes { br; (escaped(change)) } }
-        }
         @for extra in &plan.also_signs { p.notice.open { strong { "If you approve: " } (escaped(extra)) } }
         @for vote in &plan.other_votes { p.notice.open { (escaped(vote)) } }
     }

@@ -34,23 +34,25 @@ pub struct PendingStop {
 }
 
 pub fn pending_notices(names: &Names<'_>, stops: &[PendingStop]) -> Markup {
-    html! {
-        @for stop in stops {
-            div.alert.pending {
-                p {
-                    strong {
-                        (if stop.is_freeze { "Freeze of " } else { "Revocation of " })
-                        @if let Some(subject) = &stop.subject { (parts::said(&names.system(subject.as_str()))) } @else { "everything" }
-                    }
-                    ". " (escaped(&stop.progress))
-                    @if !stop.is_freeze && stop.is_collecting { " Members approve it with " code { "althing stop --revoke" } "." }
+    let rows = stops.iter().map(|stop| {
+        let text = html! {
+            p.pending {
+                strong {
+                    (if stop.is_freeze { "Freeze of " } else { "Revocation of " })
+                    @if let Some(subject) = &stop.subject { (parts::said(&names.system(subject.as_str()))) } @else { "everything" }
+                    "."
                 }
-                @if let Some(subject) = stop.subject.as_ref().filter(|_| stop.is_freeze && stop.is_collecting) {
-                    a.button href=(link("/stop", subject)) { "Open" }
-                }
+                " " (escaped(&stop.progress))
+                @if !stop.is_freeze && stop.is_collecting { " Members approve it with " code { "althing stop --revoke" } "." }
             }
-        }
-    }
+        };
+        let button = match &stop.subject {
+            Some(subject) if stop.is_freeze && stop.is_collecting => html! { a.button href=(link("/stop", subject)) { "Open" } },
+            _ => html! {},
+        };
+        parts::alert(&text, &button)
+    });
+    parts::alerts(&parts::join(rows))
 }
 
 pub fn open_freeze(
@@ -94,14 +96,14 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
     let can_block = signing.block.is_some();
     let fields = html! {
         div data-stop=(subject) {
-            label.field { "What happened? (optional, stays in the ledger)" textarea name="rationale" rows="2" maxlength="4000" {} }
+            label.field { "What happened? (optional, can never be erased)" textarea name="rationale" rows="2" maxlength="4000" {} }
         }
     };
 
     html! {
         div.card.slim.stopping {
             @match card {
-                Some(card) => { h3.label { "Already proposed" } (card.brief(&html! {})) },
+                Some(card) => { h3.label { "Already proposed" } (card.to_sign()) },
                 None => p.lead { strong { (escaped(&words::drafted(state, names, action, &serde_json::Map::new()))) } },
             }
             @if state.grants.is_frozen(subject, state.at) { p.notice { "It is frozen already. Another freeze would only extend that." } }

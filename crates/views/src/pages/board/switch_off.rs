@@ -1,4 +1,4 @@
-//! What became of a stop: who has to switch it off, and the proof.
+//! What became of a stop: who has to switch it off.
 
 use maud::{Markup, html};
 
@@ -8,8 +8,6 @@ use crate::pages::{LinkStyle, links};
 use crate::text::escaped;
 use crate::wording::names::Names;
 use crate::wording::owners;
-use althing::receipts::confirmation::COVERAGE;
-use althing::{LedgerId, ProposalId};
 
 /// A freeze of everything can leave a thousand uses to switch off. The next appear as these are recorded.
 const SHOWN: usize = 10;
@@ -45,22 +43,6 @@ fn form(stop: &StoppedUse) -> Markup {
                     small { "This stays in the records, with your name." }
                 }
                 p { button type="submit" { "It is switched off" } }
-            }
-        }
-    }
-}
-
-/// The download of a stop's proof. While confirmations are arriving, a script reloads the page.
-pub fn proof(ledger: LedgerId, stop: ProposalId, has_receipts: bool, is_stopping: bool) -> Markup {
-    html! {
-        div #proof data-stopping[is_stopping] {
-            @if has_receipts {
-                form method="post" action={ (LinkStyle::Paths.proposal(stop)) "/receipt" } {
-                    p { button.second type="submit" { "Download the proof" } }
-                }
-                p { small { "It holds the signed votes, and what the members' machines have confirmed. " (COVERAGE) " Anyone can check it with " code.hash { "althing receipt show FILE --group " (ledger) } "." } }
-            } @else {
-                p { a href="/ledger.zip" { "Download the ledger" } ", which proves the decision, but not that anything stopped." }
             }
         }
     }

@@ -8,24 +8,20 @@ use crate::authorizations::FreezeView;
 use crate::forms::review;
 use crate::model::timeline::system_of;
 use crate::pages::ballot::{self};
-use crate::pages::card::{self, Card};
+use crate::pages::card::Card;
 use crate::pages::decision::{self};
 use crate::pages::signing::Signing;
-use crate::pages::{LinkStyle, links, model_files, parts};
+use crate::pages::{LinkStyle, model_files, parts};
 use crate::text::escaped;
 use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
 use crate::wording::progress;
 use crate::wording::vocabulary::Vocabulary;
 use crate::wording::warnings;
-use althing::Action;
 use althing::Timestamp;
 use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
-
-pub fn effect(card: &Card) -> Markup {
-    html! { p.lead #effect { (card.verdict()) (escaped(&card.effect)) } }
-}
+use althing::{Action, GrantKind};
 
 /// Who had the server sign for its member.
 pub fn server_signature(person: &str, action: &str, member: &str, at: Timestamp) -> Markup {
@@ -37,8 +33,8 @@ pub fn server_signature(person: &str, action: &str, member: &str, at: Timestamp)
     }
 }
 
-/// What stops if it passes, or what its failure leaves running and how to stop that.
-pub fn consequences(
+/// How to stop a system that a failed vote leaves running.
+pub fn after_failure(
     state: &SettledState<'_>,
     names: &Names<'_>,
     proposal: &ProposalState,
@@ -48,33 +44,37 @@ pub fn consequences(
         Some(_) => !card.consequences.is_empty(),
         None => althing::guards::is_defeated(state, proposal),
     };
-    let subject = system_of(&proposal.content.action);
     let revocation = review::revocation_after(state, names, proposal, state.at);
     let revocation = revocation.filter(|_| {
         has_failed && (proposal.ended.is_some() || proposal.content.action.grants().is_some())
     });
     html! {
-        @for consequence in &card.consequences { p.notice.open.consequence { (escaped(consequence)) } }
         @if has_failed && proposal.ended.is_none() && revocation.is_some() {
             p.notice.open { "Too many have rejected this for it to pass. That stops nothing: the system stays approved." }
         }
-        @if let Some(subject) = subject {
-            p.propose {
-                @if let Some(form) = revocation { a.stop href=(form.link()) { "Propose to revoke it" } }
-                @if let Some((kind, _)) = proposal.content.action.grants() { a href=(LinkStyle::Paths.uses(kind, subject.as_str())) { "The system's page" } }
-                @else if althing::GrantKind::ALL.iter().any(|kind| !state.grants.of(*kind, subject).is_empty()) {
-                    a href=(links::query("/authorizations", [("subject", subject.as_str())])) { "The system's page" }
-                }
-            }
-        }
+        @if let Some(form) = revocation { p.propose { a.stop href=(form.link()) { "Propose to revoke it" } } }
     }
+}
+
+/// The link to the system that a proposal is about, if that has a page.
+pub fn system_link(state: &SettledState<'_>, action: &Action) -> Markup {
+    let Some(subject) = system_of(action) else {
+        return html! {};
+    };
+    let is_approved = |kind: &GrantKind| !state.grants.of(*kind, subject).is_empty();
+    let link = match action.grants() {
+        Some((kind, _)) => LinkStyle::Paths.uses(kind, subject.as_str()),
+        None if GrantKind::ALL.iter().any(is_approved) => stop::link("/authorizations", subject),
+        None => return html! {},
+    };
+    html! { a.link href=(link) { "The system's page" } }
 }
 
 pub fn propose_again(mut signing: Signing, proposal: &ProposalState) -> Markup {
     signing.propose(&outgrown::again(proposal));
     let fields = html! { input type="hidden" name="approve" value="on"; };
     html! {
-        section.ballot aria-label="Propose again" {
+        div.ballot {
             @if signing.is_for_secretary() { p { "Any member can propose it again to all of today's members." } }
             @else { p { "Propose it again to all of today's members, and approve it." } }
             @if outgrown::offered_key(&proposal.content.action).is_some() { p { "The same key is used, so no new invitation is needed." } }
@@ -118,7 +118,6 @@ pub fn notices(
             @if proposal.ended.is_none() && names.is_cancelled(action) { p.notice.bad { (progress::CANCELLED) } }
             @if outgrown::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
             @if let Some(refusal) = progress::refusal(state, proposal) { p.notice.bad { (escaped(&refusal)) } }
-            @for objection in card::earlier_objections(state, names, proposal) { p.notice.bad { (objection) } }
         }
         @for warning in warnings.into_iter().chain(local.cluster_warning) { p.notice.open { (escaped(&warning)) } }
     }
@@ -128,11 +127,11 @@ pub fn review_card(card: &Card, notices: &Markup) -> Markup {
     let view = &card.view;
 
     html! {
-        article.card data-heading=(escaped(&card.heading)) data-bulk[card.allows_bulk_approval()] {
-            (card.brief(&html! {}))
+        article.card.waiting data-heading=(escaped(&card.outline.label.name)) data-bulk[card.allows_bulk_approval()] {
+            (card.to_sign())
             (notices)
             (parts::changes(&view.summary.preview))
-            (decision::case(&view.description, &view.parameters, LinkStyle::Paths))
+            (decision::grounds(card))
             (model_files::brief(&card.model_files))
             (ballot::choice(view, card.if_rejected.as_deref().unwrap_or_default(), true))
         }
@@ -148,7 +147,6 @@ pub fn review(
     waiting: usize,
 ) -> Markup {
     let fields = html! {
-        h3.unseen { "Proposals" }
         @for card in cards { (card) }
         @if has_bulk && cards.len() > 1 {
             p.needs-script hidden {
@@ -160,7 +158,7 @@ pub fn review(
 
     html! {
         @if cards.is_empty() {
-            p #nothing-waiting data-waiting="proposals" { "Nothing is waiting for your vote. New proposals appear here by themselves." }
+            p.card #nothing-waiting data-waiting="proposals" { "Nothing is waiting for your vote. New proposals appear here by themselves." }
         } @else {
             div.wide { (signing.form("/review", &fields, "vote")) }
             @if next < waiting { p { a href={ "/review?from=" (next) } { (waiting - next) " more" } } }
@@ -171,11 +169,11 @@ pub fn review(
 /// The form with which a proposer takes a proposal back, or the reason why they can't.
 pub fn withdrawal(signing: &Signing, card: &Card, refusal: Option<&str>) -> Markup {
     let path = LinkStyle::Paths.proposal(card.view.summary.proposal_id);
-    let fields = html! { p data-withdraw=(card.view.proposal_hash) { "This ends the vote. The proposal stays in the ledger, marked as withdrawn." } };
+    let fields = html! { p data-withdraw=(card.view.proposal_hash) { "This ends the vote. The proposal stays in the history, marked as withdrawn." } };
 
     html! {
         div.card.slim {
-            (effect(card))
+            (card.to_sign())
             @match refusal {
                 Some(refusal) => p.notice.bad { "You can't withdraw it: " (escaped(refusal)) ". While it is open, you can vote against it and say why." },
                 None => (signing.form(&format!("{path}/withdraw"), &fields, "withdraw")),

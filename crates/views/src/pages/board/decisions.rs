@@ -1,0 +1,138 @@
+//! The list of decisions: open votes first, then the others by the month in which they ended.
+
+use maud::{Markup, html};
+
+use crate::SettledState;
+use crate::model::outcome::Outcome;
+use crate::pages::icons::Icon;
+use crate::pages::lists::ListPage;
+use crate::pages::tally::Tally;
+use crate::pages::{LinkStyle, effect, links, parts};
+use crate::proposals::ProposalSummary;
+use crate::text::{distance, escaped, plural};
+use crate::wording::effect::Effect;
+use crate::wording::names::Names;
+use crate::wording::{progress, words};
+use althing::rules::state::ProposalState;
+use althing::{NodeId, ProposalStatus};
+
+const HEADINGS: [&str; 7] = [
+    "Effect",
+    "Name",
+    "Term",
+    "Proposer’s title",
+    "For–against",
+    "Result",
+    "Vote ends",
+];
+
+pub struct Decisions<'a> {
+    pub state: &'a SettledState<'a>,
+    pub names: &'a Names<'a>,
+    /// The member that the reader votes as.
+    pub reader: Option<NodeId>,
+    /// The status of every proposal, also of those that are not shown.
+    pub statuses: &'a [ProposalStatus],
+    pub wanted: Option<ProposalStatus>,
+}
+
+/// Puts the votes that close soonest first, followed by those that ended last.
+pub fn sort(proposals: &mut [&ProposalState]) {
+    proposals.sort_by_key(|proposal| match &proposal.ended {
+        None => (false, proposal.deadline.as_micros()),
+        Some(end) => (true, u64::MAX - end.entry),
+    });
+}
+
+fn group(proposal: &ProposalState) -> String {
+    match &proposal.ended {
+        None => "Open".to_owned(),
+        Some(end) => words::month(end.at),
+    }
+}
+
+impl Decisions<'_> {
+    /// The page, with its own title.
+    pub fn page(&self, list: &ListPage<'_, &ProposalState>) -> Markup {
+        let propose =
+            html! { p.propose { a.button href="/propose" { (Icon::Plus) "Propose something" } } };
+        html! {
+            (parts::title("Decisions", &propose))
+            (self.tabs())
+            @if list.shown.is_empty() {
+                p.card {
+                    @match self.wanted { None => "Nothing has been proposed yet.", Some(status) => { "No proposal is " (status) "." } }
+                }
+            } @else {
+                div.cards { table.proposals {
+                    thead { tr { @for heading in HEADINGS { th scope="col" { (heading) } } } }
+                    @for proposals in list.shown.chunk_by(|one, other| group(one) == group(other)) {
+                        tbody {
+                            tr.group { th colspan=(HEADINGS.len()) scope="rowgroup" { (group(proposals[0])) } }
+                            @for proposal in proposals { (self.row(proposal)) }
+                        }
+                    }
+                } }
+                p.soft { (list.shown.len()) " of " (plural(self.count(self.wanted), "decision")) }
+            }
+            (list.steps("Other decisions"))
+        }
+    }
+
+    fn count(&self, wanted: Option<ProposalStatus>) -> usize {
+        let statuses = self.statuses.iter();
+        statuses
+            .filter(|status| wanted.is_none_or(|wanted| wanted == **status))
+            .count()
+    }
+
+    fn tabs(&self) -> Markup {
+        let statuses = ProposalStatus::ALL.iter().copied().map(Some);
+        let shown = statuses.filter(|status| self.count(*status) > 0 || *status == self.wanted);
+        html! {
+            nav.tabs aria-label="Status" {
+                @for status in [None].into_iter().chain(shown) {
+                    @let name = status.map_or("", ProposalStatus::name);
+                    a href=(links::query("/proposals", [("status", name)])) aria-current=[(status == self.wanted).then_some("true")] {
+                        @match status {
+                            None => "All",
+                            Some(ProposalStatus::Rejected) => "Rejected or lapsed",
+                            Some(_) => (words::capitalized(name)),
+                        }
+                        " " span.count { (self.count(status)) }
+                    }
+                }
+            }
+        }
+    }
+
+    fn row(&self, proposal: &ProposalState) -> Markup {
+        let effect = Effect::of(self.state, self.names, proposal);
+        let outcome = Outcome::of(proposal);
+        let tally = Tally::of(&ProposalSummary::of(self.state, proposal));
+        let (needed, _) = progress::thresholds(self.state, proposal, tally.total);
+        let seat = self
+            .reader
+            .and_then(|reader| proposal.electorate.get(&reader));
+        let awaits_reader =
+            outcome == Outcome::Open && seat.is_some_and(|seat| seat.vote.is_none());
+        let title = words::shortened(&words::title_of(self.names, &proposal.content), 80);
+
+        html! {
+            tr {
+                td { (effect::verb(effect.verb, outcome)) }
+                th scope="row" { (effect::name(&effect.label, Some(&LinkStyle::Paths.proposal(proposal.id)))) }
+                td.term { (escaped(&effect.term)) }
+                td.said { q { (parts::said(&title)) } }
+                td.votes.soft.extra {
+                    (tally.bar(Some(needed)))
+                    (tally.approve) span.unseen { " for" } "–" (tally.reject) span.unseen { " against" }
+                }
+                td { @if awaits_reader { (parts::marked("allows", Icon::HalfDone, "Your vote")) } @else { (parts::outcome(outcome)) } }
+                td.soft.ends {
+                    @match &proposal.ended { Some(end) => (words::day(end.at)), None => (distance(self.state.at, proposal.deadline)) }
+                }
+            }
+        }
+    }
+}

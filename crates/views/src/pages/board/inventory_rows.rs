@@ -1,0 +1,128 @@
+//! The inventory's table: one line for each use, with those first that need attention.
+
+use maud::{Markup, html};
+
+use crate::model::facts::SystemFacts;
+use crate::model::inventory::{Status, System};
+use crate::model::standing::end_of;
+use crate::pages::icons::Icon;
+use crate::pages::parts::said;
+use crate::pages::{LinkStyle, effect, links, table};
+use crate::wording::effect::Label;
+use crate::wording::names::Names;
+use crate::wording::words::{self, capitalized, shortened};
+use althing::{State, Subject};
+
+/// The value of `sort`, if a column has one, and its heading.
+pub(super) const COLUMNS: [(Option<&str>, &str); 7] = [
+    (Some("name"), "Use"),
+    (Some("status"), "Status"),
+    (Some("owner"), "Owner"),
+    (Some("risk"), "Risk"),
+    (None, "Limits"),
+    (None, "Approved until"),
+    (Some("review"), "Review"),
+];
+
+/// The characters of a cell. The use's page has the rest.
+const CELL_CHARS: usize = 60;
+
+/// The parts of the table, unless the reader has chosen an order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Group {
+    Attention,
+    Approved,
+    NotApproved,
+}
+
+impl Group {
+    pub fn of(system: &System<'_>) -> Self {
+        match system.status {
+            _ if system.flags().next().is_some() => Self::Attention,
+            Status::Approved | Status::Scheduled => Self::Approved,
+            Status::Unknown
+            | Status::Blocked
+            | Status::Frozen
+            | Status::Suspended
+            | Status::Unregistered => Self::Attention,
+            _ => Self::NotApproved,
+        }
+    }
+
+    pub(super) const fn heading(self) -> &'static str {
+        match self {
+            Self::Attention => "Needs attention",
+            Self::Approved => "Approved, nothing overdue",
+            Self::NotApproved => "Not approved",
+        }
+    }
+}
+
+pub(super) fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
+    let label = Label::of_use(names, system.kind, system.id, system.name());
+    // A name from an imported log may be no subject, and then has no page.
+    let link = system.id.parse::<Subject>().ok().map(|_| link(system));
+
+    html! {
+        tr {
+            th scope="row" { (effect::name(&label, link.as_deref())) }
+            td { (table::statuses(system)) }
+            td.owner { (fact(system, |facts| &facts.owner, str::to_owned)) }
+            td.extra { (fact(system, |facts| &facts.risk, capitalized)) }
+            td.extra.soft { (said(&shortened(&limits(state, system), CELL_CHARS))) }
+            td.extra.soft.ends { (end(state, system)) }
+            td.extra.soft.ends { @if !system.grants.is_empty() { (said(&words::stated_day(&system.approved.review_date))) } }
+            td.extra {
+                @if system.status.can_be_stopped() {
+                    a.link.stop href=(links::query("/stop", [("subject", system.id)])) { (Icon::Stop) "Stop" }
+                }
+            }
+        }
+    }
+}
+
+/// The approved fact, or else the proposed one in italics.
+fn fact(
+    system: &System<'_>,
+    field: fn(&SystemFacts) -> &String,
+    worded: fn(&str) -> String,
+) -> Markup {
+    let cell = |text: &str| said(&shortened(&worded(text).replace('\n', " "), CELL_CHARS));
+    let approved = field(&system.approved);
+    let proposed = field(&system.proposed);
+    html! {
+        @if !approved.is_empty() { (cell(approved)) }
+        @else if !proposed.is_empty() { i.soft { (cell(proposed)) span.unseen { " (proposed)" } } }
+    }
+}
+
+fn limits(state: &State, system: &System<'_>) -> String {
+    match Vec::from_iter(system.live(state))[..] {
+        [] => String::new(),
+        [grant] if grant.terms.scope.is_unrestricted() => "No limits".to_owned(),
+        [grant] => words::conditions_of(&grant.terms.scope),
+        ref several => format!("{} approvals", several.len()),
+    }
+}
+
+/// When its last approval ends, or has ended.
+fn end(state: &State, system: &System<'_>) -> String {
+    let ends = Vec::from_iter(system.live(state).map(|grant| end_of(state, grant)));
+    if ends.contains(&None) {
+        return "No end date".to_owned();
+    }
+    let past = || {
+        let grant = state.grants.get(system.decision?.id)?;
+        let revoked_at = grant.ended.map(|(_, at)| at);
+        revoked_at.into_iter().chain(end_of(state, grant)).min()
+    };
+    let end = ends.into_iter().flatten().max().or_else(past);
+    end.map(words::day).unwrap_or_default()
+}
+
+fn link(system: &System<'_>) -> String {
+    match system.decision {
+        Some(decision) if system.is_one_of_several => LinkStyle::Paths.grant(decision.id),
+        _ => LinkStyle::Paths.uses(system.kind, system.id),
+    }
+}

@@ -1,0 +1,244 @@
+//! Whether what a vote stops is running, and the proof that it has stopped. Decided is not done.
+
+use maud::{Markup, html};
+
+use crate::model::switch_off::met_running_work;
+use crate::pages::icons::Icon;
+use crate::pages::{LinkStyle, parts};
+use crate::text::{escaped, plural};
+use crate::wording::members;
+use crate::wording::names::Names;
+use crate::wording::words::{capitalized, listed};
+use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome, duration};
+use althing::{LedgerId, ProposalId};
+
+/// The most processes that are listed.
+const SHOWN: usize = 20;
+
+/// A process that runs under this server.
+pub struct Process {
+    /// Its id, machine and context, for an operator.
+    pub details: String,
+    pub is_lost: bool,
+}
+
+fn processes(count: u64) -> String {
+    let noun = if count == 1 { "process" } else { "processes" };
+    format!("{count} {noun}")
+}
+
+/// What is running here, before a stop is decided.
+pub fn running(all: &[Process]) -> Markup {
+    let lost = all.iter().filter(|process| process.is_lost).count() as u64;
+    let live = all.len() as u64 - lost;
+    html! {
+        @if !all.is_empty() {
+            div.cards #running {
+                @if live > 0 { (parts::state("allows", Icon::Running, "Running", &html! { (processes(live)) ", on this server" })) }
+                @if lost > 0 {
+                    (parts::state("bad", Icon::Warning, "May still be running", &html! { "This server has lost contact with " (processes(lost)) }))
+                }
+            }
+        }
+    }
+}
+
+/// The folded row that lists the processes.
+pub fn process_details(all: &[Process]) -> Markup {
+    let list = html! {
+        @for process in all.iter().take(SHOWN) { code { (escaped(&process.details)) } }
+        @if all.len() > SHOWN { p { "And " (all.len() - SHOWN) " more." } }
+    };
+    html! { @if !all.is_empty() { (parts::folded("What is running", &list)) } }
+}
+
+/// A freeze or revocation that has passed, and what the members have confirmed of it.
+pub struct Stop<'a> {
+    pub names: &'a Names<'a>,
+    pub members: &'a GroupOutcome,
+    pub is_freeze: bool,
+    /// Whether the reader's vote was the deciding one.
+    pub is_readers_doing: bool,
+    /// Whether it is so recent that confirmations are still arriving.
+    pub is_stopping: bool,
+    /// Whether it applies to a use that nothing is known to enforce.
+    pub is_unenforced: bool,
+    pub is_allowed_now: bool,
+    /// Whether what is allowed now is another use than the stopped one.
+    pub leaves_only_other_uses: bool,
+}
+
+impl Stop<'_> {
+    /// Confirmations say nothing about a vendor's product. The page then shows only who has to switch it off.
+    fn has_panel(&self) -> bool {
+        !self.is_unenforced || met_running_work(self.members)
+    }
+
+    pub fn panel(&self) -> Markup {
+        if !self.has_panel() {
+            let silent = members::confirmations_beside(self.names, self.members, true);
+            return html! { @if let Some(silent) = silent { p.notice.open { (escaped(&capitalized(&silent))) "." } } };
+        }
+        html! {
+            div.cards #running {
+                (self.state())
+                @if met_running_work(self.members) { (self.course()) }
+                ul.members { (self.member_rows()) }
+                @if self.leaves_only_other_uses { p { "Another use of it is allowed now." } }
+                @else if self.is_allowed_now { p { "It is allowed now." } }
+            }
+        }
+    }
+
+    /// The folded row with the sentence that a receipt has.
+    pub fn details(&self) -> Markup {
+        let sentence = members::confirmations(self.names, self.members);
+        html! { @if self.has_panel() { (parts::folded("Each member’s confirmation", &html! { p { (escaped(&capitalized(&sentence))) "." } })) } }
+    }
+
+    fn has_stopped(&self) -> bool {
+        self.members.is_complete() && !self.is_unenforced
+    }
+
+    /// The worst that is known comes first. Only a stop that every member has confirmed is green.
+    fn state(&self) -> Markup {
+        let all = &self.members.0;
+        let among = |count: usize| format!("{count} of {}", plural(all.len(), "member"));
+        let count = |outcome| self.members.with(outcome).count();
+        let unfinished = self.members.with(Outcome::StillRunning);
+        let running = unfinished.filter(|it| !it.has_only_lost_contact()).count();
+        let confirmed = match all.iter().filter(|member| member.is_confirmed()).count() {
+            count if count == all.len() && count > 1 => format!("Confirmed by all {count} members"),
+            count => format!("Confirmed by {}", among(count)),
+        };
+
+        let overdue = |heading, text| match self.is_stopping {
+            true => ("open", Icon::HalfDone, "Stopping", text),
+            false => ("bad", Icon::Warning, heading, text),
+        };
+        let (tone, icon, heading, text) = if running > 0 {
+            overdue(
+                "Not stopped",
+                format!("Still running at {}", among(running)),
+            )
+        } else if let lost @ 1.. = count(Outcome::StillRunning) {
+            overdue(
+                "May still be running",
+                format!("Lost contact with a process at {}", among(lost)),
+            )
+        } else if let silent @ 1.. = count(Outcome::Unconfirmed) {
+            overdue(
+                "May still be running",
+                format!("No confirmation from {}", among(silent)),
+            )
+        } else if let late @ 1.. = count(Outcome::Outlasted) {
+            (
+                "bad",
+                Icon::Warning,
+                "Not stopped",
+                format!("Ran until it was allowed again at {}", among(late)),
+            )
+        } else if !self.members.is_complete() {
+            ("over", Icon::Missing, "Not confirmed by all", confirmed)
+        } else if !met_running_work(self.members) {
+            ("over", Icon::Stopped, "No process was known", confirmed)
+        } else if self.is_unenforced {
+            (
+                "over",
+                Icon::Stopped,
+                "Known processes have stopped",
+                confirmed,
+            )
+        } else {
+            ("good", Icon::Stopped, "Stopped", confirmed)
+        };
+        parts::state(tone, icon, heading, &html! { (text) })
+    }
+
+    fn course(&self) -> Markup {
+        let running = self.members.0.iter().map(|member| member.running).sum();
+        html! {
+            ol.course {
+                li.allows { "Running" small { (processes(running)) } }
+                li {
+                    @if self.is_freeze { "Frozen" } @else { "Revoked" }
+                    small { @if self.is_readers_doing { "by your vote" } @else { "by the board" } }
+                }
+                @if self.has_stopped() {
+                    li.good {
+                        "Stopped"
+                        @if let Some(millis @ 1..) = self.members.within_ms() { small { "within " (duration(millis)) } }
+                    }
+                } @else {
+                    li.to-come { "Stopped" small { @if self.is_stopping { "not yet" } @else { "not confirmed" } } }
+                }
+            }
+        }
+    }
+
+    /// Members with the same outcome share a row, the worst outcome first.
+    fn member_rows(&self) -> Markup {
+        let mut members = Vec::from_iter(&self.members.0);
+        members.sort_by_key(|member| (std::cmp::Reverse(member.outcome), member_state(member).2));
+
+        html! {
+            @for alike in members.chunk_by(|one, other| member_state(one) == member_state(other)) {
+                @let names = listed(alike.iter().map(|member| self.names.person_named(&member.member)));
+                @let (tone, icon, words) = member_state(alike[0]);
+                li.spread {
+                    span { "At " (parts::said(&names.unwrap_or_default())) } " "
+                    @match icon { Some(icon) => (parts::marked(tone, icon, words)), None => span.soft { (words) } }
+                }
+            }
+        }
+    }
+}
+
+fn member_state(member: &MemberOutcome) -> (&'static str, Option<Icon>, &'static str) {
+    match member.outcome {
+        Outcome::StillRunning if member.has_only_lost_contact() => {
+            ("bad", Some(Icon::Warning), "Lost contact")
+        }
+        Outcome::StillRunning => ("open", Some(Icon::Running), "Still running"),
+        Outcome::Outlasted => ("bad", Some(Icon::Warning), "Did not stop in time"),
+        Outcome::Stopped | Outcome::NothingRunning if member.declared => {
+            ("over", None, "Stopped, on an operator’s word")
+        }
+        Outcome::Stopped => ("good", Some(Icon::Stopped), "Stopped"),
+        Outcome::NothingRunning => ("over", None, "No process was known"),
+        Outcome::CannotConfirm => ("over", None, "Can’t confirm"),
+        _ => ("open", Some(Icon::Missing), "No confirmation"),
+    }
+}
+
+/// The download of a stop's proof. While confirmations are arriving, a script reloads the page.
+pub fn proof(stop: ProposalId, has_receipts: bool, is_stopping: bool) -> Markup {
+    html! {
+        div.card.stack #proof data-stopping[is_stopping] {
+            div {
+                h3 { "The proof" }
+                p.soft {
+                    @if !has_receipts { "The group’s history proves the decision, but not that anything stopped." }
+                    @else if is_stopping { "It is complete once every member has confirmed the stop. This page updates itself." }
+                    @else { "It holds the signed votes and the members’ confirmations. Anyone can check it." }
+                }
+            }
+            @if has_receipts {
+                form method="post" action={ (LinkStyle::Paths.proposal(stop)) "/receipt" } {
+                    button.button.wide.first[!is_stopping] type="submit" { (Icon::Download) "Download the proof" @if is_stopping { " so far" } }
+                }
+                small { (COVERAGE) }
+            } @else {
+                a.button.wide href="/ledger.zip" { (Icon::Download) "Download the history" }
+            }
+        }
+    }
+}
+
+/// The folded row with the command that checks a proof.
+pub fn proof_details(ledger: LedgerId) -> Markup {
+    parts::folded(
+        "How to check the proof",
+        &html! { code { "althing receipt show FILE --group " (ledger) } },
+    )
+}

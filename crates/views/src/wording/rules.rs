@@ -1,0 +1,76 @@
+//! The built-in rules for the three usual decisions, in this group's numbers.
+
+use super::effect::Verb;
+use super::margin::decisive_weight;
+use super::progress::least_weight;
+use crate::layout::duration;
+use althing::State;
+use althing::rules::policy::Rule;
+
+pub struct UsualRule {
+    pub verb: Verb,
+    /// The votes that decide it at once.
+    pub at_once: u64,
+    pub total: u64,
+    /// What follows "3 of 5".
+    pub text: String,
+}
+
+/// How to approve, revoke and freeze.
+pub fn usual(state: &State) -> [UsualRule; 3] {
+    let total = state.members.total_weight();
+    let members = state.members.iter().count();
+    // Every approving member has at least one vote.
+    let least_members = |rule: &Rule| rule.approvers.min(members) as u64;
+    let needed = |rule: &Rule| {
+        let by_share = rule
+            .weight
+            .map(|share| least_weight(total, |weight| share.is_met(weight, total)));
+        by_share.unwrap_or(1).max(least_members(rule))
+    };
+
+    let rule = &state.constitution.grants;
+    let at_once = decisive_weight(std::slice::from_ref(rule), total)
+        .unwrap_or(total)
+        .max(needed(rule));
+    let mut text = "votes approve a system at once.".to_owned();
+    if needed(rule) < at_once {
+        text += &format!(
+            " After {}, {} are enough unless too many reject.",
+            duration(rule.voting),
+            needed(rule)
+        );
+    }
+    if !state.policy.requirements.is_empty() {
+        text += " The policy asks more for some systems.";
+    }
+    let approve = UsualRule {
+        verb: Verb::Approve,
+        at_once,
+        total,
+        text,
+    };
+
+    let stop = |verb, rule: &Rule, does: &str| UsualRule {
+        verb,
+        at_once: needed(rule),
+        total,
+        text: format!(
+            "votes {does}. The vote is open for {}.",
+            duration(rule.voting)
+        ),
+    };
+    [
+        approve,
+        stop(
+            Verb::Revoke,
+            &state.constitution.recall,
+            "end an approval at once",
+        ),
+        stop(
+            Verb::Freeze,
+            &state.constitution.brake,
+            "pause a system for up to 3 days",
+        ),
+    ]
+}
