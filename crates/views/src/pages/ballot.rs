@@ -151,7 +151,7 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
             }
             @if !if_rejected.is_empty() { p.if-rejected { (crate::text::escaped(if_rejected)) } }
             details.reason {
-                summary { (Icon::Plus) "Add a reason or a question" }
+                summary { (Icon::Plus) span { "Add a reason or a question" } }
                 div { label.field {
                     "Your reason"
                     textarea name={ "rationale" (id) } rows="3" maxlength="4000" {}

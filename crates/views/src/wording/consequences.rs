@@ -200,6 +200,10 @@ pub fn of_rejecting(
         Some(_) if is_approved => {
             format!("Reject does not stop it: {unchanged} To stop it now, propose to revoke it.")
         }
+        // On a page, the choice is called "Keep it".
+        None if is_approved && !names.is_for_terminal() => {
+            format!("If the group keeps it, {unchanged}")
+        }
         _ => format!("If it is rejected, {unchanged}"),
     }
 }
