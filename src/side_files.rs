@@ -72,7 +72,7 @@ pub const DRAFTS: SideFile = SideFile::flat("drafts.json");
 pub const SUBSCRIBERS: SideFile = SideFile::flat("subscribers.json");
 /// The handover of hosting that is under way in browsers.
 pub const HANDOVER: SideFile = SideFile::flat("handover.json");
-/// The last anchors of the members that this server acted for before a handover.
+/// The last anchors of this directory's records, also of the members that it acted for before a handover.
 pub const FORMER_ANCHORS: SideFile = SideFile::versioned("former-anchors.json");
 /// A founding that is under way in browsers.
 pub const FOUNDERS: SideFile = SideFile::flat("founders.json");

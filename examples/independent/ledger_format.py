@@ -316,8 +316,8 @@ LINE = re.compile(
     rb'"operation":"([a-z_]{1,64})","data":(\{.*\}),"prev_hash":"([0-9a-f]{64})","entry_hash":"([0-9a-f]{64})"\}')
 
 
-def read_lines(path):
-    """The lines of a ledger, without their line feeds; checks the files of a directory."""
+def read_lines(path, count=0):
+    """The lines of a ledger after the first `count`, without their line feeds; checks the files of a directory."""
     folder = path / "ledger" if (path / "ledger").is_dir() else path
     files = sorted(folder.glob("*.jsonl")) if folder.is_dir() else [folder]
     seals = {}
@@ -325,7 +325,6 @@ def read_lines(path):
         for line in (folder / "SHA256SUMS").read_text().splitlines():
             digest, _, name = line.partition("  ")
             seals[name] = digest
-    count = 0
     for file in files:
         need(folder == file or file.name == f"{count + 1:020}.jsonl", "segment.gap", f"{file.name} after line {count}")
         digest = hashlib.sha256()

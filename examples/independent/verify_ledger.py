@@ -436,7 +436,7 @@ def found(entry):
     state = Record(ledger=sha(canonical(statement)).hex(), name=statement["name"], policy=statement["policy"],
                    term=0, hosts={"0": statement["host"]["node"]},
                    time=entry.time, members={}, votes={}, grants={}, freezes={}, keys=set(), statements=set(),
-                   effect=None, overtaken=[], carried={}, quota={}, firsts=set(), logs={})
+                   effect=None, overtaken=[], carried={}, quota={}, firsts=set(), logs={}, anchors=[])
     need(len(canonical(statement)) <= 512 * 1024, "event.data", "too long")
     need(1 <= len(founders) <= 64 and len({one["name"] for one in founders}) == len(founders), "founding.founders")
     check_policy(state.policy)
@@ -535,6 +535,8 @@ def take_cause(state, entry):
     elif entry.operation == "proposal_withdrawn":
         vote = state.votes[proposal_id(statement["proposal"])]
         vote.status, vote.ended_at = "withdrawn", entry.time
+    elif entry.operation == "records_anchored":
+        state.anchors.append(statement)
     elif entry.operation == "key_rotated":
         set_keys(state, statement["keys"]["node"], statement["keys"])
 

@@ -40,6 +40,7 @@ pub use import::reported::{Prediction, PredictionLog, RecordedPrediction};
 pub use import::times::Offsets;
 pub use privacy::persons::{forget, pseudonym};
 pub use privacy::sealing::{OpenedRecord, RecordKey};
+pub use store::completeness::Completeness;
 pub use store::deletion::RecordDeletion;
 pub use store::log::{RecordLog, VerifyLogError};
 pub use store::marks::RecordMark;

@@ -5,9 +5,12 @@
 
 pub(crate) mod anchors;
 pub(crate) mod book;
+pub(crate) mod completeness;
 pub(crate) mod deletion;
 pub(crate) mod disk;
 pub(crate) mod draft;
+pub(crate) mod export;
+pub(crate) mod extent;
 pub(crate) mod log;
 pub(crate) mod marks;
 pub(crate) mod proof;
@@ -15,6 +18,7 @@ pub(crate) mod restores;
 pub(crate) mod retraction;
 pub(crate) mod search;
 pub(crate) mod settings;
+pub(crate) mod spool;
 pub(crate) mod stored;
 pub(crate) mod verifying;
 pub(crate) mod writer;

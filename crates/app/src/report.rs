@@ -18,18 +18,18 @@ use althing_views::pages::report::{Period, Report};
 pub fn assemble<'a>(
     node: &Node,
     dir: &Path,
+    state_directory: Option<&Path>,
     authorizer: &'a Authorizer,
     period: Period,
     access: Access,
 ) -> io::Result<Report<'a>> {
     let state = authorizer.state();
     let integrity = match access {
-        Access::Own => Some(Integrity::of(
-            dir,
-            state,
-            node.own_member(state),
-            period.first,
-        )),
+        Access::Own => {
+            let mut integrity = Integrity::of(dir, state, node.own_member(state), period.first);
+            integrity.add_gaps(dir, state_directory, period.first);
+            Some(integrity)
+        }
         Access::Foreign => None,
     };
     let uses = match &integrity {

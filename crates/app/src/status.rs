@@ -10,6 +10,7 @@ mod subject;
 mod token;
 
 use std::io;
+use std::path::Path;
 
 use crate::mail::{MailFailure, MailLog};
 use crate::switch_off::Unenforced;
@@ -17,7 +18,9 @@ use crate::{Access, blocks};
 use althing::NodeId;
 use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
 use althing::plan::outgrown::is_outgrown;
-use althing::records::{RefusedBatches, UseCounts};
+use althing::records::{
+    Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
+};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, OpenLease, ledger_dir};
 use althing_hosting::{Node, NodeError, NodeReport};
 use althing_views::SettledState;
@@ -26,6 +29,7 @@ use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
+use althing_views::wording::completeness::RecordGap;
 use althing_views::wording::members::open_conflicts;
 use althing_views::wording::names::Names;
 use althing_views::wording::vocabulary::Vocabulary;
@@ -50,6 +54,8 @@ pub struct Inquiry<'a> {
     pub expiring_tokens: &'a [ExpiringToken],
     /// The installation's records. A foreign reader learns from them only which stopped uses may still be running.
     pub uses: Option<Result<&'a UseCounts, &'a io::Error>>,
+    /// Where the Python package keeps the records that it has not delivered.
+    pub state_directory: Option<&'a Path>,
     /// True if this process has not asked the host, or got no usable answer.
     pub is_out_of_touch: bool,
 }
@@ -63,6 +69,9 @@ pub struct Status<'a> {
     pub unauthorized: Vec<UnauthorizedUse>,
     pub unjudged: Vec<UnjudgedCalls>,
     refused_batches: Option<RefusedBatches>,
+    /// `None` if there is nothing to count, or the reader may not know.
+    pub completeness: Option<Completeness>,
+    record_gaps: Vec<RecordGap>,
     pub node: NodeReport,
     pub blocks: Vec<Block>,
     pub not_switched_off: Vec<StoppedUse>,
@@ -101,7 +110,7 @@ impl<'a> Status<'a> {
             inquiry.uses = None;
         }
 
-        let (unauthorized, unjudged) = match inquiry.uses {
+        let (mut unauthorized, unjudged) = match inquiry.uses {
             Some(Ok(uses)) => (
                 UnauthorizedUse::worded(state, inquiry.vocabulary, uses),
                 UnjudgedCalls::all(state.at, uses),
@@ -109,6 +118,18 @@ impl<'a> Status<'a> {
             Some(Err(error)) => (vec![UnauthorizedUse::unknown(state.at, error)], Vec::new()),
             None => (Vec::new(), Vec::new()),
         };
+
+        let completeness = completeness(node, authorizer, inquiry).unwrap_or_else(|error| {
+            if matches!(inquiry.uses, Some(Ok(_))) {
+                unauthorized.push(UnauthorizedUse::unknown(state.at, &io::Error::other(error)));
+            }
+            None
+        });
+        // Skipped rows need attention for 30 days, as refused batches do.
+        let recently = day_before(authorizer.now(), 29);
+        let record_gaps = completeness
+            .as_ref()
+            .map(|account| RecordGap::all(account, recently));
 
         let timeline = Timeline::for_notices(state);
         let mut notices = timeline.notices(names);
@@ -154,6 +175,8 @@ impl<'a> Status<'a> {
             refused_batches: inquiry
                 .uses
                 .and_then(|uses| uses.ok()?.refused_batches(state.at)),
+            completeness,
+            record_gaps: record_gaps.unwrap_or_default(),
             pending_stops: PendingStop::all(node, &report)?,
             node: report,
             blocks: blocks::visible(authorizer, inquiry.access),
@@ -193,4 +216,19 @@ impl<'a> Status<'a> {
             || self.node.awaits_replicas
             || self.health.role() == Role::ClusterNode
     }
+}
+
+/// Accounts for the installation's records. It names no member, whose anchors might be those of another machine.
+fn completeness(
+    node: &Node,
+    authorizer: &Authorizer,
+    inquiry: Inquiry<'_>,
+) -> Result<Option<Completeness>, RecordsError> {
+    let Some(uses) = inquiry.uses else {
+        return Ok(None);
+    };
+    let log = RecordLog::at(ledger_dir(node));
+    let mut account = log.completeness(authorizer.state(), &[], None, uses.ok())?;
+    log.count_spool(inquiry.state_directory, &mut account);
+    Ok((account != Completeness::default()).then_some(account))
 }

@@ -10,7 +10,6 @@ use crate::error::CliError;
 use crate::session::CliSession;
 use althing::State;
 use althing::records::{RecordLog, RecordsError, VerifyLogError};
-use althing::storage::LedgerReader;
 use althing_views::layout::escaped;
 
 /// The archive's directories.
@@ -30,8 +29,9 @@ pub fn verify_records(dir: &Path, state: &State, session: &CliSession) -> Result
         Err(VerifyLogError::Records(error)) => Err(error.into()),
         Err(error) => {
             session.warn(&escaped(&error.to_string()));
-            let records = LedgerReader::open_last_file(&dir.join("records"))?;
-            Ok(records.tip().map_or(0, |tip| tip.head.seq))
+            Ok(RecordLog::at(dir)
+                .completeness(state, &[], None, None)?
+                .records())
         }
     }
 }

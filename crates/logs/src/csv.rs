@@ -25,8 +25,14 @@ struct Splitter {
     tolerance: Tolerance,
     /// The current row is oversized, and is only read to find its end.
     is_skipping: bool,
-    /// The lines of the rows that were skipped.
-    skipped: Vec<u64>,
+    skipped: Vec<SkippedRow>,
+}
+
+#[derive(Debug, Clone, Copy)]
+pub(crate) struct SkippedRow {
+    pub(crate) line: u64,
+    /// It has more cells than the header has columns.
+    pub(crate) is_too_wide: bool,
 }
 
 impl Splitter {
@@ -47,7 +53,10 @@ impl Splitter {
         if !self.tolerance.skips(&error) {
             return Err(error);
         }
-        self.skipped.push(line);
+        self.skipped.push(SkippedRow {
+            line,
+            is_too_wide: false,
+        });
         Ok(())
     }
 
@@ -198,6 +207,8 @@ pub(crate) struct CsvReader {
     /// The names in the header, to recognize another one further down.
     names: BTreeSet<Vec<u8>>,
     to_skip: usize,
+    /// The lines among the skipped rows that have more cells than the header.
+    too_wide: BTreeSet<u64>,
 }
 
 impl CsvReader {
@@ -212,6 +223,7 @@ impl CsvReader {
                 .map(|name| name.clone().into_bytes())
                 .collect(),
             to_skip: dialect.titles + 1,
+            too_wide: BTreeSet::new(),
         }
     }
 
@@ -220,9 +232,13 @@ impl CsvReader {
         self
     }
 
-    /// Returns the lines of the rows that were skipped since the last call.
-    pub(crate) fn take_skipped(&mut self) -> Vec<u64> {
-        std::mem::take(&mut self.splitter.skipped)
+    /// Returns the rows that were skipped since the last call, in order.
+    pub(crate) fn take_skipped(&mut self) -> Vec<SkippedRow> {
+        let mut skipped = std::mem::take(&mut self.splitter.skipped);
+        for row in &mut skipped {
+            row.is_too_wide = self.too_wide.remove(&row.line);
+        }
+        skipped
     }
 
     pub(crate) fn push(
@@ -270,9 +286,10 @@ impl CsvReader {
                 );
                 Err(LogError::new("record.columns", message))
             } else if has_extra {
+                self.too_wide.insert(line);
                 Err(malformed(
                     line,
-                    "there are more cells than columns; quote cells that contain the delimiter",
+                    "there are more cells than columns; if the log has gained a column, add its name to the header, and otherwise quote cells that contain the delimiter",
                 ))
             } else {
                 row(line, cells)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use althing::records::LogOptions;
 use serde::de::IgnoredAny;
 
-use crate::csv::{CsvReader, JsonRows};
+use crate::csv::{CsvReader, JsonRows, SkippedRow};
 use crate::detect::{Flow, Origin, SAMPLE_BYTES, Sample, Shape};
 use crate::documents::Documents;
 use crate::lines::Lines;
@@ -30,8 +30,8 @@ pub(crate) struct Notes {
     pub(crate) doubled: u64,
     /// Rows that were skipped under the reader's [`Tolerance`].
     pub(crate) unreadable: u64,
-    /// The line of the last of them, in a table.
-    pub(crate) unreadable_line: Option<u64>,
+    /// The last of them, in a table.
+    pub(crate) unreadable_row: Option<SkippedRow>,
     /// Rows do not correspond to lines.
     pub(crate) is_reshaped: bool,
 }
@@ -264,9 +264,9 @@ impl RowSplitter {
                     let row = output.repair(json.write(line, cells)?);
                     output.row(&row)
                 });
-                for line in reader.take_skipped() {
+                for row in reader.take_skipped() {
                     output.notes.unreadable += 1;
-                    output.notes.unreadable_line = Some(line);
+                    output.notes.unreadable_row = Some(row);
                 }
                 read
             }

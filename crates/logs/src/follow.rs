@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
+use crate::skipped::no_row_fits;
 use crate::source::{Role, Source, Sources};
 use crate::spans::traces::MAX_WAIT;
 use crate::{ImportReport, Importer, LogError, Result};
@@ -270,6 +271,22 @@ fn await_ancestors(
     (reader.decoder).continue_in(None, &mut |_, row| queue.push(row))
 }
 
+/// Checks that a table without a readable row is empty. Otherwise the follower would wait while every call is skipped.
+fn expect_no_rows(importer: &Importer, log: LogFile<'_>) -> Result {
+    let mut reader = FileReader::comparing(log, importer);
+    let mut has_grown = false;
+    while reader.advance(&mut |_, _| {
+        has_grown = true;
+        Ok(())
+    })? {}
+
+    let notes = reader.decoder.notes();
+    if notes.unreadable_row.is_some_and(|row| row.is_too_wide) && !has_grown {
+        return Err(no_row_fits(notes));
+    }
+    Ok(())
+}
+
 impl Follower<'_> {
     /// Catches up on rotated files, then follows the current one until the set of files changes.
     fn scan(&mut self) -> Result {
@@ -286,6 +303,8 @@ impl Follower<'_> {
             let log = entry.log(path, listing.length() > 0);
             if let Some(source) = self.sources.resolve(log, Role::Rotated)? {
                 self.record(log, source, |_| Ok(false))?;
+            } else {
+                expect_no_rows(importer, log).map_err(|error| error.in_file(&entry.path))?;
             }
         }
         let current = listing
@@ -297,6 +316,9 @@ impl Follower<'_> {
                 .resolve(current.log(path, false), Role::Followed)
         });
         let (Some(current), Some(mut source)) = (current, source.transpose()?.flatten()) else {
+            if let Some(current) = current {
+                expect_no_rows(importer, current.log(path, false))?;
+            }
             let is_same =
                 |now: Listing| now.has_same_files(&listing) && now.length() == listing.length();
             while !importer.is_stopped() && is_same(Listing::read(path, since)?) {
@@ -350,6 +372,7 @@ impl Follower<'_> {
         source: Source,
         mut wait: impl FnMut(&mut LogFile<'_>) -> Result<bool>,
     ) -> Result {
+        let position = source.name.clone();
         let (mut reader, mut queue) = (
             FileReader::new(log, self.importer),
             Queue::new(self.importer, Some(source)),
@@ -364,7 +387,8 @@ impl Follower<'_> {
             queue.flush()?;
             if unreadable < reader.decoder.notes().unreadable {
                 unreadable = reader.decoder.notes().unreadable;
-                self.importer.warn_of_unreadable(reader.decoder.notes());
+                self.importer
+                    .count_skipped_in(&position, reader.decoder.notes())?;
             }
             (self.importer.progress)(&format!(
                 "following: {} rows recorded",

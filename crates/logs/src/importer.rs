@@ -371,11 +371,13 @@ impl Importer {
         let Some(source) = sources.resolve(log, Role::Import)? else {
             let mut reader = FileReader::new(log, self);
             while reader.advance(&mut |_, _| Ok(()))? {}
+            self.count_skipped(reader.decoder.notes())?;
             report.add(&LogReport::default(), reader.decoder.notes(), 0);
             (self.warn)(&format!("{} has no rows to record", log.path.display()));
             return Ok(());
         };
         let (skipped, first) = (source.recorded_before(), source.first_row());
+        let position = source.name.clone();
         let left_out = source.left_out();
         let already_recorded = source.already_recorded();
         report.previous_records = source.previous_records();
@@ -409,7 +411,7 @@ impl Importer {
         let read = read_all();
         queue.finish().and(read)?;
         queue.save_position()?;
-        self.warn_of_unreadable(reader.decoder.notes());
+        self.count_skipped_in(&position, reader.decoder.notes())?;
         report.add(&queue.report, reader.decoder.notes(), already_recorded);
         report.ignored += left_out.rows;
         if left_out.has_other_kind {
@@ -436,19 +438,6 @@ impl Importer {
 
     pub(crate) fn is_stopped(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn warn_of_unreadable(&self, notes: Notes) {
-        let count = notes.unreadable;
-        match notes.unreadable_line {
-            Some(line) => (self.warn)(&format!(
-                "rows that are longer than 64 MiB, have too many values or do not fit the table's columns are skipped: {count} so far, the last at line {line}"
-            )),
-            None if count > 0 => (self.warn)(&format!(
-                "rows that are longer than 64 MiB, have too many values or hold a broken export of spans are skipped: {count} so far"
-            )),
-            None => {}
-        }
     }
 
     pub(crate) fn warn_of(&self, report: &LogReport) {

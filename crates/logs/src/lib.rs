@@ -23,6 +23,7 @@ mod importer;
 mod lines;
 mod preview;
 mod queue;
+mod skipped;
 mod source;
 mod spans;
 mod stream;

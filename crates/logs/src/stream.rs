@@ -47,7 +47,7 @@ impl Importer {
             };
             return Err(error);
         }
-        self.warn_of_unreadable(decoder.notes());
+        self.count_skipped(decoder.notes())?;
         report.add(&queue.report, decoder.notes(), 0);
         Ok(())
     }

@@ -1,5 +1,7 @@
 //! Further settings of a server.
 
+use std::path::PathBuf;
+
 use crate::{MailAddress, ProxyLogin, SmtpRelay};
 use althing::authorization::PinnedHeads;
 use althing::values::time::Seconds;
@@ -13,6 +15,8 @@ pub struct ServerOptions {
     pub(crate) webhook_notices: bool,
     pub(crate) max_staleness: Option<Seconds>,
     pub(crate) pinned_heads: Option<PinnedHeads>,
+    pub(crate) anchor_interval: Option<Seconds>,
+    pub(crate) state_directory: Option<PathBuf>,
 }
 
 impl ServerOptions {
@@ -43,6 +47,21 @@ impl ServerOptions {
     #[must_use]
     pub const fn with_webhook_notices(mut self, is_wanted: bool) -> Self {
         self.webhook_notices = is_wanted;
+        self
+    }
+
+    /// Sets how often new records are anchored. The default is daily.
+    #[must_use]
+    pub const fn with_anchor_interval(mut self, interval: Seconds) -> Self {
+        self.anchor_interval = Some(interval);
+        self
+    }
+
+    /// Names the user's state directory, so that the status counts what the Python package has spooled there.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_state_directory(mut self, dir: Option<PathBuf>) -> Self {
+        self.state_directory = dir;
         self
     }
 

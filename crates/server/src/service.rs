@@ -27,6 +27,7 @@ use althing::ledger::signing::JournaledKey;
 use althing::ledger::{LedgerObserver, LedgerView, Moment, WriteTrouble};
 use althing::records::{Records, UseCounts};
 use althing::storage::LedgerFiles;
+use althing::values::time::Seconds;
 use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
 use althing_app::Access;
 use althing_app::status::ExpiringToken;
@@ -83,6 +84,8 @@ pub(crate) struct Service {
     pub(crate) denials: althing::DenialLog,
     pub(crate) node: Arc<Node>,
     pub(crate) machine: Option<MachineKey>,
+    pub(crate) anchor_interval: Seconds,
+    pub(crate) state_directory: Option<PathBuf>,
     uses: std::sync::Mutex<Arc<UseCounts>>,
     signer: Option<Mutex<JournaledKey>>,
     signer_key: Option<PublicKey>,
@@ -168,6 +171,8 @@ impl Service {
                 config.access
             },
             proxy_login: server_options.proxy_login.clone(),
+            anchor_interval: server_options.anchor_interval.unwrap_or(Seconds::DAY),
+            state_directory: server_options.state_directory.clone(),
             mail_from: server_options.mail_from.clone(),
             sends_mail: config.mail.is_some(),
             smtp_relay: server_options.smtp_relay.clone(),

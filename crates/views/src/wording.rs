@@ -5,6 +5,7 @@
 
 pub mod answers;
 mod changes;
+pub mod completeness;
 pub mod consequences;
 pub mod effect;
 pub mod inventory_csv;

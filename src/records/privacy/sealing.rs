@@ -101,6 +101,7 @@ impl RecordKey {
         Some(OpenedRecord {
             stored: *record,
             content: Some(content),
+            is_exported: false,
         })
     }
 }
@@ -198,6 +199,8 @@ impl Sealer {
 pub struct OpenedRecord<'a> {
     stored: StoredRecord<'a>,
     content: Option<Plaintext>,
+    /// The keys are elsewhere, so it is unknown whether encrypted content was erased.
+    is_exported: bool,
 }
 
 #[derive(Debug, Clone)]
@@ -221,7 +224,17 @@ impl<'a> OpenedRecord<'a> {
         Ok(Self {
             stored: *stored,
             content: None,
+            is_exported: false,
         })
+    }
+
+    /// A record in an auditor's copy.
+    pub(crate) const fn without_keys(stored: &StoredRecord<'a>) -> Self {
+        Self {
+            stored: *stored,
+            content: None,
+            is_exported: true,
+        }
     }
 
     /// Returns the record as it is on the chain.
@@ -261,7 +274,8 @@ impl<'a> OpenedRecord<'a> {
         hash.parse().ok()
     }
 
-    /// Returns [`StoredRecord::to_json`] with the decrypted content, or with `"erased": true`.
+    /// Returns [`StoredRecord::to_json`] with the decrypted content, or with `"erased": true`. In an auditor's copy,
+    /// that field is `"encrypted"`.
     #[must_use]
     pub fn to_json(&self) -> String {
         let stored = self.stored.to_json();
@@ -271,7 +285,12 @@ impl<'a> OpenedRecord<'a> {
 
         let mut fields: IndexMap<&str, Value> = serde_json::from_str(&stored).unwrap_or_default();
         fields.insert("output", self.output().into());
-        fields.extend(self.is_erased().then_some(("erased", true.into())));
+        let unreadable = if self.is_exported {
+            "encrypted"
+        } else {
+            "erased"
+        };
+        fields.extend(self.is_erased().then_some((unreadable, true.into())));
 
         // Encrypted fields only add to the record; they cannot replace its verdict or context.
         for (name, hidden) in self.content.iter().flat_map(|content| &content.fields) {

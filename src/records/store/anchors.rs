@@ -10,18 +10,28 @@ use serde::{Deserialize, Serialize};
 
 use super::book::records_dir;
 use super::disk;
-use crate::records::VerifiedRecords;
+use super::search::has_any;
+use crate::chain::line::Line;
+use crate::chain::lines::LineReader;
+use crate::records::{RecordsError, VerifiedRecords};
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
+use crate::storage::LedgerReader;
 use crate::values::digest::Digest;
 
-const FILE: &str = "anchor.json";
+pub(crate) const FILE: &str = "anchor.json";
 const MAX_ROOTS: usize = 64;
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct AnchorMemory {
     anchor: Option<RecordsAnchor>,
     roots: Vec<Digest>,
+    /// The hash of the last record under each of those roots.
+    #[serde(default)]
+    last_hashes: BTreeMap<Digest, Digest>,
+    /// The number of old records that a deletion record was found to account for.
+    #[serde(default)]
+    pruned: u64,
 }
 
 impl AnchorMemory {
@@ -59,6 +69,25 @@ impl AnchorMemory {
             .max_by_key(|anchor| (anchor.anchored_at, anchor.size))
     }
 
+    /// Returns the hash of the last record that `anchor` covers, if it was made from a verification here.
+    pub(crate) fn last_hash_of(&self, anchor: &RecordsAnchor) -> Option<Digest> {
+        self.last_hashes.get(&anchor.root).copied()
+    }
+
+    pub(crate) const fn pruned(&self) -> u64 {
+        self.pruned
+    }
+
+    pub(crate) fn remember_pruned(ledger: &Path, pruned: u64) {
+        let latest = Self::load(ledger);
+        Self { pruned, ..latest }.save(ledger);
+    }
+
+    fn save(&self, ledger: &Path) {
+        // The directory may be read-only, and verification must work there too.
+        let _ = disk::save(&records_dir(ledger).join(FILE), self);
+    }
+
     /// Remembers a successful verification, unless the directory is read-only.
     pub(crate) fn update(self, ledger: &Path, state: &State, verified: &VerifiedRecords) {
         let mut next = self.clone();
@@ -70,8 +99,54 @@ impl AnchorMemory {
             next.roots.insert(0, verified.tree.root);
             next.roots.truncate(MAX_ROOTS);
         }
+
+        let anchored = next.anchor.as_ref().map(|anchor| anchor.root);
+        next.last_hashes
+            .insert(verified.tree.root, verified.head.hash);
+        next.last_hashes
+            .retain(|root, _| next.roots.contains(root) || anchored == Some(*root));
+        next.pruned = verified.deleted;
         if next != self {
-            let _ = disk::save(&records_dir(ledger).join(FILE), &next);
+            next.save(ledger);
         }
     }
+}
+
+/// Returns the anchors in a ledger directory that later ones have replaced in `state`.
+///
+/// The rules can't check that an anchor extends the one before it. Without these, a member could rewrite old records
+/// and anchor them again.
+pub(crate) fn earlier(ledger: &Path, state: &State) -> Result<Vec<RecordsAnchor>, RecordsError> {
+    #[derive(Deserialize)]
+    struct Data {
+        statement: RecordsAnchor,
+    }
+
+    let mut anchors = Vec::new();
+    if state.records.is_empty() {
+        return Ok(anchors);
+    }
+    // The directory of another machine's log may hold only records.
+    let Ok(files) = LedgerReader::open_last_file(ledger) else {
+        return Ok(anchors);
+    };
+
+    const OPERATION: &str = "records_anchored";
+    let may_be_anchor = has_any(&[OPERATION]);
+    let mut lines = LineReader::new(files.reader());
+    while let Some(raw) = lines.next_line()? {
+        if may_be_anchor(raw.bytes)
+            && let Ok(line) = Line::decode_envelope(raw.bytes)
+            && line.operation == OPERATION
+            && let Ok(Data { statement }) = serde_json::from_str(line.data)
+            && statement.ledger == state.ledger
+            && let Some(logs) = state.records.get(&statement.node)
+            && logs
+                .get(&statement.log)
+                .is_some_and(|latest| latest.size > statement.size)
+        {
+            anchors.push(statement);
+        }
+    }
+    Ok(anchors)
 }

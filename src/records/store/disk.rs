@@ -15,7 +15,7 @@ use crate::storage::{AppendError, LockTimeout, files};
 pub(crate) const FILE_MODE: u32 = 0o640;
 pub(crate) const DIR_MODE: u32 = 0o750;
 const VERSION: u32 = 1;
-const MAX_BYTES: u64 = 64 << 20;
+pub(crate) const MAX_BYTES: u64 = 64 << 20;
 
 #[derive(Serialize, Deserialize)]
 struct Versioned<T> {

@@ -1,9 +1,10 @@
 //! One machine's record log: verifying, searching with decryption, and erasing.
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
 
-use super::anchors::AnchorMemory;
-use super::book::RecordBook;
+use super::anchors::{self, AnchorMemory};
+use super::book::{RecordBook, records_dir};
 use super::restores::Restores;
 use super::settings::Settings;
 use super::verifying::verify_chain;
@@ -58,12 +59,8 @@ impl RecordLog {
     /// [`RecordsError`] if the settings cannot be read.
     pub fn name(&self, state: &State) -> Result<Slug, RecordsError> {
         let anchored = || {
-            Some(
-                AnchorMemory::load(&self.ledger)
-                    .latest(state, &[])?
-                    .log
-                    .clone(),
-            )
+            let remembered = AnchorMemory::load(&self.ledger).latest(state, &[]).cloned();
+            remembered.map(|anchor| anchor.log)
         };
         let name = Settings::load(&self.ledger)?.name.or_else(anchored);
         let name = name
@@ -147,32 +144,83 @@ impl RecordLog {
         owners: &[NodeId],
         name: Option<&Slug>,
     ) -> Result<RecordAudit, VerifyLogError> {
-        let mut audit = verify_chain(&self.ledger, state)?;
-        let (verified, memory) = (&audit.verified, AnchorMemory::load(&self.ledger));
+        let earlier = anchors::earlier(&self.ledger, state)?;
         let mut restores = Restores::load(&self.ledger)?;
+        let mut audit = match verify_chain(&self.ledger, state, &earlier) {
+            Err(none @ RecordsError::None(_)) => {
+                // The owners' records may be on another machine, but those that were anchored from here are gone.
+                let expected = self.expected_anchors(state, &[], name, &[])?;
+                let gone = expected.into_iter().find(|it| !restores.explain(it));
+                return Err(gone.map_or(none.into(), |it| VerifyLogError::Anchor(Box::new(it))));
+            }
+            audit => audit?,
+        };
 
-        let own = self.name_or(name, state)?;
-        let is_own = |anchor: &&RecordsAnchor| restores.is_same_log(&own, &anchor.log);
-        let remembered = memory.latest(state, &verified.anchors);
-        let remembered = remembered.filter(|anchor| name.is_none() || is_own(anchor));
-        let logs = owners.iter().filter_map(|node| state.records.get(node));
-        let signed = logs.flat_map(|logs| logs.values()).filter(is_own);
-        let inherited = self.inherited(state)?;
-        let unmatched: Vec<_> = signed
-            .chain(remembered)
-            .chain(inherited.iter().filter(is_own))
-            .filter(|anchor| !verified.continues(anchor))
-            .collect();
-
-        for anchor in unmatched {
-            if !restores.explain(anchor) {
+        // Only the latest anchor of a log can identify it, or go into a receipt.
+        let matching = audit.verified.clone();
+        audit.verified.anchors.retain(|it| !earlier.contains(it));
+        let expected = self.expected_anchors(state, owners, name, &audit.verified.anchors)?;
+        let predecessors = earlier.iter().filter(|anchor| {
+            let mut latest = expected.iter();
+            latest.any(|it| it.node == anchor.node && it.log == anchor.log)
+        });
+        for anchor in expected.iter().chain(predecessors) {
+            if !matching.continues(anchor) && !restores.explain(anchor) {
                 return Err(VerifyLogError::Anchor(Box::new(anchor.clone())));
             }
         }
 
-        memory.update(&self.ledger, state, verified);
+        let held = || expected.iter().filter(|it| matching.continues(it));
+        held().for_each(|anchor| audit.completeness.add_anchor(anchor));
+        if let Some(latest) = held().max_by_key(|it| (it.size, it.anchored_at)) {
+            audit.member = Some(latest.node);
+            self.bind(state, latest);
+        }
+        audit.completeness.lost = restores.lost();
         audit.restores = restores.0;
+
+        AnchorMemory::load(&self.ledger).update(&self.ledger, state, &audit.verified);
         Ok(audit)
+    }
+
+    /// Returns the latest anchors that the records have to match: those that this directory knows to be its own, and
+    /// those that their members or `owners` signed under the log's name. The records are known to match `matching`.
+    pub(crate) fn expected_anchors(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+        name: Option<&Slug>,
+        matching: &[RecordsAnchor],
+    ) -> Result<Vec<RecordsAnchor>, RecordsError> {
+        let restores = Restores::load(&self.ledger)?;
+        let own = self.name_or(name, state)?;
+        let is_own = |anchor: &&RecordsAnchor| restores.is_same_log(&own, &anchor.log);
+
+        let remembered = AnchorMemory::load(&self.ledger).latest(state, matching);
+        let remembered = remembered.filter(|anchor| name.is_none() || is_own(anchor));
+        let members = owners.iter().chain(remembered.map(|anchor| &anchor.node));
+        let logs = members.filter_map(|node| state.records.get(node));
+        let signed = logs.flat_map(|logs| logs.values()).filter(is_own);
+
+        // Deleting the whole log also deletes its name.
+        let is_nameless = name.is_none() && !records_dir(&self.ledger).exists();
+        let inherited = self.inherited(state)?;
+        let inherited = inherited.iter().filter(|it| is_nameless || is_own(it));
+        let all = signed.chain(remembered).chain(inherited);
+        Ok(all.cloned().collect())
+    }
+
+    /// Notes outside `records` that an anchor is this directory's, so that deleting all of `records` is noticed. The
+    /// anchor need not be in the ledger yet.
+    #[doc(hidden)]
+    pub fn bind(&self, state: &State, anchor: &RecordsAnchor) {
+        if let Ok(mut anchors) = self.inherited(state)
+            && !anchors.contains(anchor)
+        {
+            anchors.push(anchor.clone());
+            // The directory may be read-only. Verification with the member's name needs no such note.
+            let _ = FORMER_ANCHORS.store(&self.ledger, &anchors);
+        }
     }
 
     /// Keeps this directory's records bound to a member's anchors after it has passed to another member.
@@ -187,10 +235,14 @@ impl RecordLog {
             .map_err(AppendError::Io)?)
     }
 
-    /// The anchors from [`inherit`](Self::inherit), unless their members have anchored other records since.
+    /// The anchors from [`inherit`](Self::inherit) and [`bind`](Self::bind), unless their members have anchored other records since.
     #[doc(hidden)]
     pub fn inherited(&self, state: &State) -> Result<Vec<RecordsAnchor>, RecordsError> {
-        let stored = FORMER_ANCHORS.load(&self.ledger).map_err(AppendError::Io)?;
+        let stored = match FORMER_ANCHORS.load(&self.ledger) {
+            // The directory's group may read the records, but not this file.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => None,
+            stored => stored.map_err(AppendError::Io)?,
+        };
         let mut anchors: Vec<RecordsAnchor> = stored.unwrap_or_default();
         anchors.retain(|anchor| {
             let logs = state.records.get(&anchor.node);
@@ -225,9 +277,13 @@ impl RecordLog {
             None => Vec::from_iter(query.person),
         };
 
+        let is_export = Settings::load(&self.ledger).is_ok_and(|settings| settings.is_export);
         let mut keys = None;
         query.search_fields(&self.ledger, &pseudonyms, |record| {
-            let record = self.open_with(record, &mut keys)?;
+            let record = match is_export {
+                true => OpenedRecord::without_keys(record),
+                false => self.open_with(record, &mut keys)?,
+            };
             let has_text = |text: &String| spelling::contains(&record.output(), text);
             if query.text.as_ref().is_none_or(has_text) {
                 see(&record)

@@ -19,7 +19,7 @@ use crate::storage::{AppendError, LockTimeout};
 use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
 
-const FILE: &str = "restores.json";
+pub(crate) const FILE: &str = "restores.json";
 
 /// A name after a restore ends with this, and the time in seconds.
 const MARK: &str = "-r";
@@ -153,6 +153,19 @@ impl Restores {
         let (own_stem, own_time) = split(own);
         let (stem, time) = split(other);
         own == other || !self.0.is_empty() && stem == own_stem && time < own_time
+    }
+
+    /// The number of anchored records that are known to be lost, by the anchors that were [explained](Self::explain).
+    pub(crate) fn lost(&self) -> u64 {
+        let lost = self.0.iter().filter_map(|restore| {
+            let anchored = restore.lost_anchors.iter().map(|it| it.size).max()?;
+            // A snapshot may have been written to since, and then none of the anchor's records can be proven.
+            Some(match anchored.saturating_sub(restore.kept) {
+                0 => anchored,
+                cut_off => cut_off,
+            })
+        });
+        lost.fold(0, u64::saturating_add)
     }
 
     /// Attributes an anchor that the records don't match to the first restore after it. Returns false if no restore

@@ -18,7 +18,7 @@ use crate::values::time::Timestamp;
 
 /// Lists the numbers of the retractions' records, so that finding them needs no search. It is not among the
 /// settings, because earlier releases drop unknown fields when they rewrite those.
-const INDEX: &str = "retracted.json";
+pub(crate) const INDEX: &str = "retracted.json";
 
 /// Why some records can't be retracted.
 #[derive(Debug, thiserror::Error)]
@@ -256,7 +256,7 @@ impl RecordLog {
         Ok(index.unwrap_or_default())
     }
 
-    fn line(&self, number: u64) -> Result<Option<Vec<u8>>, RecordsError> {
+    pub(crate) fn line(&self, number: u64) -> Result<Option<Vec<u8>>, RecordsError> {
         let files = LedgerFiles::of_dir(&records_dir(&self.ledger));
         let found = files.find(number).map_err(ReadLineError::Io)?;
         Ok(found.map(|(_, line)| line))

@@ -9,7 +9,7 @@ use super::disk;
 use crate::records::RecordsError;
 use crate::values::slug::Slug;
 
-const FILE: &str = "settings.json";
+pub(crate) const FILE: &str = "settings.json";
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Settings {
@@ -22,6 +22,9 @@ pub(crate) struct Settings {
     /// The number of the last recorded erasure. It reveals keys and tombstones that were restored from an older backup.
     #[serde(default)]
     pub(crate) last_erasure: u64,
+    /// This is an auditor's copy, which has no person keys.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_export: bool,
 }
 
 impl Settings {

@@ -17,6 +17,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 
 use super::book::records_dir;
+use super::completeness::{Completeness, Omissions};
 use super::deletion::start_of_rest;
 use super::retraction::each_record;
 use super::search::reader;
@@ -31,6 +32,7 @@ use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::rules::statements::RecordsAnchor;
 use crate::storage::OpenError;
+use crate::values::id::NodeId;
 use crate::values::merkle::{LeafHash, MerkleAccumulator, TreeRoot};
 use crate::values::time::Timestamp;
 
@@ -70,6 +72,10 @@ pub struct RecordAudit {
     pub retractions: Vec<Retraction>,
     /// The restores from backups, with what each has lost.
     pub restores: Vec<RecordRestore>,
+    /// How many records are anchored, and how many are known to be absent. It leaves out the Python package's spool.
+    pub completeness: Completeness,
+    /// The member whose anchor the records match.
+    pub member: Option<NodeId>,
 }
 
 /// The numbers of records that need attention.
@@ -99,7 +105,22 @@ pub fn verify(ledger: &Path, state: &State) -> Result<VerifiedRecords, RecordsEr
         })
 }
 
-pub(crate) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, RecordsError> {
+/// Verifies the chain. The result lists the anchors that it matches, among those in `state` and the `earlier` ones.
+pub(crate) fn verify_chain(
+    ledger: &Path,
+    state: &State,
+    earlier: &[RecordsAnchor],
+) -> Result<RecordAudit, RecordsError> {
+    let mut anchors = BTreeMap::<u64, Vec<_>>::new();
+    for anchor in state
+        .records
+        .values()
+        .flat_map(BTreeMap::values)
+        .chain(earlier)
+    {
+        anchors.entry(anchor.size).or_default().push(anchor);
+    }
+
     let files = reader(ledger)?;
     let (tip, merkle) = start_of_rest(&files)?;
     let mut joined = Joined {
@@ -107,7 +128,8 @@ pub(crate) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, 
         merkle,
         tally: VerdictCounts::default(),
         retractions: Vec::new(),
-        anchors: state.records.values().flat_map(BTreeMap::values).collect(),
+        omissions: Omissions::default(),
+        anchors,
         held: Vec::new(),
     };
     check_lines(files.reader(), state, &mut joined)?;
@@ -139,6 +161,8 @@ pub(crate) fn verify_chain(ledger: &Path, state: &State) -> Result<RecordAudit, 
         unjudged: all.unjudged.saturating_sub(retracted.unjudged),
         retractions: joined.retractions,
         restores: Vec::new(),
+        completeness: Completeness::new(joined.chain.head().seq, tip.head.seq, joined.omissions),
+        member: None,
     })
 }
 
@@ -190,8 +214,9 @@ struct Joined<'a> {
     merkle: MerkleAccumulator,
     tally: VerdictCounts,
     retractions: Vec<Retraction>,
-    /// Every anchor in the ledger.
-    anchors: Vec<&'a RecordsAnchor>,
+    omissions: Omissions,
+    /// Every anchor in the ledger, by its size.
+    anchors: BTreeMap<u64, Vec<&'a RecordsAnchor>>,
     /// The anchors that match these records.
     held: Vec<RecordsAnchor>,
 }
@@ -202,7 +227,7 @@ impl Joined<'_> {
         for (line, leaf) in &chunk.lines {
             self.chain.link(line).map_err(VerifyError::from)?;
             self.merkle.push_leaf(*leaf);
-            for anchor in self.anchors.iter().filter(|it| it.size == line.seq) {
+            for anchor in self.anchors.get(&line.seq).into_iter().flatten() {
                 if anchor.root == self.merkle.root() {
                     self.held.push((*anchor).clone());
                 }
@@ -213,6 +238,7 @@ impl Joined<'_> {
         self.tally.late += chunk.tally.late;
         self.tally.recalled += chunk.tally.recalled;
         self.tally.unjudged += chunk.tally.unjudged;
+        self.omissions.add(chunk.omissions);
         self.retractions.extend_from_slice(&chunk.retractions);
 
         let Some(bad) = &chunk.bad else {
@@ -230,6 +256,7 @@ struct CheckedChunk {
     lines: Vec<(Line<'static>, LeafHash)>,
     tally: VerdictCounts,
     retractions: Vec<Retraction>,
+    omissions: Omissions,
     /// The first line that is not a record or has the wrong hash.
     bad: Option<Vec<u8>>,
 }
@@ -255,6 +282,9 @@ impl CheckedChunk {
                 let ask = || (question, was_allowed(record, state));
                 *answers.answer(|it| *it == question, record.happened_at, ask)
             });
+            if let Some(event) = record.event() {
+                found.omissions.count(&event);
+            }
             if record.has(RecordMark::Event) {
                 found.retractions.extend(Retraction::of(record));
             }

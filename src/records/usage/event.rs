@@ -52,6 +52,8 @@ named_enum! {
         BatchRefused = "batch-refused",
         /// A person says that a stopped use was switched off by hand. It is never a confirmation.
         SwitchedOff = "switched-off",
+        /// An import skipped rows that it could not read. The count says how many.
+        RowsSkipped = "rows-skipped",
     }
 }
 

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
 use crate::records::import::log_line::unquoted;
 use crate::records::store::book::records_dir;
+use crate::records::store::completeness::Omissions;
 use crate::records::{
     Enforcement, EventKind, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
 };
@@ -79,6 +80,7 @@ pub struct UseCounts {
     connected: BTreeSet<Subject>,
     /// By day.
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
+    omissions: Omissions,
 }
 
 /// Batches of spans that the server refused, and that their exporters have therefore dropped.
@@ -189,6 +191,10 @@ impl UseCounts {
             count: days.map(|(_, day)| day.count).sum(),
             ..last.clone()
         })
+    }
+
+    pub(crate) const fn omissions(&self) -> Omissions {
+        self.omissions
     }
 
     /// Returns the records in which people say that a use is switched off. A use is named by its first grant.
@@ -380,6 +386,8 @@ impl UseCounts {
     }
 
     fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
+        self.omissions.count(event);
+
         // A person's statement is kept apart from the evidence of enforcement.
         if event.kind() == EventKind::SwitchedOff {
             if let Some(grant) = event.grant() {

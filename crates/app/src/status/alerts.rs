@@ -9,6 +9,7 @@ use althing::{Command, NodeId, State};
 use althing_hosting::{SentStatement, StopProgress, StopState};
 use althing_views::layout::time;
 use althing_views::model::switch_off::StoppedUse;
+use althing_views::wording::completeness::RecordGap;
 use althing_views::wording::names::Names;
 use althing_views::wording::owners;
 use althing_views::wording::words;
@@ -31,6 +32,7 @@ pub enum Alert<'a> {
     DroppedStatement(&'a str),
     /// An installation in this role can't deliver the statement yet.
     Kept(&'a SentStatement, Role),
+    RecordGap(RecordGap),
     RefusedBatches(&'a RefusedBatches),
     NotSwitchedOff(&'a StoppedUse),
 }
@@ -77,6 +79,7 @@ impl Status<'_> {
                 Alert::Missing(sent)
             });
         }
+        alerts.extend(self.record_gaps.iter().copied().map(Alert::RecordGap));
         alerts.extend(self.refused_batches.iter().map(Alert::RefusedBatches));
         alerts.extend(self.not_switched_off.iter().map(Alert::NotSwitchedOff));
         alerts
@@ -98,6 +101,7 @@ impl Alert<'_> {
             Self::LostLease | Self::SilentMachine => "NO CONTACT:",
             Self::MailNotSent(..) => "MAIL:",
             Self::Missing(_) => "MISSING:",
+            Self::RecordGap(_) => "RECORDS:",
             Self::RefusedBatches(_) => "REFUSED:",
             Self::NotSwitchedOff(_) => "NOT ENFORCED:",
         }
@@ -154,6 +158,7 @@ impl Alert<'_> {
             ),
             Self::DroppedStatement(dropped) => format!("{dropped}."),
             Self::NotSwitchedOff(stop) => owners::unenforced(names, stop),
+            Self::RecordGap(gap) => gap.sentence(),
             Self::RefusedBatches(refused) => format!(
                 "the server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
                  The last error was {}, on {}.",

@@ -8,7 +8,7 @@ use super::alerts::statement;
 use super::{ExpiringToken, Inquiry, Status};
 use crate::mail::MailFailure;
 use althing::authorization::{Block, DroppedDecision, Health};
-use althing::records::RefusedBatches;
+use althing::records::{Completeness, RefusedBatches};
 use althing_hosting::NodeReport;
 use althing_hosting::internal::{ConfirmedStop, OpenLease};
 use althing_views::View;
@@ -42,6 +42,7 @@ pub struct StatusDocument<'a> {
     notices: Vec<Notice>,
     unjudged: &'a [UnjudgedCalls],
     not_switched_off: &'a [StoppedUse],
+    completeness: Option<&'a Completeness>,
     #[serde(skip_serializing_if = "Option::is_none")]
     refused_batches: Option<&'a RefusedBatches>,
 }
@@ -104,6 +105,7 @@ impl Status<'_> {
                 .collect(),
             unjudged: &self.unjudged,
             not_switched_off: &self.not_switched_off,
+            completeness: self.completeness.as_ref(),
             refused_batches: self.refused_batches.as_ref(),
         }
     }

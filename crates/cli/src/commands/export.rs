@@ -1,6 +1,7 @@
 //! `althing export`: the history in another form.
 
 mod html;
+mod records;
 mod segments;
 
 use std::io::Read as _;
@@ -25,6 +26,7 @@ use althing_views::layout::escaped;
   althing export --format jsonl > ledger.jsonl
   althing export --format html --checkpoint checkpoint.txt evidence.html
   althing export --format segments ./copy
+  althing export --records ./audit
 
 The HTML page is one file that needs no network, server or JavaScript. With JavaScript, the
 reader's browser recomputes every hash."
@@ -33,8 +35,15 @@ pub struct ExportLedgerArgs {
     /// audit-json: an array of {timestamp, operation, proposal_id, subject_id, kind, actor_did,
     /// decision, details}. jsonl: the ledger's own lines, byte for byte. html: a page for auditors.
     /// segments: a ledger's files, byte for byte.
-    #[arg(long, default_value = "audit-json")]
+    #[arg(
+        long,
+        default_value = "audit-json",
+        default_value_if("records", "true", "segments")
+    )]
     format: Format,
+    /// Write segments to a new DIR, together with this member's records, for an auditor. No keys are copied.
+    #[arg(long)]
+    records: bool,
     /// For html: a checkpoint to verify the ledger against and include in the page.
     #[arg(long, value_name = "FILE")]
     checkpoint: Option<PathBuf>,
@@ -58,6 +67,10 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    if export.records && export.format != Format::Segments {
+        let message = "--records writes segments to a directory; leave out --format";
+        return Err(CliError::usage("export.option", message));
+    }
     let write = match export.format {
         Format::Html => return html::run(export, session, output),
         Format::Segments => return segments::run(export, session, output),

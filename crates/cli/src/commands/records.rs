@@ -4,9 +4,7 @@ mod find;
 mod forget;
 mod logs;
 mod retract;
-
-use std::io::{self, Write as _};
-use std::path::{Path, PathBuf};
+mod verify;
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -14,26 +12,19 @@ use serde::Serialize;
 use super::signing::{SigningArgs, sign};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
-use crate::output::{CliOutput, CommandReport, warning};
-use crate::resolve;
-use crate::session::{CliSession, PastArgs};
-use althing::records::{
-    Preset, RecordAudit, RecordCounts, RecordDeletion, RecordLog, RecordRestore, RecordsError,
-    Retraction, VerifyLogError,
-};
+use crate::output::{CliOutput, CommandReport};
+use crate::session::CliSession;
+use althing::records::{Preset, RecordDeletion, RecordLog};
 use althing::rules::Command;
-use althing::rules::statements::RecordsAnchor;
-use althing::values::digest::Digest;
-use althing::values::id::NodeId;
-use althing::values::key::PublicKey;
 use althing::values::slug::Slug;
 use althing::values::time::Timestamp;
-use althing_views::layout::{self, Text, dim, escaped, fields, green, plural};
-use althing_views::moment::MomentViews as _;
+use althing_views::layout::{self, plural};
 use find::{ExportRecordsArgs, FindArgs};
 use forget::ForgetArgs;
 pub use logs::LogSettingsArgs;
 use logs::LogsArgs;
+use verify::VerifiedLog;
+pub use verify::verify_all;
 
 /// Looks at what `althing record` recorded.
 #[derive(Debug, Subcommand)]
@@ -51,7 +42,7 @@ pub enum RecordsCommand {
   althing records export --grant 3f2a --format csv > while-approved.csv"
     ))]
     Export(ExportRecordsArgs),
-    /// Verify the records against their anchor, and recheck verdicts against later decisions.
+    /// Verify the records against their anchors, count what they lack, and recheck their verdicts.
     #[command(after_long_help = help!(
         "  althing records verify\n  althing records verify --member clinic --log night-shift"
     ))]
@@ -82,7 +73,7 @@ pub enum RecordsCommand {
 }
 
 /// Arguments that say which anchor in the ledger the records are held to.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct RecordsOwnerArgs {
     /// The member that owns these records. [default: the one whose key is here]
     #[arg(long, value_name = "NAME")]
@@ -112,87 +103,6 @@ pub struct AnchorArgs {
     signing: SigningArgs,
 }
 
-#[derive(Serialize)]
-struct VerifyReport {
-    log: Slug,
-    records: u64,
-    head: Digest,
-    root: Digest,
-    denied: u64,
-    late: u64,
-    recalled: u64,
-    unjudged: u64,
-    retracted: u64,
-    deleted: u64,
-    /// The number of records whose head was signed into the ledger.
-    anchored: u64,
-    anchored_at: Option<Timestamp>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    key_warnings: Vec<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    restores: Vec<RestoreView>,
-}
-
-#[derive(Serialize)]
-struct RestoreView {
-    restored_at: Timestamp,
-    backup_at: Option<Timestamp>,
-    kept: u64,
-    /// The number of records that had been anchored, if some of them were lost.
-    anchored: Option<u64>,
-    sentence: String,
-}
-
-impl RestoreView {
-    fn of(restore: &RecordRestore) -> Self {
-        let sizes = restore.lost_anchors().iter().map(|anchor| anchor.size);
-        Self {
-            restored_at: restore.restored_at(),
-            backup_at: restore.backup_at(),
-            kept: restore.kept(),
-            anchored: sizes.max(),
-            sentence: restore.to_string(),
-        }
-    }
-}
-
-impl CommandReport for VerifyReport {
-    const SCHEMA: &'static str = "althing.records/1";
-
-    fn text(&self) -> String {
-        let mut lines = vec![
-            ("log", self.log.to_string()),
-            ("records", self.records.to_string()),
-            ("head", self.head.to_string()),
-            ("root", self.root.to_string()),
-        ];
-        for (name, count) in [
-            ("not allowed", self.denied),
-            ("unjudged", self.unjudged),
-            ("retracted", self.retracted),
-            ("late", self.late),
-            ("after a revocation or freeze", self.recalled),
-            ("deleted", self.deleted),
-        ] {
-            if count > 0 {
-                lines.push((name, count.to_string()));
-            }
-        }
-        let anchored = self.anchored_at.map_or_else(
-            || "nothing yet; run `althing records anchor`".to_owned(),
-            |at| format!("up to record {}, on {}", self.anchored, layout::time(at)),
-        );
-        lines.push(("signed into the ledger", anchored));
-
-        let mut text = Text::of(green("The records are intact."));
-        text.append(fields(&lines));
-        for restore in &self.restores {
-            text.hanging(dim("note:") + " ", Text::of(&restore.sentence));
-        }
-        text.to_string()
-    }
-}
-
 /// Runs `althing records`.
 pub fn run(
     command: &RecordsCommand,
@@ -202,16 +112,7 @@ pub fn run(
     match command {
         RecordsCommand::Find(asked) => find::find(asked, session, output)?,
         RecordsCommand::Export(asked) => find::export(asked, session, output)?,
-        RecordsCommand::Verify { owner, logs } => {
-            let dirs = logs.dirs(session)?;
-            for (dir, log) in dirs.iter().zip(verify_all(&dirs, owner, session)?) {
-                let key_warnings = check_keys(dir, session);
-                output.show(&VerifyReport {
-                    key_warnings,
-                    ..VerifyReport::of(&log)
-                })?;
-            }
-        }
+        RecordsCommand::Verify { owner, logs } => verify::run(owner, logs, session, output)?,
         RecordsCommand::Retract(asked) => retract::run(asked, session, output)?,
         RecordsCommand::Preset { name } => output.text(name.mapping())?,
         RecordsCommand::Prune(prune) => delete(prune, session, output)?,
@@ -219,129 +120,6 @@ pub fn run(
         RecordsCommand::Forget(asked) => forget::run(asked, session, output)?,
     }
     Ok(ExitReason::Ok)
-}
-
-/// A log that has passed verification.
-struct VerifiedLog {
-    name: Slug,
-    audit: RecordAudit,
-    /// Its member's anchors in the ledger, including those of records that were pruned since.
-    anchors: Vec<RecordsAnchor>,
-}
-
-impl VerifyReport {
-    fn of(log: &VerifiedLog) -> Self {
-        let (audit, verified) = (&log.audit, &log.audit.verified);
-        let anchors = verified.anchors.iter().chain(&log.anchors);
-        let anchor = anchors.max_by_key(|it| it.size);
-        let RecordCounts {
-            denied,
-            late,
-            recalled,
-        } = verified.counts;
-        Self {
-            log: log.name.clone(),
-            records: verified.head.seq,
-            head: verified.head.hash,
-            root: verified.tree.root,
-            denied,
-            late,
-            recalled,
-            unjudged: audit.unjudged,
-            retracted: audit.retractions.iter().map(Retraction::count).sum(),
-            deleted: verified.deleted,
-            anchored: anchor.map_or(0, |it| it.size),
-            anchored_at: anchor.map(|it| it.anchored_at),
-            key_warnings: Vec::new(),
-            restores: audit.restores.iter().map(RestoreView::of).collect(),
-        }
-    }
-}
-
-/// Reports a restored backup of the person keys, even under `--quiet`.
-fn check_keys(dir: &Path, session: &CliSession) -> Vec<String> {
-    let findings = match RecordLog::at(dir).check_keys(session.wait()) {
-        Ok(findings) => findings,
-        // An auditor's copy has no keys, or none that the auditor may read.
-        Err(RecordsError::NoPersons(_) | RecordsError::Person(_)) => Vec::new(),
-        Err(error) => vec![error.to_string()],
-    };
-    for finding in &findings {
-        // Even under --quiet, since the records would otherwise pass for sound.
-        let finding = escaped(&format!("{}: {finding}", dir.display()));
-        let _ = write!(io::stderr(), "{}", warning(&finding));
-    }
-    findings
-}
-
-/// Verifies logs against the anchors of their member.
-fn verify_all(
-    dirs: &[PathBuf],
-    asked: &RecordsOwnerArgs,
-    session: &CliSession,
-) -> Result<Vec<VerifiedLog>, CliError> {
-    let present = session.state(PastArgs::default())?;
-    let state = &*present.settled();
-    let nodes: Vec<NodeId> = match &asked.member {
-        Some(name) => vec![resolve::member(state, name)?],
-        None => {
-            let keys = session.keys().list()?;
-            let owns = |key: &PublicKey| keys.iter().any(|it| it.export.key == *key);
-            let present = state.members.iter();
-            let own = present
-                .filter(|(_, it)| it.voting_key().into_iter().chain(it.head_key()).any(owns));
-            own.map(|(node, _)| node).collect()
-        }
-    };
-    let verify = |dir: &Path, name: Option<&Slug>| -> Result<_, CliError> {
-        let log = RecordLog::at(dir);
-        let audit = log.audit(state, &nodes, name)?;
-        let name = log.name_or(name, state)?;
-        let anchors = nodes
-            .iter()
-            .filter_map(|node| state.records.get(node)?.get(&name))
-            .filter(|anchor| audit.verified.continues(anchor));
-        Ok(VerifiedLog {
-            anchors: anchors.cloned().collect(),
-            name,
-            audit,
-        })
-    };
-    let all = dirs.iter().enumerate().map(|(index, dir)| {
-        verify(dir, asked.log.as_ref().filter(|_| index == 0)).map_err(|mut error| {
-            error.message = format!("{}: {}", dir.display(), error.message);
-            error
-        })
-    });
-    let all: Vec<_> = all.collect::<Result<_, _>>()?;
-    for name in nodes
-        .iter()
-        .filter_map(|node| state.records.get(node))
-        .flat_map(|logs| logs.keys())
-    {
-        let is_included = |log: &VerifiedLog| {
-            let restores = log.audit.restores.iter();
-            let lost = restores.flat_map(RecordRestore::lost_anchors);
-            let mut anchors = log.audit.verified.anchors.iter().chain(lost);
-            log.name == *name || anchors.any(|anchor| anchor.log == *name)
-        };
-        if !all.iter().any(is_included) {
-            session.warn(&format!(
-                "this member also anchors the log `{name}`, which is not included"
-            ));
-        }
-    }
-    Ok(all)
-}
-
-impl From<VerifyLogError> for CliError {
-    fn from(error: VerifyLogError) -> Self {
-        match error {
-            VerifyLogError::Records(error) => error.into(),
-            error => Self::new(ExitReason::Mismatch, "records.other", error.to_string())
-                .hint("if this is another machine's log, give it its own name with --log; if the disk was put back from a snapshot, run `althing restore --in-place`; otherwise it was altered"),
-        }
-    }
 }
 
 /// Deletes old files, once somebody has agreed.
@@ -407,6 +185,7 @@ fn sign_head(
         ))?;
         let machine = session.head_key_of(node, state)?;
         let signed = machine.anchor(name, verified.tree, state, now)?;
+        log.bind(state, signed.content());
         Ok(Command::AnchorRecords(signed))
     })
 }

@@ -45,8 +45,15 @@ pub fn run(
     let period = Period::new(arguments.since, arguments.until, authorizer.now());
     let period = period.map_err(|problem| CliError::usage("report.period", problem))?;
     let dir = session.dir()?;
-    let report = report::assemble(node, dir, &authorizer, period, Access::Own)
-        .map_err(|error| CliError::file(dir, &error))?;
+    let report = report::assemble(
+        node,
+        dir,
+        session.memory().dir(),
+        &authorizer,
+        period,
+        Access::Own,
+    )
+    .map_err(|error| CliError::file(dir, &error))?;
     write_text(&arguments.out, &report.file(), output)?;
 
     let integrity = report.integrity.unwrap_or_default();

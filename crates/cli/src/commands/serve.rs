@@ -16,6 +16,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::log_writer;
+use althing::values::time::Seconds;
 use althing_server::{
     AccessMode, MailAddress, MailSettings, ProxyLogin, ProxyRule, PublicUrl, ServeError,
     ServerConfig, ServerOptions, SmtpRelay, TlsFiles, serve_node,
@@ -114,6 +115,10 @@ pub struct ServeArgs {
         default_value = "text"
     )]
     log_format: LogFormat,
+    /// How often to anchor new records, which reveals their number to the group. A shutdown anchors them too,
+    /// unless this is longer than a day.
+    #[arg(long, value_name = "DURATION", default_value = "1d")]
+    anchor_every: Seconds,
     #[command(flatten)]
     records: super::records::LogSettingsArgs,
 }
@@ -216,6 +221,8 @@ fn run_server(
         .with_proxy_login(proxy_login(serve)?)
         .with_webhook_notices(serve.webhook_notices)
         .with_mail_from(serve.mail_from.clone())
+        .with_anchor_interval(serve.anchor_every)
+        .with_state_directory(session.memory().dir().map(PathBuf::from))
         .with_smtp_relay(smtp_relay);
     let open = |serving| {
         session

@@ -92,6 +92,7 @@ pub fn run(
         access: Access::Own,
         expiring_tokens: &TokenFile::of_ledger(session.ledger_dir()).expiring(session.now()),
         uses: Some(uses.as_ref()),
+        state_directory: session.memory().dir(),
         is_out_of_touch: trouble.is_some() || session.is_offline(),
     };
     let status = Status::of(node, &authorizer, inquiry)?;

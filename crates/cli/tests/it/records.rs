@@ -2,9 +2,11 @@
 
 mod amounts;
 mod calls;
+mod completeness;
 mod drafts;
 mod erasure;
 mod formats;
+mod handover;
 mod lasting;
 mod mapping;
 mod once;

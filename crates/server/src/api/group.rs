@@ -226,6 +226,7 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
             access: reader.access(),
             expiring_tokens: &reader.service.expiring_tokens(),
             uses: Some(uses.as_deref()),
+            state_directory: reader.service.state_directory.as_deref(),
             is_out_of_touch: false,
         };
         let status = Status::of(&reader.service.node, &authorizer, inquiry)?;

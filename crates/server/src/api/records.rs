@@ -13,23 +13,19 @@ use axum::extract::Path;
 use axum::http::StatusCode;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
-use tokio::task::spawn_blocking;
-use tokio::time::sleep;
 
 use crate::api::group::take_context;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RawBody, bad};
 use crate::http::shares::ShareGuard;
-use crate::service::{Asker, Service};
+use crate::service::Asker;
 use althing::records::{
     EventKind, LogForm, LogMember, LogOptions, LogReport, LogWarning, Mapping, RecordEvent,
-    RecordKind, RecordLog, Records, RecordsError, VerifyLogError,
+    RecordKind, Records, RecordsError,
 };
 use althing::storage::files;
 use althing::values::slug::Slug;
-use althing::values::time::Seconds;
-use althing::{Command, GrantKind, SubjectName, Timestamp};
-use althing_hosting::internal::EnforcementPoints;
+use althing::{GrantKind, SubjectName, Timestamp};
 use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping, unicode_text};
 use althing_views::uses::UnjudgedCalls;
 
@@ -121,84 +117,6 @@ pub(crate) fn unjudged(asker: &Asker, at: Timestamp) -> Vec<UnjudgedCalls> {
     let uses = asker.uses().and_then(Result::ok);
     uses.map(|uses| UnjudgedCalls::all(at, &uses))
         .unwrap_or_default()
-}
-
-/// Time after which the head of the records is signed again.
-const MONTH: Seconds = Seconds::days(30);
-
-/// Anchors the records with the member's machine key: monthly if there are new ones, and within an hour of a
-/// confirmation. A failure is tried again an hour later.
-pub(crate) async fn anchor_monthly(service: Arc<Service>) {
-    loop {
-        let pause = match anchor_if_due(&service).await {
-            // A host that has just started or was restored signs nothing by itself.
-            Err(error) if ["host.starting", "restore.waiting"].contains(&error.code) => 10,
-            Err(HttpError { code, detail, .. }) => {
-                tracing::warn!(code, detail, "the records could not be anchored");
-                3_600
-            }
-            Ok(()) => 3_600,
-        };
-        sleep(Duration::from_secs(pause)).await;
-    }
-}
-
-async fn anchor_if_due(service: &Arc<Service>) -> Result<(), HttpError> {
-    let Some(machine) = &service.machine else {
-        return Ok(());
-    };
-    let (records, view) = (RecordLog::at(&service.dir), service.view().await?);
-    let log = records
-        .name(&view.state)
-        .map_err(|error| HttpError::from(&error))?;
-    // The key may have been rotated since the server started.
-    let current = althing_hosting::MachineKey::of_member(machine.key_store(), &view.state)
-        .ok()
-        .flatten();
-    let machine = current.as_ref().unwrap_or(machine);
-    let key = machine.open().map_err(|error| HttpError::from(&error))?;
-    let node = key.head_signer(&view.state)?;
-    let last = view.state.records.get(&node).and_then(|it| it.get(&log));
-    let confirmed_at = EnforcementPoints::of(&service.node).last_confirmed_at();
-    if last.is_some_and(|last| {
-        view.time() < last.anchored_at.saturating_add(MONTH)
-            && confirmed_at < Some(last.anchored_at)
-    }) {
-        return Ok(());
-    }
-    let state = Arc::clone(&view.state);
-    let verified = match spawn_blocking(move || records.verify(&state, &[node], None))
-        .await
-        .map_err(internal)?
-    {
-        Ok(verified) => verified,
-        Err(VerifyLogError::Records(RecordsError::None(_))) => return Ok(()),
-        Err(VerifyLogError::Records(error)) => return Err(HttpError::from(&error)),
-        Err(error) => {
-            let message = format!(
-                "{error}; if another server of this member anchors that name, pass --record-log NAME"
-            );
-            return Err(HttpError::conflict("records.other", message));
-        }
-    };
-    if last.is_some_and(|last| verified.tree.size <= last.size) {
-        return Ok(());
-    }
-    service.on_node(|node| node.signing_time()).await?;
-    let now = view.time();
-    let signed = key.anchor(log, verified.tree, &view.state, now)?;
-    for outcome in service.submit(vec![Command::AnchorRecords(signed)]).await? {
-        outcome?;
-    }
-    tracing::info!(
-        records = verified.tree.size,
-        "signed the head of the records"
-    );
-    Ok(())
-}
-
-fn internal(error: impl std::fmt::Display) -> HttpError {
-    HttpError::internal("records.anchor", error)
 }
 
 /// Records a log, all or nothing, and answers once it is durable.

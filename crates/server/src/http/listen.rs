@@ -20,13 +20,13 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::api::leases;
-use crate::api::records;
 use crate::auth::access::{PeerAddress, block};
 use crate::http::connections::{ConnectionSeat, Connections};
 use crate::http::routes;
 use crate::http::tls;
 use crate::http::tls::ServedCertificate;
 use crate::service::Service;
+use crate::tasks::anchors;
 use crate::tasks::health;
 use crate::tasks::mail;
 use crate::tasks::resources;
@@ -43,6 +43,9 @@ const OTHER_FILES: u64 = 192;
 
 /// Time that nobody is listened to after no connection could be accepted.
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// The least time that a shutdown allows for anchoring the records.
+const MIN_ANCHOR_TIME: Duration = Duration::from_secs(5);
 
 /// Connections that may wait to be accepted, as for [`TcpListener::bind`].
 const BACKLOG: u32 = 128;
@@ -116,7 +119,7 @@ impl Listener {
         besides.spawn(resources::warn(Arc::clone(&service), mail.clone()));
         besides.spawn(following::approve_identical_stops(Arc::clone(&service)));
         besides.spawn(leases::keep_gates(Arc::clone(&service)));
-        besides.spawn(records::anchor_monthly(Arc::clone(&service)));
+        besides.spawn(anchors::run(Arc::clone(&service)));
         // The first request need not wait until all records are counted.
         let counting = Arc::clone(&service);
         besides.spawn_blocking(move || drop(counting.uses()));
@@ -145,7 +148,11 @@ impl Listener {
         if timeout(grace, front.served.shutdown()).await.is_err() {
             tracing::warn!("some connections did not end in time");
         }
-        drop((besides, follower));
+        drop(besides);
+        // Denials are records too, and a replica needs its follower to see the anchor recorded.
+        service.denials.flush();
+        anchors::at_shutdown(&service, grace.max(MIN_ANCHOR_TIME)).await;
+        drop(follower);
         // A thread that is still signing when the process exits can abort it.
         let _ = watcher.join();
         service.denials.flush();

@@ -30,6 +30,7 @@ fn requested<'a>(
     Ok(assemble(
         &asker.service.node,
         &asker.service.dir,
+        asker.service.state_directory.as_deref(),
         authorizer,
         period,
         asker.access(),

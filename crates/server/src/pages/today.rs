@@ -24,6 +24,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         access: asker.access(),
         expiring_tokens: &asker.service.expiring_tokens(),
         uses: Some(uses.as_deref()),
+        state_directory: asker.service.state_directory.as_deref(),
         is_out_of_touch: false,
     };
     let status = Status::of(&asker.service.node, source.authorizer, inquiry)?;

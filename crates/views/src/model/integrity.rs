@@ -3,7 +3,10 @@
 use std::path::Path;
 
 use crate::text::{plural, time};
-use althing::records::{RecordLog, RecordRestore, RecordsError, StoredRecord, VerifyLogError};
+use crate::wording::completeness::RecordGap;
+use althing::records::{
+    Completeness, RecordLog, RecordRestore, RecordsError, StoredRecord, UseCounts, VerifyLogError,
+};
 use althing::rules::statements::RecordsAnchor;
 use althing::storage::LedgerFiles;
 use althing::{NodeId, State, Timestamp};
@@ -15,8 +18,8 @@ pub struct Integrity {
     pub failure: Option<String>,
     /// Why the counts may be incomplete.
     pub warnings: Vec<String>,
-    /// How much of them an anchor covers.
-    pub coverage: String,
+    /// `None` if there is nothing to count, or the records are too damaged.
+    pub completeness: Option<Completeness>,
 }
 
 impl Integrity {
@@ -25,12 +28,23 @@ impl Integrity {
     pub fn of(dir: &Path, state: &State, owner: Option<NodeId>, since: Timestamp) -> Self {
         let (log, mut found) = (RecordLog::at(dir), Self::default());
         let (verified, restores) = match log.audit(state, owner.as_slice(), None) {
-            Ok(audit) => (Some(audit.verified), audit.restores),
+            Ok(audit) => {
+                found.completeness = Some(audit.completeness);
+                (Some(audit.verified), audit.restores)
+            }
             Err(VerifyLogError::Records(RecordsError::None(_))) => (None, Vec::new()),
             Err(error) => {
                 found.failure = Some(format!(
                     "the records fail verification, so nothing is counted: {error}"
                 ));
+                if let VerifyLogError::Anchor(anchor) = &error {
+                    let mut uses = UseCounts::default();
+                    let uses = uses.update(dir, state.now).ok().map(|()| &uses);
+                    found.completeness = log.completeness(state, owner.as_slice(), None, uses).ok();
+                    if let Some(account) = &mut found.completeness {
+                        account.add_mismatch(anchor);
+                    }
+                }
                 return found;
             }
         };
@@ -75,7 +89,6 @@ impl Integrity {
             ));
         }
         let Some(verified) = &verified else {
-            found.coverage = "This installation has no records.".to_owned();
             return found;
         };
         if verified.deleted > 0 {
@@ -87,13 +100,20 @@ impl Integrity {
                 ));
             }
         }
-        let (all, anchored) = (verified.head.seq, anchor.map_or(0, |anchor| anchor.size));
-        found.coverage =
-            format!("The records are intact, and {anchored} of {all} are anchored in the ledger.");
-        if anchored < all {
-            found.coverage += " The others could have been rewritten without a trace.";
-        }
         found
+    }
+
+    /// Adds what waits in the Python package's spool, and warns of the calls that the records lack.
+    pub fn add_gaps(&mut self, dir: &Path, state_directory: Option<&Path>, since: Timestamp) {
+        let mut account = self.completeness.take().unwrap_or_default();
+        RecordLog::at(dir).count_spool(state_directory, &mut account);
+        for gap in RecordGap::all(&account, since) {
+            // The report ends each warning with a full stop.
+            let sentence = gap.sentence();
+            self.warnings
+                .push(sentence.trim_end_matches('.').to_owned());
+        }
+        self.completeness = (account != Completeness::default()).then_some(account);
     }
 }
 

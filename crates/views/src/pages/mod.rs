@@ -20,6 +20,7 @@ pub mod board;
 #[doc(hidden)]
 pub mod card;
 #[doc(hidden)]
+mod completeness;
 pub mod decision;
 mod document;
 #[doc(hidden)]

@@ -153,7 +153,7 @@ impl Report<'_> {
                     None if self.integrity.is_some() => p.notice.bad { "Use is not included, because the records fail verification." },
                     None => p.notice.open { "Use is not included: your login can't read this server's records." },
                 }
-                @if let Some(integrity) = &self.integrity { p.quiet { (integrity.coverage) } }
+                @if let Some(integrity) = &self.integrity { (super::completeness::section(integrity)) }
                 h3 { "Verifying this report" }
                 (self.head())
             }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use super::{DailyUses, Details, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
+use crate::records::store::completeness::Omissions;
 use crate::records::store::disk;
 use crate::records::{Enforcement, RecordEvent, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
@@ -35,6 +36,7 @@ struct Saved {
     switch_offs: BTreeMap<GrantId, Vec<RecordEvent>>,
     connected: BTreeSet<Subject>,
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
+    omissions: Omissions,
 }
 
 pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
@@ -63,6 +65,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
         switch_offs: saved.switch_offs,
         connected: saved.connected,
         refused_batches: saved.refused_batches,
+        omissions: saved.omissions,
         next: saved.last + 1,
         saved: saved.last + 1,
     })
@@ -83,6 +86,7 @@ pub(super) fn save(
         switch_offs,
         connected,
         refused_batches,
+        omissions,
         next,
         ..
     } = counts.clone();
@@ -107,6 +111,7 @@ pub(super) fn save(
         switch_offs,
         connected,
         refused_batches,
+        omissions,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }

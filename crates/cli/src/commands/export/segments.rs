@@ -1,6 +1,8 @@
 //! `althing export --format segments`: a ledger's files.
 
-use super::{ExportLedgerArgs, check};
+use std::path::Path;
+
+use super::{ExportLedgerArgs, check, records};
 use crate::commands::import::append_all;
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -10,7 +12,6 @@ use althing::authorization::Installation;
 use althing::storage::{EntryStore as _, OpenOptions};
 use althing_hosting::internal::open_copy;
 
-/// Writes the files of a ledger that verifies, as if it had always been kept there.
 pub(super) fn run(
     export: &ExportLedgerArgs,
     session: &CliSession,
@@ -22,6 +23,17 @@ pub(super) fn run(
             "expected a directory for the segments",
         ));
     };
+    if export.records {
+        records::run(dir, session, output)?;
+    } else {
+        let entries = write(dir, session, output)?;
+        output.note(&format!("exported {entries} entries"));
+    }
+    Ok(ExitReason::Ok)
+}
+
+/// Writes the files of a ledger that verifies, as if it had always been kept there. Returns the number of entries.
+pub(super) fn write(dir: &Path, session: &CliSession, output: &CliOutput) -> Result<u64, CliError> {
     check(session, output)?;
     let source = session.reader()?;
     let mut copy = open_copy(dir, OpenOptions::default())?;
@@ -34,6 +46,5 @@ pub(super) fn run(
             .map_err(|error| CliError::file(dir, &error))?;
     }
     append_all(&source, &mut copy)?;
-    output.note(&format!("exported {} entries", copy.head().seq));
-    Ok(ExitReason::Ok)
+    Ok(copy.head().seq)
 }

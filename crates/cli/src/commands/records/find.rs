@@ -7,12 +7,13 @@ use indexmap::IndexSet;
 
 use super::{LogsArgs, RecordsOwnerArgs, VerifiedLog, verify_all};
 use crate::error::CliError;
+use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
 use althing::records::{OpenedRecord, RecordLog, RecordQuery, Retraction, flat};
 use althing::values::slug::Slug;
-use althing::{GrantKind, SubjectName, Timestamp};
+use althing::{Digest, GrantKind, SubjectName, Timestamp};
 use althing_views::text::csv_line;
 
 /// The most columns of a table: as many as a spreadsheet has.
@@ -24,6 +25,9 @@ pub struct FindArgs {
     /// Only this request and its follow-ups.
     #[arg(long)]
     request: Option<String>,
+    /// Only the record with this hash. It is an error if there is none.
+    #[arg(long, value_name = "SHA-256")]
+    hash: Option<Digest>,
     /// Only this person's records and follow-ups.
     #[arg(long)]
     person: Option<String>,
@@ -86,6 +90,7 @@ pub fn export(
         let verified = audit.verified;
         log.retractions = audit.retractions;
         log.last = verified.head.seq;
+        log.anchored = Some(audit.completeness.anchored);
         if let deleted @ 1.. = verified.deleted {
             session.warn(&format!("in the log `{name}`, records up to number {deleted} were pruned and are not exported"));
         }
@@ -101,6 +106,7 @@ struct Selection<'a> {
     logs: Vec<SelectedLog>,
     query: RecordQuery,
     person: Option<&'a str>,
+    hash: Option<Digest>,
 }
 
 struct SelectedLog {
@@ -109,6 +115,8 @@ struct SelectedLog {
     name: Option<Slug>,
     /// The last record that counts: more may come meanwhile.
     last: u64,
+    /// The last record that an anchor covers, if the log was verified.
+    anchored: Option<u64>,
     retractions: Vec<Retraction>,
 }
 
@@ -130,6 +138,7 @@ impl<'a> Selection<'a> {
                 log,
                 name,
                 last: u64::MAX,
+                anchored: None,
             });
         }
         if !is_known {
@@ -165,6 +174,7 @@ impl<'a> Selection<'a> {
             logs,
             query,
             person,
+            hash: find.hash,
         })
     }
 
@@ -173,32 +183,45 @@ impl<'a> Selection<'a> {
         &self,
         mut see: impl FnMut(String, &OpenedRecord<'_>) -> Result<(), CliError>,
     ) -> Result<(), CliError> {
-        self.logs.iter().try_for_each(
-            |SelectedLog {
-                 log,
-                 name,
-                 last,
-                 retractions,
-             }| {
-                log.search(&self.query, self.person, |record| {
-                    let mut json = record.to_json();
-                    if let Some(retraction) =
-                        retractions.iter().find(|it| it.covers(record.stored()))
-                    {
-                        let reason = serde_json::json!(retraction.reason());
-                        json.insert_str(json.len() - 1, &format!(",\"retracted\":{reason}"));
-                    }
-                    if let Some(name) = name {
-                        json.insert_str(1, &format!("\"log\":\"{name}\","));
-                    }
-                    if record.stored().line.seq <= *last {
-                        see(json, record)
-                    } else {
-                        Ok(())
-                    }
-                })
-            },
-        )
+        let mut is_found = false;
+        for selected in &self.logs {
+            selected.log.search(&self.query, self.person, |record| {
+                let line = &record.stored().line;
+                if line.seq > selected.last || self.hash.is_some_and(|it| it != line.entry_hash) {
+                    return Ok(());
+                }
+                is_found = true;
+                see(self.json(selected, record), record)
+            })?;
+        }
+
+        match self.hash {
+            Some(hash) if !is_found => {
+                let message = format!("no matching record has the hash {hash}");
+                Err(CliError::new(ExitReason::Failure, "records.unknown-hash", message).hint(
+                    "it may be on another machine, pruned or cut off; `althing records verify` counts what is missing",
+                ))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn json(&self, selected: &SelectedLog, record: &OpenedRecord<'_>) -> String {
+        let stored = record.stored();
+        let mut json = record.to_json();
+        let mut append = |field: String| json.insert_str(json.len() - 1, &format!(",{field}"));
+        if let Some(retraction) = selected.retractions.iter().find(|it| it.covers(stored)) {
+            let reason = serde_json::json!(retraction.reason());
+            append(format!("\"retracted\":{reason}"));
+        }
+        if let (Some(_), Some(anchored)) = (self.hash, selected.anchored) {
+            append(format!("\"anchored\":{}", stored.line.seq <= anchored));
+        }
+
+        if let Some(name) = &selected.name {
+            json.insert_str(1, &format!("\"log\":\"{name}\","));
+        }
+        json
     }
 
     fn print(

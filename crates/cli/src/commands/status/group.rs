@@ -20,6 +20,7 @@ use althing_views::model::notices::Topic;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
 use althing_views::stops::StopReport;
 use althing_views::terminal::{self, Detail};
+use althing_views::wording::completeness;
 use althing_views::wording::progress::last_renewal;
 use althing_views::wording::words::joined;
 
@@ -94,6 +95,9 @@ impl CommandReport for StatusReport<'_> {
         text.gap().append(self.enforcement());
 
         text.gap().append(warnings);
+        if let Some(account) = &self.status.completeness {
+            text.line(dim(&completeness::summary(account)));
+        }
         if let Some(seen) = &self.seen {
             text.line(dim(&seen.text()));
         }

@@ -99,6 +99,13 @@ pub struct Server {
 }
 
 impl Server {
+    /// Ends it as a service manager would, and waits for that.
+    pub fn shut_down(mut self) {
+        let pid = rustix::process::Pid::from_child(&self.child);
+        rustix::process::kill_process(pid, rustix::process::Signal::TERM).unwrap();
+        assert!(self.child.wait().unwrap().success());
+    }
+
     pub fn start(place: &Place, options: &str) -> Self {
         Self::start_at(place, "127.0.0.1:0", options)
     }

@@ -193,7 +193,8 @@ fn records_stay_bound_to_the_anchor_of_the_member_who_handed_the_server_over() {
     };
     assert_eq!((integrity().failure, integrity().warnings.len()), (None, 0));
     fs::remove_dir_all(dir.join("records")).unwrap();
-    assert!(integrity().warnings[0].contains("of ada"));
+    assert_eq!(integrity().completeness.unwrap().missing, 4);
+    assert!(integrity().failure.is_some());
     fs::rename(backup, dir.join("records")).unwrap();
     assert!(integrity().failure.is_some());
 }

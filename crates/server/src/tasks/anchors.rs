@@ -1,0 +1,196 @@
+//! Anchors the records with the member's machine key: at an interval, after a confirmed stop, and at shutdown.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::spawn_blocking;
+use tokio::time::{sleep, timeout};
+
+use crate::error::HttpError;
+use crate::service::Service;
+use althing::Command;
+use althing::Timestamp;
+use althing::records::{RecordLog, VerifyLogError};
+use althing::values::time::Seconds;
+use althing_hosting::MachineKey;
+use althing_hosting::internal::EnforcementPoints;
+
+/// How often the server looks whether an anchor is due, unless the interval is shorter.
+const POLL: Duration = Duration::from_secs(600);
+const AFTER_FAILURE: Duration = Duration::from_secs(3_600);
+
+/// A host that has just started or was restored signs nothing by itself.
+const NOT_YET: [&str; 2] = ["host.starting", "restore.waiting"];
+
+/// A shutdown outlasts the three seconds for which a host that has just started writes nothing, but no longer wait.
+const SHUTDOWN_ATTEMPTS: u32 = 8;
+
+/// The statements of a member's daily budget (CON-16) that frequent anchors leave for proposals. Without this, a service
+/// that keeps restarting could use up all of them.
+const RESERVE: u32 = 50;
+
+/// What is known when the server considers an anchor of new records.
+#[derive(Clone, Copy)]
+struct Facts {
+    now: Timestamp,
+    last_anchor: Option<Timestamp>,
+    last_confirmation: Option<Timestamp>,
+    interval: Seconds,
+    statements_left: u32,
+    is_shutdown: bool,
+}
+
+fn is_due(facts: Facts) -> bool {
+    let has_passed = |period| {
+        let last = facts.last_anchor;
+        last.is_none_or(|last| last.saturating_add(period) <= facts.now)
+    };
+    // An operator who asks for rare anchors wants to reveal few counts, however often the server restarts.
+    let is_closing = facts.is_shutdown && facts.interval <= Seconds::DAY;
+    let is_wanted =
+        has_passed(facts.interval) || is_closing || facts.last_confirmation >= facts.last_anchor;
+    let reserve = if has_passed(Seconds::DAY) { 0 } else { RESERVE };
+    is_wanted && facts.statements_left > reserve
+}
+
+pub(crate) async fn run(service: Arc<Service>) {
+    let poll = POLL.min(Duration::from_secs(service.anchor_interval.get().max(1)));
+    loop {
+        let pause = match anchor_if_due(&service, false).await {
+            Ok(()) => poll,
+            Err(error) if NOT_YET.contains(&error.code) => poll.min(Duration::from_secs(10)),
+            Err(error) => {
+                warn(&error);
+                AFTER_FAILURE
+            }
+        };
+        sleep(pause).await;
+    }
+}
+
+/// Anchors what was recorded since the last anchor, unless that takes longer than `limit`.
+pub(crate) async fn at_shutdown(service: &Arc<Service>, limit: Duration) {
+    let attempts = async {
+        for _ in 1..SHUTDOWN_ATTEMPTS {
+            match anchor_if_due(service, true).await {
+                Err(error) if NOT_YET.contains(&error.code) => {
+                    sleep(Duration::from_millis(500)).await;
+                }
+                outcome => return outcome,
+            }
+        }
+        anchor_if_due(service, true).await
+    };
+    match timeout(limit, attempts).await {
+        Ok(Ok(())) => {}
+        Ok(Err(error)) => warn(&error),
+        Err(_) => tracing::warn!("the records were not anchored in time"),
+    }
+}
+
+fn warn(error: &HttpError) {
+    let HttpError { code, detail, .. } = error;
+    tracing::warn!(code, detail, "the records could not be anchored");
+}
+
+async fn anchor_if_due(service: &Arc<Service>, is_shutdown: bool) -> Result<(), HttpError> {
+    let Some(machine) = &service.machine else {
+        return Ok(());
+    };
+    let records = RecordLog::at(&service.dir);
+    let view = service.view().await?;
+    let account = records.completeness(&view.state, &[], None, None);
+    let account = account.map_err(|error| HttpError::from(&error))?;
+    if account.not_anchored == 0 {
+        return Ok(());
+    }
+
+    // The key may have been rotated since the server started.
+    let current = MachineKey::of_member(machine.key_store(), &view.state);
+    let current = current.ok().flatten();
+    let key = current.as_ref().unwrap_or(machine).open();
+    let key = key.map_err(|error| HttpError::from(&error))?;
+    let node = key.head_signer(&view.state)?;
+
+    let name = records.name(&view.state);
+    let name = name.map_err(|error| HttpError::from(&error))?;
+    let last = view.state.records.get(&node).and_then(|it| it.get(&name));
+    let member = view.state.members.get(node);
+    let facts = Facts {
+        now: view.time(),
+        last_anchor: last.map(|last| last.anchored_at),
+        last_confirmation: EnforcementPoints::of(&service.node).last_confirmed_at(),
+        interval: service.anchor_interval,
+        statements_left: member.map_or(0, |member| member.statements_left(view.time())),
+        is_shutdown,
+    };
+    if !is_due(facts) {
+        return Ok(());
+    }
+
+    let state = Arc::clone(&view.state);
+    let log = records.clone();
+    let verified = spawn_blocking(move || log.verify(&state, &[node], None)).await;
+    let verified = verified.map_err(|error| HttpError::internal("records.anchor", error))?;
+    let tree = verified.map_err(not_verified)?.tree;
+    if last.is_some_and(|last| tree.size <= last.size) {
+        return Ok(());
+    }
+
+    service.on_node(|node| node.signing_time()).await?;
+    let signed = key.anchor(name, tree, &view.state, view.time())?;
+    records.bind(&view.state, signed.content());
+    for outcome in service.submit(vec![Command::AnchorRecords(signed)]).await? {
+        outcome?;
+    }
+    tracing::info!(records = tree.size, "signed the head of the records");
+    Ok(())
+}
+
+fn not_verified(error: VerifyLogError) -> HttpError {
+    match error {
+        VerifyLogError::Records(error) => HttpError::from(&error),
+        error => HttpError::conflict(
+            "records.other",
+            format!(
+                "{error}; if another server of this member anchors that name, pass --record-log NAME"
+            ),
+        ),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_anchor_is_due_by_the_interval_or_a_shutdown_and_within_the_budget() {
+        let hour = |count: u64| Timestamp::from_micros(count * 3_600_000_000).unwrap();
+
+        // Hours since the last anchor, the interval, statements left, a shutdown, a newer confirmation.
+        for (hours, interval, statements_left, is_shutdown, has_confirmed, expected) in [
+            (23, "1d", 100, false, false, false),
+            (24, "1d", 100, false, false, true),
+            (24, "1d", 1, false, false, true),
+            (24, "1d", 0, true, false, false),
+            (1, "1d", 51, true, false, true),
+            (1, "1d", 50, true, false, false),
+            (1, "1h", 51, false, false, true),
+            (1, "1h", 50, false, false, false),
+            (48, "30d", 100, true, false, false),
+            (720, "30d", 100, true, false, true),
+            (1, "30d", 100, false, true, true),
+        ] {
+            let facts = Facts {
+                now: hour(10 + hours),
+                last_anchor: Some(hour(10)),
+                last_confirmation: Some(hour(if has_confirmed { 11 } else { 9 })),
+                interval: interval.parse().unwrap(),
+                statements_left,
+                is_shutdown,
+            };
+            let case = (hours, interval, statements_left, is_shutdown);
+            assert_eq!(is_due(facts), expected, "{case:?}");
+        }
+    }
+}

@@ -1,0 +1,107 @@
+//! The account of a record log, in the words that `records verify`, the status and the report share.
+
+use crate::layout::time;
+use crate::text::plural;
+use althing::Timestamp;
+use althing::records::Completeness;
+
+/// Calls that should be in the records and are not.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RecordGap {
+    Missing(u64),
+    Waiting(u64),
+    Refused(u64),
+    Skipped { rows: u64, last_at: Timestamp },
+}
+
+impl RecordGap {
+    /// The gaps in an account. Skipped rows stay counted forever, so they are a gap only if some were skipped `since`.
+    pub fn all(account: &Completeness, since: Timestamp) -> Vec<Self> {
+        let mut gaps = Vec::new();
+        if account.missing > 0 {
+            gaps.push(Self::Missing(account.missing));
+        }
+        if account.waiting > 0 {
+            gaps.push(Self::Waiting(account.waiting));
+        }
+        if account.refused > 0 {
+            gaps.push(Self::Refused(account.refused));
+        }
+        if let Some(last_at) = account.last_skipped_at.filter(|at| *at >= since) {
+            let rows = account.skipped;
+            gaps.push(Self::Skipped { rows, last_at });
+        }
+        gaps
+    }
+
+    pub fn sentence(self) -> String {
+        match self {
+            Self::Missing(count) => format!(
+                "The records are damaged: {} missing or replaced. Run `althing records verify` for \
+                 the cause, and restore them from a backup.",
+                counted(count, "record")
+            ),
+            Self::Waiting(count) => format!(
+                "{} waiting in the Python package's spool on this machine. The program delivers \
+                 its spool when it reaches its server; `althing_ledger.deliver()` does so now.",
+                counted(count, "record")
+            ),
+            Self::Refused(count) => format!(
+                "{} not in the log, because a server refused the request. The files are in \
+                 `spool/*/refused` in the state directory; correct them and move them to `waiting`.",
+                counted(count, "record")
+            ),
+            Self::Skipped { rows, last_at } => format!(
+                "Imports have skipped {} that they could not read, most recently on {}. The output \
+                 of `althing record` has the cause.",
+                plural(rows as usize, "row"),
+                time(last_at)
+            ),
+        }
+    }
+}
+
+fn counted(count: u64, noun: &str) -> String {
+    let verb = if count == 1 { "is" } else { "are" };
+    format!("{} {verb}", plural(count as usize, noun))
+}
+
+/// The counts with their labels. The first two are always there, and the others unless they are zero.
+pub fn counts(account: &Completeness) -> Vec<(&'static str, u64)> {
+    let mut counts = vec![
+        ("anchored", account.anchored),
+        ("not yet anchored", account.not_anchored),
+    ];
+    let others = [
+        ("waiting on this machine", account.waiting),
+        ("refused", account.refused),
+        ("skipped", account.skipped),
+        ("refused batches of spans", account.refused_batches),
+        ("missing", account.missing),
+        ("lost in a restore", account.lost),
+        ("pruned", account.pruned),
+    ];
+    counts.extend(others.into_iter().filter(|(_, count)| *count > 0));
+    counts
+}
+
+/// The whole account as one sentence.
+pub fn summary(account: &Completeness) -> String {
+    let counts = counts(account).into_iter();
+    let counts = Vec::from_iter(counts.map(|(label, count)| format!("{count} {label}")));
+    format!("Records: {}.", counts.join(", "))
+}
+
+/// Says what the anchor proves, and what it leaves open.
+pub fn coverage(account: &Completeness) -> String {
+    let Some(anchored_at) = account.anchored_at else {
+        return "No anchor covers the records, so they could have been changed or removed without a trace."
+            .to_owned();
+    };
+    format!(
+        "The anchor of {} covers the records up to number {}. Later ones could have been changed \
+         or removed without a trace.",
+        time(anchored_at),
+        account.anchored
+    )
+}
