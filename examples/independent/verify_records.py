@@ -72,6 +72,8 @@ def start_of(records: Path) -> tuple[Record, Peaks]:
 
 
 def read_records(records: Path, last: Record) -> Iterator[Record]:
+    if not (records / "ledger").is_dir():
+        return
     try:
         for line in read_lines(records, last.seq):
             record = read_entry(line, last)
