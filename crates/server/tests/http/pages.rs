@@ -78,7 +78,8 @@ fn every_link_of_every_page_leads_to_an_answer() {
             // One page of each kind is enough.
             let kind = |path: &str| path.split(['?', '=']).next().unwrap().to_owned();
             let same = paths.iter().filter(|it| kind(it) == kind(&link)).count();
-            if !link.is_empty() && !paths.contains(&link) && same < 3 {
+            let is_wanted = same < 3 || link.contains("?from=");
+            if !link.is_empty() && !paths.contains(&link) && is_wanted {
                 paths.push(link);
             }
         }

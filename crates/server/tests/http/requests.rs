@@ -164,12 +164,12 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
             }
         }
         for (path, flag) in [
-            ("/authorizations", ">may still be running</span>"),
+            ("/authorizations", ", may still be running</span>"),
             (
                 "/authorizations?subject=gpt",
-                ">may still be running</span>",
+                ", may still be running</span>",
             ),
-            ("/report?since=2020-01-01", ">may still be running</span>"),
+            ("/report?since=2020-01-01", ", may still be running</span>"),
             ("/inventory.csv?by=use", ",may still be running,"),
         ] {
             assert_eq!(
