@@ -14,15 +14,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::columns::{Field, Register};
 use self::departments::Departments;
+pub use self::history::KnownOwner;
 use self::history::{History, Outcome};
 use self::row::{MAX_CELL_CHARS, Row, one_line};
 use self::stage::Stage;
 pub use self::terms::{Change, ImportTerms};
 use althing::ledger::signing::ProposalDraft;
 use althing::values::label::Prose;
-use althing::{NodeId, State, Subject, Timestamp};
+use althing::{Action, NodeId, State, Subject, Timestamp};
 use althing_views::input;
-use althing_views::model::facts::{FactChange, SystemFacts, parameters};
+use althing_views::model::facts::{FactChange, SystemFacts};
 use althing_views::model::subjects::slug;
 use althing_views::text::{escaped, plural};
 use althing_views::uses::date;
@@ -59,6 +60,40 @@ pub struct PlannedRow {
     pub notes: Vec<String>,
 }
 
+impl PlannedRow {
+    fn new(
+        history: &History<'_>,
+        mut row: Row,
+        terms: &ImportTerms,
+        change: Change,
+        action: Action,
+        changes: Vec<FactChange>,
+    ) -> Self {
+        let gets_default =
+            matches!(change, Change::New | Change::Again) && row.facts.review_date.is_empty();
+        if gets_default {
+            row.facts.review_date = date(terms.review_date);
+        }
+        let notes = row.notes(change, gets_default.then_some(&row.facts.review_date));
+
+        let draft = ProposalDraft {
+            action,
+            parameters: history.parameters(&row, change),
+            title: row.title,
+            description: Prose::default(),
+        };
+        Self {
+            change,
+            subject: row.subject,
+            facts: row.facts,
+            changes,
+            draft,
+            address: row.address,
+            notes,
+        }
+    }
+}
+
 /// What an import would do.
 #[derive(Debug, Default)]
 pub struct ImportPlan {
@@ -68,6 +103,8 @@ pub struct ImportPlan {
     pub deferred: usize,
     /// The number of rows that the ledger has already.
     pub known: usize,
+    /// The mail addresses in those rows.
+    pub known_addresses: Vec<(KnownOwner, String)>,
     /// Rows that are deliberately not proposed, each with its place and the reason.
     pub skipped: Vec<String>,
     /// Rows that can't be read, each with its place and the cause.
@@ -206,37 +243,19 @@ impl ImportPlan {
                     history.standing(&row)
                 ))
             }) {
-                Outcome::Known => plan.known += 1,
+                Outcome::Known => {
+                    plan.known += 1;
+                    if let Some(address) = row.address.take() {
+                        plan.known_addresses
+                            .extend(history.addressee(&row).map(|owner| (owner, address)));
+                    }
+                }
                 Outcome::Skip(reason) => plan.skipped.push(format!("{place}: {reason}")),
                 Outcome::Propose(..) if plan.today.len() >= allowance => plan.deferred += 1,
                 Outcome::Propose(change, action, changes) => {
-                    let mut facts = std::mem::take(&mut row.facts);
-                    let gets_default = matches!(change, Change::New | Change::Again)
-                        && facts.review_date.is_empty();
-                    if gets_default {
-                        facts.review_date = date(terms.review_date);
-                    }
-                    let notes = row.notes(gets_default.then_some(&facts.review_date));
-                    let parameters = if change == Change::Retired {
-                        Default::default()
-                    } else {
-                        parameters(&facts, &[])
-                    };
-                    let draft = ProposalDraft {
-                        action,
-                        title: row.title,
-                        description: Prose::default(),
-                        parameters,
-                    };
-                    plan.today.push(PlannedRow {
-                        change,
-                        subject: row.subject,
-                        facts,
-                        changes,
-                        draft,
-                        address: row.address,
-                        notes,
-                    });
+                    plan.today.push(PlannedRow::new(
+                        &history, row, terms, change, action, changes,
+                    ));
                 }
             }
         }

@@ -48,7 +48,7 @@ pub use althing_app::invitations;
 pub use auth::access::{AccessMode, ProxyLogin, ProxyRule, TokenScope};
 pub use auth::tokens;
 #[doc(hidden)]
-pub use board::drafts::addresses::{Addressee, keep_owner_addresses};
+pub use board::drafts::addresses::{Addressee, keep_imported_addresses, keep_owner_addresses};
 pub use board::founding;
 pub use http::public_url::PublicUrl;
 pub use options::ServerOptions;

@@ -1,4 +1,4 @@
-//! One product in several rows: each row is a use, and is matched with the ledger by its name.
+//! One product in several rows: each row is a use, and is matched with the ledger by its name and owner.
 //!
 //! Rows with the same name are told apart by their owners, as in "Copilot (Radiology)".
 
@@ -8,6 +8,7 @@ use super::history::History;
 use super::row::Row;
 use super::stage::Stage;
 use althing::Subject;
+use althing_views::input::mailbox;
 use althing_views::model::facts::SystemFacts;
 use althing_views::model::subjects::slug;
 use althing_views::model::system_uses::is_same_name;
@@ -51,11 +52,28 @@ impl Departments {
         let Some(listing) = self.0.get(&row.key()) else {
             return row;
         };
+        let uses = history.known.uses(row.kind, &row.subject);
+        // Earlier imports signed an owner together with the address.
+        let mut owners = uses.all().iter().map(|known| &known.facts.owner);
+        if let Some(owner) = owners.find(|owner| mailbox(owner).label() == row.facts.owner) {
+            row.facts.owner.clone_from(owner);
+        }
+
+        let identity = history.identity(&row);
+        let is_taken = identity.existing.is_none() && identity.name != row.facts.name;
+        let is_foreign =
+            |owner: &String| !owner.is_empty() && !is_same_name(owner, &row.facts.owner);
+        row.has_other_owners = !row.facts.owner.is_empty()
+            && (is_taken
+                || uses
+                    .all()
+                    .iter()
+                    .any(|known| is_foreign(&known.facts.owner)));
+
         let qualified = format!("{} ({})", row.facts.name, row.facts.owner);
         let is_known_so = history.proposed_as(&row.subject, &qualified).is_some();
-        row.is_one_of_several = is_known_so
-            || listing.in_use.len() > 1
-            || history.known.uses(row.kind, &row.subject).are_several();
+        row.is_one_of_several =
+            is_known_so || row.has_other_owners || listing.in_use.len() > 1 || uses.are_several();
         if !row.is_one_of_several {
             return row;
         }
@@ -75,12 +93,11 @@ impl Departments {
             .get(&slug(&row.facts.name))
             .is_some_and(|owners| owners.len() > 1);
         let start = format!("{} (", row.facts.name);
-        let uses = history.known.uses(row.kind, &row.subject);
         let has_departments = uses
             .all()
             .iter()
             .any(|other| other.facts.name.starts_with(&start));
-        if is_known_so || (is_repeated || has_departments) && !keeps_name {
+        if is_known_so || is_taken || (is_repeated || has_departments) && !keeps_name {
             row.title = shortened(&qualified, 60).parse().unwrap_or(row.title);
             row.facts.name = qualified;
         }

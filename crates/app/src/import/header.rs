@@ -182,7 +182,11 @@ impl Header {
 
     fn by_own_heading(&self, field: Field) -> Option<Match> {
         field.known_headings().find_map(|usual| {
-            Match::among(self.columns(|it| it.is(usual) && !it.is_about_someone_else(field)))
+            // Under another heading, a common word such as "Team" may be one of several answers.
+            let is_clear = |it: &Heading| field.is_usual(usual) || it.groups().is_empty();
+            Match::among(
+                self.columns(|it| it.is(usual) && is_clear(it) && !it.is_about_someone_else(field)),
+            )
         })
     }
 

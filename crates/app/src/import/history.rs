@@ -2,10 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use serde_json::{Map, Value};
+
 use super::columns::{Field, Register};
 use super::row::Row;
 use super::terms::Change;
 use althing::guards::Hazard;
+use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::RevocationTerms;
 use althing::rules::state::ProposalState;
 use althing::{
@@ -17,8 +20,16 @@ use althing_views::model::outcome::Outcome as VoteOutcome;
 use althing_views::model::register::same_again;
 use althing_views::model::review;
 use althing_views::model::subjects::slug;
-use althing_views::model::system_uses::{Use, is_same_name};
+use althing_views::model::system_uses::{Identity, Use, is_same_name};
 use althing_views::wording::names::{Names, appearance};
+
+/// The owner of a row that needs no proposal.
+#[derive(Debug)]
+pub enum KnownOwner {
+    OfUse(GrantId),
+    /// The vote on its use is still open.
+    OfVote(Box<ProposalDraft>),
+}
 
 /// What becomes of a row.
 pub(super) enum Outcome {
@@ -242,13 +253,56 @@ impl<'a> History<'a> {
         )
     }
 
-    /// The approved use that a row stands for.
+    pub(super) fn identity(&self, row: &Row) -> Identity {
+        let SystemFacts { name, owner, .. } = &row.facts;
+        self.known.identify(row.kind, &row.subject, name, owner)
+    }
+
+    /// The approved use that a row stands for. It never has another owner than the row.
     pub(super) fn use_of(&self, row: &Row) -> Option<Use> {
-        let uses = self.known.uses(row.kind, &row.subject);
-        if row.is_one_of_several {
-            return uses.named(&row.facts.name).cloned();
+        if !row.is_one_of_several {
+            return self
+                .known
+                .uses(row.kind, &row.subject)
+                .all()
+                .first()
+                .cloned();
         }
-        uses.all().first().cloned()
+        // A use with neither name nor owner would fit every one of the rows.
+        let is_described =
+            |found: &Use| !found.facts.name.is_empty() || !found.facts.owner.is_empty();
+        self.identity(row).existing.filter(is_described)
+    }
+
+    /// The parameters that a row's proposal signs.
+    pub(super) fn parameters(&self, row: &Row, change: Change) -> Map<String, Value> {
+        if change == Change::Retired {
+            return Map::new();
+        }
+        let mut signed = parameters(&row.facts, &[]);
+        // A change of facts names its use by the approval that it replaces.
+        if change != Change::Facts {
+            let new_use = Identity {
+                existing: None,
+                name: row.facts.name.clone(),
+            };
+            new_use.sign(&mut signed);
+        }
+        signed
+    }
+
+    /// What the address of a row that the ledger has already belongs to.
+    pub(super) fn addressee(&self, row: &Row) -> Option<KnownOwner> {
+        if let Some(own) = self.use_of(row) {
+            return Some(KnownOwner::OfUse(own.id));
+        }
+        let content = &self.latest_about(row)?.content;
+        Some(KnownOwner::OfVote(Box::new(ProposalDraft {
+            action: content.action.clone(),
+            title: content.title.clone(),
+            description: content.description.clone(),
+            parameters: content.parameters.clone(),
+        })))
     }
 
     /// The latest proposal to grant or revoke a row's use.

@@ -1,9 +1,11 @@
 //! Reads one row of a spreadsheet.
 
 use super::columns::{Field, Register};
+use super::terms::Change;
 use althing::values::display_text;
 use althing::values::label::Title;
-use althing::{GrantKind, Subject};
+use althing::values::time::Seconds;
+use althing::{GrantKind, Subject, Timestamp};
 use althing_views::input;
 use althing_views::model::facts::SystemFacts;
 use althing_views::model::subjects::{slug, subject_for, subject_of};
@@ -20,6 +22,8 @@ pub(super) struct Row {
     pub(super) title: Title,
     /// Whether its subject has other uses, so that its name says which one it is.
     pub(super) is_one_of_several: bool,
+    /// Whether the ledger has its subject for another owner.
+    pub(super) has_other_owners: bool,
     /// The owner's mail address, which is never signed.
     pub(super) address: Option<String>,
     /// What the mail column has in place of an address.
@@ -56,6 +60,11 @@ fn read_review_date(text: &str, day_first: Option<bool>) -> Result<String, Strin
     if !has_digits || input::length(text).is_ok() {
         return Ok(String::new());
     }
+    // A date that has lost its format is saved as the number of days since 30 December 1899.
+    if let Ok(days @ 36_526..73_051) = text.parse::<u32>() {
+        let since_1970 = Seconds::days(days - 25_569);
+        return Ok(date(Timestamp::EARLIEST.saturating_add(since_1970)));
+    }
     let day = input::review_date(text, day_first);
     day.map(date)
         .map_err(|problem| format!("review date: {problem}"))
@@ -63,8 +72,12 @@ fn read_review_date(text: &str, day_first: Option<bool>) -> Result<String, Strin
 
 impl Row {
     /// The cells that were not taken as written. `default_review` is the date that the row gets if it has none.
-    pub(super) fn notes(&self, default_review: Option<&str>) -> Vec<String> {
+    pub(super) fn notes(&self, change: Change, default_review: Option<&str>) -> Vec<String> {
         let mut notes = Vec::new();
+        if self.has_other_owners && change == Change::New {
+            let note = "another owner has this system, so this is a separate use; to hand a use over, choose “Change the facts” on its page";
+            notes.push(note.to_owned());
+        }
         if let Some(said) = &self.undated_review {
             let result = match default_review {
                 Some(date) => format!("its review is set for {date}"),
@@ -143,6 +156,7 @@ impl Row {
             title: title.map_err(|error| format!("name: {error}"))?,
             facts,
             is_one_of_several: false,
+            has_other_owners: false,
             address: address.map(str::to_owned),
             unread_mail,
             undated_review,

@@ -17,6 +17,8 @@ use althing::{Subject, Timestamp};
 use althing_app::import::columns::{Field, Mapping, Register};
 use althing_app::import::{Change, ImportPlan, ImportTerms};
 use althing_logs::Workbook;
+use althing_server::keep_imported_addresses;
+use althing_views::SettledState;
 use althing_views::layout::{self, Column, Table, Text, escaped};
 use althing_views::model::facts::{FactChange, SystemFacts};
 use althing_views::uses::date;
@@ -345,6 +347,13 @@ pub fn run(
         // Another import may have run while the user read the preview.
         let current = plan_in(&session.view()?.state, &terms);
         plan.today.retain(|system| current.today.contains(system));
+    }
+    if !import.dry_run {
+        let (dir, state) = (
+            session.dir()?,
+            SettledState::new(&view.state, session.now()),
+        );
+        keep_imported_addresses(dir, &state, &plan).map_err(|error| CliError::file(dir, &error))?;
         for system in &plan.today {
             let draft = system.draft.clone();
             let intent = match import.approve {

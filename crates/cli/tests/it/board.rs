@@ -207,7 +207,8 @@ fn a_row_without_a_review_date_is_kept_and_its_address_is_never_signed() {
         "AI System,Owner,Owner e-mail,Next review\n\
          Scribe,Dora Nagy <dora@clinic.example>,,TBD\n\
          Porter,Ward,ask Bo,Q2 2027\n\
-         Sorter,Lab,lab@clinic.example,03/04/2027\n",
+         Sorter,Lab,lab@clinic.example,03/04/2027\n\
+         Planner,Beds,,46477\n",
     );
     let report =
         place.json("inventory import list.csv --as ada --skip-invalid --review-by 'in two years'");
@@ -227,6 +228,7 @@ fn a_row_without_a_review_date_is_kept_and_its_address_is_never_signed() {
                 "2027-04-01",
                 ["“ask Bo” is not one mail address, so none is stored"]
             ]),
+            json!(["Beds", "2027-03-31", []]),
         ]
     );
     let ambiguous = report["invalid"][0].as_str().unwrap();
@@ -242,6 +244,52 @@ fn a_row_without_a_review_date_is_kept_and_its_address_is_never_signed() {
 
     place.wait_days(1);
     assert_eq!(imported(&place, "list.csv --skip-invalid"), "invalid row 4");
+}
+
+#[test]
+fn an_import_never_changes_another_owners_use() {
+    let place = Place::founded();
+    let import = |rows: &str| {
+        place.file(
+            "list.csv",
+            format!("Name,Owner,Risk,Status,Email\n{rows}\n"),
+        );
+        place.json("inventory import list.csv --as ada --approve")["proposed"].clone()
+    };
+    let pass = || {
+        let open = place.json("proposal list --status open");
+        let id = open["proposals"][0]["proposal_id"]
+            .as_str()
+            .unwrap()
+            .to_owned();
+        for name in ["bea", "dan"] {
+            place.ok(&format!("vote {id} approve --as {name}"));
+        }
+        place.json(&format!("proposal show {id}"))
+    };
+    import("Copilot,Radiology,high,,rad@clinic.example");
+    assert_eq!(pass()["parameters"]["use"], "new");
+    let drafts = std::fs::read_to_string(place.path("althing-ledger/drafts.json")).unwrap();
+    assert!(drafts.contains("rad@clinic.example"));
+
+    assert_eq!(import("Copilot,Finance,low,retired,"), json!([]));
+    let second = import("Copilot,Finance,low,,");
+    assert_eq!(
+        json!([second[0]["change"], second[0]["name"]]),
+        json!(["new", "Copilot (Finance)"])
+    );
+    assert_eq!(import("Copilot,Finance,low,,"), json!([]));
+    pass();
+
+    assert_eq!(
+        import("Copilot,Finance,low,,\nCopilot,Radiology,high,,"),
+        json!([])
+    );
+    let changed = import("Copilot,Radiology,limited,,");
+    assert_eq!(
+        changed[0]["changes"],
+        json!([{"label": "Risk class", "old": "high", "new": "limited"}])
+    );
 }
 
 #[test]
@@ -338,7 +386,7 @@ fn one_row_neither_stops_an_import_nor_revokes_its_namesake() {
     let place = Place::founded();
     place.pass("authorize-model short --duration 3d");
     place.pass("authorize-model chat");
-    place.file("list.csv", "name,owner,status,review date\nshort,Ward,,\nnext,'=ICU,,\nchat,,,sometime\nchat,,retired,\n");
+    place.file("list.csv", "name,owner,status,review date\nshort,Ward,,\nnext,'=ICU,,\nchat,,,31.02.2027\nchat,,retired,\n");
     assert_eq!(
         imported(&place, "list.csv --skip-invalid"),
         "new next, skipped row 2, skipped row 5, invalid row 4"

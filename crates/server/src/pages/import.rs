@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{Content, PageContent, PageSource, drafts, login, proposing, uploads};
 use crate::api::group::Answer;
+use crate::board::drafts::addresses::keep_imported_addresses;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
@@ -86,7 +87,7 @@ impl Choice {
         authorizer: &Authorizer,
         member: Option<NodeId>,
         tokens: &[String],
-    ) -> Result<Vec<PlannedRow>, HttpError> {
+    ) -> Result<ImportPlan, HttpError> {
         let (state, now) = (authorizer.state(), authorizer.now());
         let answered = self.terms(now)?;
         let terms = answered.clone().unwrap_or_else(|| self.open_terms(now));
@@ -94,15 +95,15 @@ impl Choice {
         register
             .check(&self.mapping)
             .map_err(|problem| HttpError::bad_request("inventory.rows", problem))?;
-        let mut rows = ImportPlan::new(state, member, now, &register, &terms).today;
-        rows.retain(|row| {
+        let mut plan = ImportPlan::new(state, member, now, &register, &terms);
+        plan.today.retain(|row| {
             tokens.contains(&token(row)) && (answered.is_some() || row.change != Change::New)
         });
-        if rows.is_empty() {
+        if plan.today.is_empty() && !tokens.is_empty() {
             let problem = "these rows have been proposed or have changed since the preview";
             return Err(HttpError::conflict("inventory.rows", problem).hint("reload the page"));
         }
-        Ok(rows)
+        Ok(plan)
     }
 
     fn link<'a>(&'a self, path: &str, more: &'a [(&'a str, String)]) -> String {
@@ -165,6 +166,10 @@ fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Mar
     let preview = preview(&plan);
 
     let last_step = match answered {
+        _ if plan.today.is_empty() => markup::only_addresses(
+            &choice.link("/inventory/addresses", &[]),
+            plan.known_addresses.len(),
+        ),
         Err(problem) => parts::join([
             markup::rows(&preview),
             markup::invalid_terms(&problem.detail),
@@ -245,18 +250,42 @@ async fn requested(
     member: Option<NodeId>,
 ) -> Result<Vec<ProposalDraft>, HttpError> {
     asker.require_preparer()?;
-    let authorizer = asker.service.authorizer().await?;
-    let choice = Choice::take(parameters, authorizer.now())?;
     let tokens = parameters.all("row");
     if tokens.is_empty() {
         return Err(
             HttpError::bad_request("inventory.rows", "no row is ticked").hint("tick at least one")
         );
     }
-    let rows = asker
-        .read(move || choice.previewed(&authorizer, member, &tokens))
-        .await?;
+    let rows = accept(asker, parameters, member, tokens).await?;
     Ok(rows.into_iter().map(|row| row.draft).collect())
+}
+
+/// Stores the owners' addresses, and returns the rows with these tokens.
+async fn accept(
+    asker: &Asker,
+    parameters: &mut Parameters,
+    member: Option<NodeId>,
+    tokens: Vec<String>,
+) -> Result<Vec<PlannedRow>, HttpError> {
+    let authorizer = asker.service.authorizer().await?;
+    let choice = Choice::take(parameters, authorizer.now())?;
+    let dir = asker.service.dir.clone();
+    let accepted = asker.read(move || {
+        let plan = choice.previewed(&authorizer, member, &tokens)?;
+        keep_imported_addresses(&dir, &SettledState::of(&authorizer), &plan)?;
+        Ok(plan.today)
+    });
+    accepted.await
+}
+
+/// Stores the addresses of a spreadsheet that has nothing to propose.
+pub(super) async fn keep_addresses(
+    asker: Asker,
+    Posted(mut parameters): Posted,
+) -> Result<Response, HttpError> {
+    asker.require_preparer()?;
+    accept(&asker, &mut parameters, None, Vec::new()).await?;
+    Ok(login::see("/authorizations"))
 }
 
 /// The previewed rows for a browser to sign. Their full texts would make the page too large.

@@ -288,6 +288,10 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/inventory/import",
             page(import::page).merge(sign(post(import::sign))),
         )
+        .route(
+            "/inventory/addresses",
+            read(post(import::keep_addresses)).merge(back("/inventory/import")),
+        )
         .route("/inventory/proposals", read(post(import::proposals)))
         .route("/inventory/upload", read(post(uploads::receive)))
         .route("/report", page(report::page))

@@ -15,6 +15,7 @@ use crate::error::HttpError;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, ProposalStatus, State, Subject, Timestamp};
+use althing_app::import::{ImportPlan, KnownOwner};
 use althing_views::SettledState;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::system_uses::{Use, UseIndex};
@@ -238,6 +239,33 @@ pub fn keep_owner_addresses(
         Ok(())
     });
     kept.map_err(|error| io::Error::other(error.detail))
+}
+
+/// Stores the addresses in an import's rows, before they are signed.
+///
+/// # Errors
+/// As [`keep_owner_addresses`].
+pub fn keep_imported_addresses(
+    dir: &Path,
+    state: &SettledState<'_>,
+    plan: &ImportPlan,
+) -> io::Result<()> {
+    let proposed = plan
+        .today
+        .iter()
+        .filter_map(|row| Some((Addressee::Proposal(&row.draft), row.address.as_ref()?)));
+    let known = plan
+        .known_addresses
+        .iter()
+        .map(|(owner, address)| match owner {
+            KnownOwner::OfUse(grant) => (Addressee::Use(*grant), address),
+            KnownOwner::OfVote(draft) => (Addressee::Proposal(draft), address),
+        });
+    // The import has read each address by the same rule, so none is lost here.
+    let addresses = proposed
+        .chain(known)
+        .filter_map(|(owner, address)| Some((owner, address.parse().ok()?)));
+    keep_owner_addresses(dir, state, &Vec::from_iter(addresses))
 }
 
 impl<'a> Drafts<'a> {

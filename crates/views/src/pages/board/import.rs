@@ -167,7 +167,19 @@ pub fn preview(preview: &Preview<'_>, last_step: &Markup) -> Markup {
                     }
                 }
             }
-            @if !preview.rows.is_empty() { (last_step) }
+            (last_step)
+        }
+    }
+}
+
+/// The last step if nothing has to be signed.
+pub fn only_addresses(path: &str, count: usize) -> Markup {
+    html! {
+        @if count > 0 {
+            form method="post" action=(path) {
+                p { "The spreadsheet has mail addresses for " (plural(count, "use")) ". They stay on this server, and need no vote." }
+                p { button type="submit" { "Save the addresses" } }
+            }
         }
     }
 }
