@@ -455,3 +455,57 @@ fn every_dependency_has_its_reason() {
         .collect();
     assert_eq!(explained, used);
 }
+
+/// The layer of one of the views' top modules. A module may name those of its own layer and of lower ones.
+fn views_layer(module: &str) -> u8 {
+    match module {
+        "input" | "links" | "settled" | "SettledState" | "text" => 0,
+        "model" => 1,
+        "layout" => 2,
+        "wording" => 3,
+        "terminal" => 5,
+        "pages" | "feeds" | "lib" => 6,
+        // The released JSON views, forms and notices.
+        _ => 4,
+    }
+}
+
+#[test]
+fn the_views_point_from_pages_to_wording_to_the_model() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/views/src");
+    let first_word = |text: &str| {
+        let mut words = text
+            .trim()
+            .split(|c: char| !c.is_alphanumeric() && c != '_');
+        words.next().unwrap_or_default().to_owned()
+    };
+
+    let mut upward = Vec::new();
+    let mut crossings = BTreeSet::new();
+    for file in sources(&root) {
+        let relative = file.strip_prefix(&root).unwrap();
+        let module = first_word(relative.to_str().unwrap());
+        let text = fs::read_to_string(&file).unwrap();
+        let code = text
+            .lines()
+            .take_while(|line| !line.starts_with("mod tests {"))
+            .filter(|line| !line.trim_start().starts_with("//"));
+        let to_root = "super::".repeat(relative.components().count());
+        let code = code.collect::<String>().replace(&to_root, "crate::");
+
+        let paths = code.split("crate::").skip(1).flat_map(|after| {
+            let list = after
+                .strip_prefix('{')
+                .and_then(|list| list.split(';').next());
+            list.map_or_else(|| vec![after], |list| list.split(',').collect())
+        });
+        for named in paths.map(first_word) {
+            if views_layer(&named) > views_layer(&module) {
+                upward.push(format!("{} names {named}", relative.display()));
+            }
+            crossings.insert(format!("{module} {named}"));
+        }
+    }
+    assert!(crossings.contains("pages wording") && crossings.contains("wording model"));
+    assert!(upward.is_empty(), "these point upward: {upward:#?}");
+}

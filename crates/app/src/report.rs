@@ -11,8 +11,8 @@ use althing::records::UseCounts;
 use althing_hosting::Node;
 use althing_hosting::internal::EnforcementPoints;
 use althing_views::SettledState;
-use althing_views::model::integrity::Integrity;
 use althing_views::pages::report::{Period, Report};
+use althing_views::wording::integrity::Integrity;
 
 /// The report for a period. It counts uses only if the reader may see the records, and they pass verification.
 pub fn assemble<'a>(

@@ -25,12 +25,12 @@ use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, OpenLease, led
 use althing_hosting::{Node, NodeError, NodeReport};
 use althing_views::SettledState;
 use althing_views::evidence::EvidenceSummary;
+use althing_views::evidence::open_conflicts;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
 use althing_views::wording::completeness::RecordGap;
-use althing_views::wording::members::open_conflicts;
 use althing_views::wording::names::Names;
 use althing_views::wording::vocabulary::Vocabulary;
 

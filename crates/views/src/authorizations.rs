@@ -312,12 +312,3 @@ impl CheckView {
         }
     }
 }
-
-/// The open votes that would give a subject a grant.
-pub(super) fn open_grant_votes(state: &SettledState<'_>, subject: &Subject) -> Vec<ProposalId> {
-    let votes = state.proposals.open().filter(|it| {
-        let grants = it.content.action.grants();
-        grants.is_some_and(|(_, terms)| terms.subject == *subject)
-    });
-    votes.map(|it| it.id).collect()
-}

@@ -5,6 +5,7 @@ use serde::Serialize;
 use super::SettledState;
 use super::nodes::NodeName;
 use super::text::contradiction;
+use crate::wording::names::Names;
 use althing::rules::action::Matter;
 use althing::rules::consensus::ConsensusEquivocation;
 use althing::rules::evidence::{ContradictingBallots, ContradictingHeads, Evidence, EvidencePlace};
@@ -177,4 +178,14 @@ fn of_heads(found: &ContradictingHeads) -> Vec<ComparedValue> {
         pairs.push(pair(name, one.root, divergence.root));
     }
     pairs
+}
+
+/// The conflicting signatures that the group has not acted on.
+#[doc(hidden)]
+pub fn open_conflicts(state: &SettledState<'_>, names: &Names<'_>) -> Vec<EvidenceSummary> {
+    let all = state
+        .evidence
+        .iter()
+        .map(|found| EvidenceSummary::naming(state, found, &names.person(found.node)));
+    all.filter(|found| !found.is_judged).collect()
 }

@@ -19,14 +19,14 @@ pub use limits::read_scope;
 
 use super::SettledState;
 use super::authorizations::GrantView;
-use super::pages::links;
 use crate::input;
+use crate::links;
 use crate::model::facts::{self, SystemFacts};
 use crate::model::register::{approved_facts, same_again};
 use crate::model::renewal;
 use crate::model::subjects::subject_of;
 use crate::model::system_uses::UseIndex;
-use crate::uses::date;
+use crate::text::date;
 use althing::ledger::signing::{ClaimedKey, ProposalDraft};
 use althing::rules::action::{FreezeTarget, MemberChange, NewMember, RevocationTerms};
 use althing::rules::preview::duration;

@@ -17,16 +17,19 @@ pub mod forms;
 pub mod input;
 #[doc(hidden)]
 pub mod layout;
+mod links;
 #[doc(hidden)]
 pub mod model;
 #[doc(hidden)]
 pub mod moment;
 pub mod nodes;
-
+#[doc(hidden)]
+mod notices;
 pub mod overview;
 pub mod pages;
 pub mod proposals;
 pub mod search;
+mod settled;
 pub mod status;
 pub mod stops;
 pub mod summary;
@@ -42,15 +45,12 @@ pub mod wording;
 #[cfg(test)]
 mod tests;
 
-use std::borrow::Cow;
-use std::ops::Deref;
-
 use serde::Serialize;
 use serde_json::{Map, Value};
 
-use althing::authorization::{Authorizer, Standings};
+use althing::State;
 use althing::plan::Plan;
-use althing::{State, Timestamp};
+pub use settled::SettledState;
 
 /// Describes a plan to the member who is about to sign it, in the command line's words.
 ///
@@ -112,78 +112,4 @@ pub fn json(schema: &str, value: &(impl Serialize + ?Sized)) -> Value {
         object.extend(members);
     }
     Value::Object(object)
-}
-
-/// A group's state at one time, with the deadlines up to that time applied.
-#[derive(Debug, Clone)]
-pub struct SettledState<'a> {
-    /// The time.
-    pub at: Timestamp,
-    /// The state as it is recorded.
-    pub recorded: &'a State,
-    settled: Cow<'a, State>,
-    /// Knows the grants that this installation denies although the group's history doesn't.
-    denials: Option<Authorizer>,
-}
-
-impl<'a> SettledState<'a> {
-    /// Applies the deadlines up to `at` to a recorded state.
-    #[must_use]
-    pub fn new(recorded: &'a State, at: Timestamp) -> Self {
-        Self::known(recorded, at, at)
-    }
-
-    /// The group at `at`, with deadlines applied only up to `until`, because the host may have recorded more since.
-    #[must_use]
-    pub fn known(recorded: &'a State, at: Timestamp, until: Timestamp) -> Self {
-        Self {
-            at,
-            recorded,
-            settled: recorded.settled(at.min(until)),
-            denials: None,
-        }
-    }
-
-    /// The present that an installation answers for.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn of(authorizer: &'a Authorizer) -> Self {
-        Self::at_hand(
-            &authorizer.view().state,
-            authorizer.state(),
-            authorizer.now(),
-        )
-        .with_denials(authorizer)
-    }
-
-    /// What holds for each grant, including the installation's own denials if they are known.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn standings(&self) -> Standings<'_> {
-        Standings::of(self).with_denials(self.denials.as_ref())
-    }
-
-    /// The group at `at`, from a state that already has its deadlines applied.
-    #[must_use]
-    pub const fn at_hand(recorded: &'a State, settled: &'a State, at: Timestamp) -> Self {
-        Self {
-            at,
-            recorded,
-            settled: Cow::Borrowed(settled),
-            denials: None,
-        }
-    }
-
-    /// The number of an entry; none for what is due, but yet to be recorded.
-    fn entry(&self, number: u64) -> Option<u64> {
-        (number <= self.recorded.entries).then_some(number)
-    }
-}
-
-impl Deref for SettledState<'_> {
-    type Target = State;
-
-    fn deref(&self) -> &State {
-        &self.settled
-    }
 }

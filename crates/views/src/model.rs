@@ -3,7 +3,6 @@
 //! It is derived from the library's state and contains no HTML, so that the terminal, the pages and mail can share it.
 
 pub mod facts;
-pub mod integrity;
 pub mod inventory;
 pub mod notices;
 pub mod outcome;
@@ -15,3 +14,4 @@ pub mod subjects;
 pub mod switch_off;
 pub mod system_uses;
 pub mod timeline;
+pub(crate) mod voters;

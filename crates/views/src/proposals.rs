@@ -6,6 +6,8 @@ use serde_json::{Map, Value};
 use super::SettledState;
 use super::nodes::NodeName;
 use super::text::failure;
+use crate::model::outcome::Outcome;
+use crate::model::voters::{counts, is_awaited};
 use crate::wording::progress::rules_of;
 use althing::rules::event::Consensus;
 use althing::rules::policy::Rule;
@@ -217,12 +219,7 @@ fn member_vote(
     let vote = elector.vote.as_ref().or(elector.late_vote.as_ref());
     let ballot = vote.map(|vote| vote.ballot.content());
     let member = state.members.present(node);
-    let counts = |it: &CastVote| {
-        let approves = it.ballot.content().decision == Decision::Approve;
-        !it.is_contradicted && (!approves || tally.approving.contains(&node))
-    };
     let is_lost = |it: &CastVote| member.is_some_and(|now| now.replacements != it.replacements);
-    let is_void = |it: &CastVote| it.is_contradicted || (!counts(it) && is_lost(it));
     MemberVote {
         voter: NodeName::of(state, node),
         weight: elector.weight.get(),
@@ -236,12 +233,12 @@ fn member_vote(
             Some(_) if vote.is_contradicted => Some(CONTRADICTED),
             Some(_) => changed_later(elector).then_some(CHANGED),
             None if vote.is_contradicted => Some(VOID),
-            None if counts(vote) => None,
+            None if counts(tally, node, vote) => None,
             None if member.is_none() => Some(LEFT),
             None if is_lost(vote) => Some(OTHER_KEYS),
             None => Some(RESTING),
         }),
-        is_awaited: proposal.ended.is_none() && member.is_some() && vote.is_none_or(is_void),
+        is_awaited: is_awaited(state, proposal, tally, node, elector),
     }
 }
 
@@ -332,3 +329,14 @@ fn counted(
 }
 
 const EARLY: &str = "It was decided at once: it would pass even if everyone else rejected it.";
+
+impl Outcome {
+    /// How the vote of a summary ended.
+    pub fn of_summary(summary: &ProposalSummary) -> Self {
+        Self::counted(
+            summary.status,
+            summary.approve_weight,
+            summary.reject_weight,
+        )
+    }
+}

@@ -10,7 +10,7 @@ use althing::rules::state::ProposalState;
 use althing::{GrantKind, Member, NodeId, PublicKey};
 
 use super::SettledState;
-use super::pages::{LinkStyle, NavItem, links};
+use crate::links::{self, LinkStyle, NavItem};
 use crate::model::facts::SystemFacts;
 use crate::wording::names::Names;
 use crate::wording::words;

@@ -1,5 +1,8 @@
 //! What needs attention: votes, renewals, freezes and evidence.
 
+#[doc(hidden)]
+mod notice_items;
+
 use std::{fmt, io};
 
 use serde::Serialize;
@@ -9,10 +12,10 @@ use super::authorizations::{FreezeView, GrantView};
 use super::evidence::{EvidenceList, EvidenceSummary};
 use super::forms::ProposalForm;
 use super::nodes::NodeName;
-use super::pages::LinkStyle;
 use super::proposals::{MemberVote, ProposalEnd, ProposalSummary, ProposalView};
 use super::text::{distance, time};
 use super::uses::UnauthorizedUse;
+use crate::links::LinkStyle;
 use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::timeline::Timeline;
@@ -146,7 +149,7 @@ pub struct StatusSection {
 
 impl StatusSection {
     #[doc(hidden)]
-    pub const DECIDED: &'static str = "Recently decided";
+    pub const DECIDED: &'static str = Topic::Decided.heading();
 
     #[doc(hidden)]
     pub const OTHERS: &'static str = "Other open votes";

@@ -1,8 +1,8 @@
 //! Wording shared by the terminal and the pages, and escaping of untrusted text.
 
-use crate::wording::answers;
-use crate::wording::vocabulary::Vocabulary;
 use althing::rules::evidence::EvidencePlace;
+use althing::rules::grants::CheckReason;
+use althing::rules::preview::duration;
 use althing::values::display_text;
 use althing::{GrantKind, Subject, Timestamp, Verdict};
 
@@ -82,6 +82,11 @@ pub fn time(at: Timestamp) -> String {
     whole.get(..19).unwrap_or(&whole).replace('T', " ")
 }
 
+/// The date of an instant, in UTC.
+pub(crate) fn date(at: Timestamp) -> String {
+    time(at).chars().take(10).collect()
+}
+
 /// The time from `now` to another instant in its largest unit: "in 4 days", "3 hours ago".
 ///
 /// A time ahead is rounded up in the last quarter of a unit, so that a new freeze of three days ends "in 3 days".
@@ -117,7 +122,45 @@ pub(crate) fn time_between(now: Timestamp, then: Timestamp) -> String {
 /// The answer to a check in a sentence, with the subject's obligations.
 #[must_use]
 pub fn verdict(kind: GrantKind, subject: &Subject, verdict: &Verdict) -> String {
-    answers::verdict(Vocabulary::Ledger, kind, subject, verdict)
+    verdict_about(subject.as_str(), "grant", kind, verdict)
+}
+
+/// As [`verdict`], with the reader's own words for the subject and for a grant.
+pub(crate) fn verdict_about(
+    subject: &str,
+    grant: &str,
+    kind: GrantKind,
+    verdict: &Verdict,
+) -> String {
+    let act = match kind {
+        GrantKind::Model => "run",
+        GrantKind::Agent => "act",
+        GrantKind::Delegation => "act for others",
+    };
+
+    let reason = match verdict.reason {
+        CheckReason::Granted => {
+            let limits = verdict.obligations.iter();
+            let limits = limits.map(|(key, limit)| format!(", with {key} at most {limit}"));
+            let age = verdict.fresh_within.map(duration);
+            let age = age.map(|age| format!(", if this answer is at most {age} old"));
+            let bounds: String = limits.chain(age).collect();
+            return format!("{subject} may {act}{bounds}.");
+        }
+        CheckReason::NoGrant => "the group never allowed it".to_owned(),
+        CheckReason::Revoked => format!("the group ended its {grant}"),
+        CheckReason::Expired => format!("its {grant} has expired"),
+        CheckReason::NotYetValid => format!("its {grant} has not started yet"),
+        CheckReason::ParentNotLive => {
+            format!("the {grant} that it was delegated from is not valid")
+        }
+        CheckReason::OutOfScope => {
+            let keys: Vec<&str> = verdict.outside.iter().map(|key| key.as_str()).collect();
+            format!("its {grant} is for another {}", keys.join(" and "))
+        }
+        CheckReason::Frozen => "it is frozen".to_owned(),
+    };
+    format!("{subject} may not {act}: {reason}.")
 }
 
 /// Describes a member's equivocation.

@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use super::SettledState;
 use super::status::{StatusItem, StatusSection, StatusSubject};
-use super::text::{csv_line, plural, time};
+use super::text::{csv_line, plural};
+pub use crate::model::standing::DayStanding;
 use crate::model::standing::charted;
 use crate::wording::vocabulary::Vocabulary;
 use althing::records::{DailyUses, USED_DAYS, UseCounts, UsedName, day_before};
@@ -308,17 +309,6 @@ pub struct ChartDay {
     pub standing: Option<DayStanding>,
 }
 
-/// A subject's status on one day.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DayStanding {
-    /// It had a valid grant.
-    Authorized,
-    /// It was frozen.
-    Frozen,
-    /// Neither.
-    None,
-}
-
 /// The last days of one model or agent, today included.
 #[must_use]
 pub fn chart_of(state: &SettledState<'_>, name: &UsedName, uses: &DailyUses) -> Vec<ChartDay> {
@@ -398,5 +388,5 @@ pub fn table(uses: &UseCounts) -> String {
 /// The date of a day.
 #[must_use]
 pub fn date(day: Timestamp) -> String {
-    time(day).chars().take(10).collect()
+    crate::text::date(day)
 }

@@ -3,8 +3,9 @@
 use serde::Serialize;
 
 use super::SettledState;
-use super::authorizations::{CheckView, FreezeView, GrantView, open_grant_votes};
+use super::authorizations::{CheckView, FreezeView, GrantView};
 use super::proposals::ProposalView;
+use crate::model::standing::open_grant_votes;
 use althing::{Context, GrantId, GrantKind, ProposalId, Subject};
 
 /// The answer to a check, with everything that it is based on.

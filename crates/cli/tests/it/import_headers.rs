@@ -76,9 +76,9 @@ fn an_unclear_column_is_asked_for_and_the_answer_works() {
             "name=0 status=3 review-date=4",
         ),
         (
-            "Vendor,,Product,\nName,Country,Tool,Status\nAcme,US,Alpha,in use",
+            "Vendor,,Product,\nName,Country,Label,Status\nAcme,US,Alpha,in use",
             "name may be in “Vendor / Name”",
-            (Field::Name, "Product / Tool"),
+            (Field::Name, "Product / Label"),
             "name=2 status=3",
         ),
         (

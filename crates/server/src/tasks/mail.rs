@@ -30,11 +30,11 @@ use crate::tasks::health;
 use althing_app::invitations::Invitations;
 use althing_app::mail::MailLog;
 use althing_app::switch_off::Unenforced;
+use althing_views::evidence::open_conflicts;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
 use althing_views::status::StatusView;
 use althing_views::uses::UnauthorizedUse;
-use althing_views::wording::members::open_conflicts;
 use althing_views::wording::vocabulary::Vocabulary;
 
 pub(crate) use outbox::Outbox;

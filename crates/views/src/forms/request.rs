@@ -11,7 +11,7 @@ use super::{FieldInput, FormField, FormProblem, ProposalForm};
 use crate::input;
 use crate::model::facts::{CONDITIONS, Citation};
 use crate::model::review;
-use crate::uses::date;
+use crate::text::date;
 use crate::wording::words::shortened;
 use althing::ledger::signing::ProposalDraft;
 use althing::{ProposalKind, Timestamp};

@@ -2,7 +2,7 @@
 
 use super::{FormProblem, ProposalForm};
 use crate::input::{self, Term};
-use crate::uses::date;
+use crate::text::date;
 use althing::Timestamp;
 use althing::rules::preview::duration;
 use althing::values::time::Seconds;

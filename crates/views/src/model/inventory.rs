@@ -5,65 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::facts::SystemFacts;
 use super::outcome::Outcome;
 use super::review::last_failure;
+pub use super::standing::Status;
 use super::subjects::slug;
+pub use super::subjects::{short_name, system_kind};
 use super::switch_off::StoppedUse;
 use super::system_uses::UseIndex;
-use crate::uses::date;
+use crate::text::date;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
 use althing::{Decision, Grant, GrantId, GrantKind, NodeId, State, Timestamp};
-
-/// Where a system stands. Of several grants, the one with the first status counts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Status {
-    Approved,
-    Unknown,
-    Blocked,
-    Frozen,
-    Scheduled,
-    Suspended,
-    Expired,
-    Revoked,
-    Pending,
-    Rejected,
-    Lapsed,
-    Withdrawn,
-    Unregistered,
-}
-
-impl Status {
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Approved => "approved",
-            Self::Unknown => "unconfirmed",
-            Self::Blocked => "blocked here",
-            Self::Frozen => "frozen",
-            Self::Scheduled => "starts later",
-            Self::Suspended => "suspended",
-            Self::Expired => "expired",
-            Self::Revoked => "revoked",
-            Self::Pending => "pending",
-            Self::Rejected => "rejected",
-            Self::Lapsed => "lapsed",
-            Self::Withdrawn => "withdrawn",
-            Self::Unregistered => "never proposed",
-        }
-    }
-
-    /// Programs know every vote that did not pass as rejected, as the ledger does.
-    pub(crate) const fn for_programs(self) -> Self {
-        match self {
-            Self::Lapsed => Self::Rejected,
-            other => other,
-        }
-    }
-
-    /// Whether a freeze would change anything.
-    pub fn can_be_stopped(self) -> bool {
-        self <= Self::Suspended && self != Self::Frozen
-    }
-}
 
 /// What is wrong with the review of a use that is still approved.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,20 +58,6 @@ pub struct System<'a> {
     pub review_problem: Option<ReviewProblem>,
     /// Whether it is stopped, but nobody is known to have switched it off.
     pub may_be_running: bool,
-}
-
-/// The name without the prefix that bare names get.
-pub fn short_name(id: &str) -> &str {
-    let bare = id.strip_prefix("urn:model:");
-    bare.or_else(|| id.strip_prefix("urn:agent:")).unwrap_or(id)
-}
-
-/// An agent is one system, whether its grants are its own or delegated.
-pub const fn system_kind(kind: GrantKind) -> GrantKind {
-    match kind {
-        GrantKind::Model => GrantKind::Model,
-        GrantKind::Agent | GrantKind::Delegation => GrantKind::Agent,
-    }
 }
 
 impl<'a> System<'a> {

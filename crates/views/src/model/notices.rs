@@ -8,7 +8,6 @@ use std::collections::BTreeSet;
 use serde::{Serialize, Serializer};
 
 use super::timeline::{Event, system_of};
-use crate::status::StatusSection;
 use althing::values::time::Seconds;
 use althing::{NodeId, ProposalId, State, Subject, Timestamp};
 
@@ -62,7 +61,7 @@ impl Topic {
             Self::Expiring => ("grant_expiring", "Expiring soon"),
             Self::ReviewDue => ("review_due", "Reviews due"),
             Self::Starting => ("grant_starting", "Starting soon"),
-            Self::Decided => ("decided", StatusSection::DECIDED),
+            Self::Decided => ("decided", "Recently decided"),
         }
     }
 

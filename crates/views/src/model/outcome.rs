@@ -1,6 +1,5 @@
 //! How a vote ended, as people would say it.
 
-use crate::proposals::ProposalSummary;
 use althing::ProposalStatus;
 use althing::rules::state::ProposalState;
 
@@ -25,14 +24,6 @@ impl Outcome {
             Some(count) => Self::counted(proposal.status, count.approve, count.reject),
             None => Self::counted(proposal.status, 0, 0),
         }
-    }
-
-    pub fn of_summary(summary: &ProposalSummary) -> Self {
-        Self::counted(
-            summary.status,
-            summary.approve_weight,
-            summary.reject_weight,
-        )
     }
 
     pub const fn counted(status: ProposalStatus, approve: u64, reject: u64) -> Self {

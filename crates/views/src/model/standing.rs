@@ -1,11 +1,60 @@
 //! The library's standings, in the categories that lists and charts show. Nothing is decided here.
 
-use super::inventory::Status;
-use crate::uses::DayStanding;
 use althing::authorization::{GrantStanding, LocalDenial, Permission, Standings};
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, Grant, GrantId, GrantKind, Scope, State, Subject, Timestamp};
+use althing::{Action, Grant, GrantId, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
+
+/// Where a system stands. Of several grants, the one with the first status counts.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    Approved,
+    Unknown,
+    Blocked,
+    Frozen,
+    Scheduled,
+    Suspended,
+    Expired,
+    Revoked,
+    Pending,
+    Rejected,
+    Lapsed,
+    Withdrawn,
+    Unregistered,
+}
+
+impl Status {
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Approved => "approved",
+            Self::Unknown => "unconfirmed",
+            Self::Blocked => "blocked here",
+            Self::Frozen => "frozen",
+            Self::Scheduled => "starts later",
+            Self::Suspended => "suspended",
+            Self::Expired => "expired",
+            Self::Revoked => "revoked",
+            Self::Pending => "pending",
+            Self::Rejected => "rejected",
+            Self::Lapsed => "lapsed",
+            Self::Withdrawn => "withdrawn",
+            Self::Unregistered => "never proposed",
+        }
+    }
+
+    /// Programs know every vote that did not pass as rejected, as the ledger does.
+    pub(crate) const fn for_programs(self) -> Self {
+        match self {
+            Self::Lapsed => Self::Rejected,
+            other => other,
+        }
+    }
+
+    /// Whether a freeze would change anything.
+    pub fn can_be_stopped(self) -> bool {
+        self <= Self::Suspended && self != Self::Frozen
+    }
+}
 
 /// The kinds that a subject can be asked about. Delegations count as an agent's grants.
 pub(crate) const KINDS: [GrantKind; 2] = [GrantKind::Model, GrantKind::Agent];
@@ -77,6 +126,17 @@ impl From<&GrantStanding> for Status {
     }
 }
 
+/// A subject's status on one day.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum DayStanding {
+    /// It had a valid grant.
+    Authorized,
+    /// It was frozen.
+    Frozen,
+    /// Neither.
+    None,
+}
+
 /// How a chart colours a time at which a subject has these grants.
 pub(crate) fn charted(grants: impl IntoIterator<Item = GrantStanding>) -> DayStanding {
     match grants.into_iter().map(|grant| Status::from(&grant)).min() {
@@ -84,4 +144,13 @@ pub(crate) fn charted(grants: impl IntoIterator<Item = GrantStanding>) -> DaySta
         Some(Status::Blocked | Status::Frozen) => DayStanding::Frozen,
         _ => DayStanding::None,
     }
+}
+
+/// The open votes that would give a subject a grant.
+pub(crate) fn open_grant_votes(state: &State, subject: &Subject) -> Vec<ProposalId> {
+    let votes = state.proposals.open().filter(|it| {
+        let grants = it.content.action.grants();
+        grants.is_some_and(|(_, terms)| terms.subject == *subject)
+    });
+    votes.map(|it| it.id).collect()
 }

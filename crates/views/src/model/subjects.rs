@@ -57,3 +57,17 @@ pub fn subject_for(name: &str, kind: GrantKind) -> Result<Subject, String> {
         subject_of(&format!("{:.60}-{hash}", start.to_lowercase()), kind)
     })
 }
+
+/// The name without the prefix that bare names get.
+pub fn short_name(id: &str) -> &str {
+    let bare = id.strip_prefix("urn:model:");
+    bare.or_else(|| id.strip_prefix("urn:agent:")).unwrap_or(id)
+}
+
+/// An agent is one system, whether its grants are its own or delegated.
+pub const fn system_kind(kind: GrantKind) -> GrantKind {
+    match kind {
+        GrantKind::Model => GrantKind::Model,
+        GrantKind::Agent | GrantKind::Delegation => GrantKind::Agent,
+    }
+}

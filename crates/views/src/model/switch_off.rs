@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::inventory::system_kind;
 use super::standing::{KINDS, end_of};
+use super::subjects::system_kind;
 use super::system_uses::{Use, UseIndex, was_live};
 use crate::SettledState;
 use althing::authorization::Standings;

@@ -9,9 +9,9 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::inventory::system_kind;
 use super::notices::{NEWS, RECENT};
 use super::outcome::Outcome;
+use super::subjects::system_kind;
 use super::system_uses::Uses;
 use crate::SettledState;
 use crate::input;

@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
-use crate::model::integrity::Integrity;
 use crate::wording::completeness::{coverage, summary};
+use crate::wording::integrity::Integrity;
 
 pub(super) fn section(integrity: &Integrity) -> Markup {
     html! {

@@ -3,8 +3,8 @@
 use super::files::first_files;
 use super::{Detail, changes, effect, effect_of, quotes};
 use crate::layout::{self, Text, bold, dim, escaped, green, red};
-use crate::pages::card::earlier_objections;
 use crate::wording::names::Names;
+use crate::wording::objections::earlier_objections;
 use crate::wording::plan::WordedPlan;
 use althing::authorization::VoteBrief;
 use althing::plan::{Caution, Plan, PlanStep, Prospect, Purpose, StatementDraft};

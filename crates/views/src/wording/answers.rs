@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use super::vocabulary::Vocabulary;
 use super::words::listed;
 use crate::SettledState;
-use crate::authorizations::{FreezeView, open_grant_votes};
+use crate::model::standing::open_grant_votes;
+use crate::text;
 use althing::authorization::{Answer, LocalDenial, Question};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::rules::preview::duration;
 use althing::values::scope::{ScopeDimension, ScopeKey};
 use althing::{Context, Digest, GrantId, GrantKind, Subject, Timestamp, Verdict};
 
@@ -72,36 +72,7 @@ pub(crate) fn verdict(
     verdict: &Verdict,
 ) -> String {
     let subject = vocabulary.system(subject.as_str());
-    let grant = vocabulary.grant();
-    let act = match kind {
-        GrantKind::Model => "run",
-        GrantKind::Agent => "act",
-        GrantKind::Delegation => "act for others",
-    };
-
-    let reason = match verdict.reason {
-        CheckReason::Granted => {
-            let limits = verdict.obligations.iter();
-            let limits = limits.map(|(key, limit)| format!(", with {key} at most {limit}"));
-            let age = verdict.fresh_within.map(duration);
-            let age = age.map(|age| format!(", if this answer is at most {age} old"));
-            let bounds: String = limits.chain(age).collect();
-            return format!("{subject} may {act}{bounds}.");
-        }
-        CheckReason::NoGrant => "the group never allowed it".to_owned(),
-        CheckReason::Revoked => format!("the group ended its {grant}"),
-        CheckReason::Expired => format!("its {grant} has expired"),
-        CheckReason::NotYetValid => format!("its {grant} has not started yet"),
-        CheckReason::ParentNotLive => {
-            format!("the {grant} that it was delegated from is not valid")
-        }
-        CheckReason::OutOfScope => {
-            let keys: Vec<&str> = verdict.outside.iter().map(|key| key.as_str()).collect();
-            format!("its {grant} is for another {}", keys.join(" and "))
-        }
-        CheckReason::Frozen => "it is frozen".to_owned(),
-    };
-    format!("{subject} may not {act}: {reason}.")
+    text::verdict_about(&subject, vocabulary.grant(), kind, verdict)
 }
 
 const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
@@ -207,8 +178,11 @@ fn ungranted(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Sub
 }
 
 fn frozen(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Subject) -> String {
-    let freezes = FreezeView::all(state, Some(subject)).into_iter();
-    let ends = freezes.map(|freeze| frozen_until(vocabulary, &freeze.target, freeze.until));
+    let freezes = state
+        .grants
+        .freezes(state.at)
+        .filter(|(target, _)| target.covers(subject));
+    let ends = freezes.map(|(target, freeze)| frozen_until(vocabulary, target, freeze.until));
     ends.collect::<Vec<_>>().join(" ")
 }
 

@@ -2,12 +2,12 @@
 
 use serde_json::{Map, Value};
 
-use super::consequences::covers;
 use super::names::Names;
 use super::reasons::in_quotes;
 use super::words::{self, listed};
 use crate::layout::duration;
 use crate::model::inventory::short_name;
+use crate::model::standing::covers;
 use althing::authorization::{DenialCause, LocalDenial, Period};
 use althing::plan::{Consequences, GrantChange};
 use althing::rules::grants::CheckReason;

@@ -4,7 +4,7 @@ use super::words;
 use crate::model::inventory::{System, system_kind};
 use crate::model::standing::end_of;
 use crate::text::csv_line;
-use crate::uses::date;
+use crate::text::date;
 use althing::{Grant, State};
 
 const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \

@@ -1,8 +1,6 @@
 //! Sentences about members, under the names that people know them by.
 
 use super::names::{Names, PersonName};
-use crate::SettledState;
-use crate::evidence::EvidenceSummary;
 use crate::model::switch_off::met_running_work;
 use althing::receipts::confirmation::{GroupOutcome, Outcome};
 use althing::rules::action::{MemberChange, NewMember};
@@ -133,13 +131,4 @@ pub fn confirmations_beside(
     let silent = outcome.with(Outcome::Unconfirmed);
     let silent = Vec::from_iter(silent.map(|confirmed| names.person_named(&confirmed.member)));
     (!silent.is_empty()).then(|| format!("no confirmation from {}", silent.join(", ")))
-}
-
-/// The conflicting signatures that the group has not acted on.
-pub fn open_conflicts(state: &SettledState<'_>, names: &Names<'_>) -> Vec<EvidenceSummary> {
-    let all = state
-        .evidence
-        .iter()
-        .map(|found| EvidenceSummary::naming(state, found, &names.person(found.node)));
-    all.filter(|found| !found.is_judged).collect()
 }

@@ -5,9 +5,8 @@ use std::collections::BTreeSet;
 use super::margin::{Margin, decisive_weight};
 use super::names::Names;
 use super::words;
-use crate::SettledState;
 use crate::model::outcome::Outcome;
-use crate::proposals::ProposalView;
+use crate::model::voters::is_awaited;
 use althing::guards::Hazard;
 use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
@@ -78,9 +77,11 @@ pub fn has_enough_approvals(state: &State, proposal: &ProposalState) -> bool {
 
 /// The members whose votes an open proposal waits for.
 pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
-    let view = ProposalView::of(&SettledState::at_hand(state, state, state.now), proposal);
-    let awaited = view.votes.iter().filter(|vote| vote.is_awaited);
-    awaited.map(|vote| vote.voter.id).collect()
+    let tally = state.tally(proposal);
+    let electorate = proposal.electorate.iter();
+    let awaited =
+        electorate.filter(|(node, elector)| is_awaited(state, proposal, &tally, **node, elector));
+    awaited.map(|(node, _)| *node).collect()
 }
 
 /// What becomes of an open vote if nobody else votes, and why it is still open if it has enough approvals.

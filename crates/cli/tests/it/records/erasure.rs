@@ -184,7 +184,7 @@ fn records_stay_bound_to_the_anchor_of_the_member_who_handed_the_server_over() {
         .inherit(&view.state, former)
         .unwrap();
     let integrity = || {
-        althing_views::model::integrity::Integrity::of(
+        althing_views::wording::integrity::Integrity::of(
             &dir,
             &view.state,
             Some(host),

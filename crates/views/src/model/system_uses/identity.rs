@@ -6,7 +6,7 @@ use serde_json::{Map, Value};
 
 use super::{Use, UseIndex, Uses, is_same_name};
 use crate::model::facts::{SYSTEM, SystemFacts};
-use crate::model::inventory::short_name;
+use crate::model::subjects::short_name;
 use crate::model::subjects::slug;
 use althing::ledger::signing::ProposalDraft;
 use althing::{GrantId, GrantKind, State, Subject};

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use serde_json::{Map, Value};
 
 use super::{Use, Uses};
-use crate::model::inventory::system_kind;
+use crate::model::subjects::system_kind;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantKind, State, Subject};
 

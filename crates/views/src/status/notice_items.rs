@@ -1,8 +1,8 @@
 //! A notice as an item of the status, and as text that stands alone.
 
 use crate::SettledState;
+use crate::links::LinkStyle;
 use crate::model::notices::{Notice, Topic};
-use crate::pages::LinkStyle;
 use crate::status::{StatusItem, StatusSubject};
 use crate::wording::consequences;
 use crate::wording::names::Names;

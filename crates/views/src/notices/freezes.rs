@@ -2,10 +2,10 @@
 
 use super::Notifier;
 use crate::forms::ProposalForm;
+use crate::links;
 use crate::model::inventory::Status;
 use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::Event;
-use crate::pages::links;
 use althing::Action;
 use althing::rules::action::FreezeTarget;
 use althing::values::time::Seconds;

@@ -6,19 +6,18 @@
 mod crossing_votes;
 mod freezes;
 mod grants;
-mod items;
 mod votes;
 
 use std::collections::BTreeMap;
 
 use crate::SettledState;
 use crate::forms::review;
+use crate::links::LinkStyle;
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::standing::live_grants;
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
-use crate::pages::LinkStyle;
 use crate::wording::names::Names;
 use crate::wording::words::{self};
 use althing::authorization::Standings;

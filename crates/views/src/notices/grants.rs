@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Notifier;
 use crate::forms::ProposalForm;
+use crate::links::LinkStyle;
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
@@ -12,7 +13,6 @@ use crate::model::renewal::is_half_over;
 use crate::model::review::{self, has_failed, is_review};
 use crate::model::standing::live_grants;
 use crate::model::timeline::Event;
-use crate::pages::LinkStyle;
 use crate::wording::consequences::covers;
 use crate::wording::progress::last_renewal;
 use crate::wording::words::capitalized;

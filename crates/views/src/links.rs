@@ -1,0 +1,214 @@
+//! Where each page is. Notices, forms and mail link to pages without depending on them.
+
+use althing::{GrantId, GrantKind, NodeId, ProposalId, Subject};
+
+/// The way a page leads to another place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LinkStyle {
+    /// Everything is one file.
+    Anchors,
+    /// Every page has a path of its own.
+    Paths,
+}
+
+/// The pages.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NavItem {
+    /// Everything that waits for somebody.
+    Today,
+    /// All proposals.
+    Proposals,
+    /// Grants, and why they hold.
+    Authorizations,
+    /// The members.
+    Nodes,
+    /// All entries.
+    Timeline,
+    /// Members that contradicted themselves.
+    Evidence,
+    /// Checking all of it in the browser.
+    Verify,
+}
+
+impl NavItem {
+    /// All of them, in the order of a document.
+    pub const ALL: [Self; 7] = [
+        Self::Today,
+        Self::Proposals,
+        Self::Authorizations,
+        Self::Nodes,
+        Self::Timeline,
+        Self::Evidence,
+        Self::Verify,
+    ];
+
+    /// Returns whether it belongs to the audit, which is one place with several pages.
+    #[must_use]
+    pub const fn is_audit(self) -> bool {
+        matches!(self, Self::Timeline | Self::Evidence | Self::Verify)
+    }
+
+    /// The heading.
+    #[must_use]
+    pub const fn title(self) -> &'static str {
+        self.words().1
+    }
+
+    /// The id of its section, and its path without the slash.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        self.words().0
+    }
+
+    const fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Today => ("today", "Today"),
+            Self::Proposals => ("proposals", "Decisions"),
+            Self::Authorizations => ("authorizations", "Inventory"),
+            Self::Nodes => ("nodes", "Members"),
+            Self::Timeline => ("timeline", "Timeline"),
+            Self::Evidence => ("evidence", "Conflicts"),
+            Self::Verify => ("verify", "Verify"),
+        }
+    }
+}
+
+impl LinkStyle {
+    fn to(self, anchor: &str, path: String) -> String {
+        match self {
+            Self::Anchors => format!("#{anchor}"),
+            Self::Paths => path,
+        }
+    }
+
+    /// Leads to a page.
+    #[must_use]
+    pub fn place(self, place: NavItem) -> String {
+        let path = match place {
+            NavItem::Today => "",
+            place => place.name(),
+        };
+        self.to(place.name(), format!("/{path}"))
+    }
+
+    /// Leads to a proposal.
+    #[must_use]
+    pub fn proposal(self, proposal: ProposalId) -> String {
+        self.to(&proposal_anchor(proposal), format!("/proposals/{proposal}"))
+    }
+
+    /// Leads to an entry. A served timeline begins with it.
+    #[must_use]
+    pub fn entry(self, seq: u64) -> String {
+        let next = seq.saturating_add(1);
+        self.to(&entry_anchor(seq), format!("/timeline?before={next}"))
+    }
+
+    /// Leads to a member.
+    #[must_use]
+    pub fn node(self, node: NodeId) -> String {
+        let anchor = node_anchor(node);
+        self.to(&anchor, format!("/nodes#{anchor}"))
+    }
+
+    /// Leads to a grant.
+    #[must_use]
+    pub fn grant(self, grant: GrantId) -> String {
+        self.to(
+            &grant_anchor(grant),
+            format!("/authorizations?grant={grant}"),
+        )
+    }
+
+    /// Leads to everything about a model or agent; where the group has no such subject, to all of them.
+    #[must_use]
+    pub fn uses(self, kind: GrantKind, name: &str) -> String {
+        let place = self.place(NavItem::Authorizations);
+        match (self, name.parse::<Subject>()) {
+            (Self::Paths, Ok(subject)) => {
+                let asked = [("subject", subject.as_str()), ("kind", kind.name())];
+                query(&place, asked)
+            }
+            _ => place,
+        }
+    }
+
+    /// Leads to the evidence that an entry keeps. A served page begins with it.
+    #[must_use]
+    pub fn evidence(self, seq: u64) -> String {
+        let next = seq.saturating_add(1);
+        self.to(&evidence_anchor(seq), format!("/evidence?before={next}"))
+    }
+}
+
+pub(crate) fn proposal_anchor(proposal: ProposalId) -> String {
+    format!("proposal-{proposal}")
+}
+
+pub(crate) fn entry_anchor(seq: u64) -> String {
+    format!("entry-{seq}")
+}
+
+pub(crate) fn node_anchor(node: NodeId) -> String {
+    format!("node-{}", node.digest())
+}
+
+pub(crate) fn grant_anchor(grant: GrantId) -> String {
+    format!("grant-{grant}")
+}
+
+pub(crate) fn evidence_anchor(seq: u64) -> String {
+    format!("evidence-{seq}")
+}
+
+/// A path with parameters; those without a value are left out.
+#[must_use]
+pub fn query<N: AsRef<str>, V: AsRef<str>>(
+    path: &str,
+    parameters: impl IntoIterator<Item = (N, V)>,
+) -> String {
+    let mut out = path.to_owned();
+    let mut separator = '?';
+    for (name, value) in parameters {
+        if value.as_ref().is_empty() {
+            continue;
+        }
+        out.push(separator);
+        out.push_str(name.as_ref());
+        out.push('=');
+        encode(value.as_ref(), &mut out);
+        separator = '&';
+    }
+    out
+}
+
+/// Percent-encodes whatever is not plain in a query.
+fn encode(text: &str, out: &mut String) {
+    for byte in text.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-._~:".contains(&byte) {
+            out.push(char::from(byte));
+        } else {
+            out.push_str(&format!("%{byte:02X}"));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parameters_stay_what_they_are() {
+        let none: [(&str, &str); 0] = [];
+        assert_eq!(query("/timeline", none), "/timeline");
+        let given = [
+            ("actor", "a&b=c#d /\"ä"),
+            ("proposal", ""),
+            ("since", "2026-05-04T09:30:00+02:00"),
+        ];
+        assert_eq!(
+            query("/timeline", given),
+            "/timeline?actor=a%26b%3Dc%23d%20%2F%22%C3%A4&since=2026-05-04T09:30:00%2B02:00"
+        );
+    }
+}

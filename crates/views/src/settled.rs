@@ -1,0 +1,81 @@
+//! The state that every view is built from.
+
+use std::borrow::Cow;
+use std::ops::Deref;
+
+use althing::authorization::{Authorizer, Standings};
+use althing::{State, Timestamp};
+
+/// A group's state at one time, with the deadlines up to that time applied.
+#[derive(Debug, Clone)]
+pub struct SettledState<'a> {
+    /// The time.
+    pub at: Timestamp,
+    /// The state as it is recorded.
+    pub recorded: &'a State,
+    pub(crate) settled: Cow<'a, State>,
+    /// Knows the grants that this installation denies although the group's history doesn't.
+    pub(crate) denials: Option<Authorizer>,
+}
+
+impl<'a> SettledState<'a> {
+    /// Applies the deadlines up to `at` to a recorded state.
+    #[must_use]
+    pub fn new(recorded: &'a State, at: Timestamp) -> Self {
+        Self::known(recorded, at, at)
+    }
+
+    /// The group at `at`, with deadlines applied only up to `until`, because the host may have recorded more since.
+    #[must_use]
+    pub fn known(recorded: &'a State, at: Timestamp, until: Timestamp) -> Self {
+        Self {
+            at,
+            recorded,
+            settled: recorded.settled(at.min(until)),
+            denials: None,
+        }
+    }
+
+    /// The present that an installation answers for.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of(authorizer: &'a Authorizer) -> Self {
+        Self::at_hand(
+            &authorizer.view().state,
+            authorizer.state(),
+            authorizer.now(),
+        )
+        .with_denials(authorizer)
+    }
+
+    /// What holds for each grant, including the installation's own denials if they are known.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn standings(&self) -> Standings<'_> {
+        Standings::of(self).with_denials(self.denials.as_ref())
+    }
+
+    /// The group at `at`, from a state that already has its deadlines applied.
+    #[must_use]
+    pub const fn at_hand(recorded: &'a State, settled: &'a State, at: Timestamp) -> Self {
+        Self {
+            at,
+            recorded,
+            settled: Cow::Borrowed(settled),
+            denials: None,
+        }
+    }
+
+    /// The number of an entry; none for what is due, but yet to be recorded.
+    pub(crate) fn entry(&self, number: u64) -> Option<u64> {
+        (number <= self.recorded.entries).then_some(number)
+    }
+}
+
+impl Deref for SettledState<'_> {
+    type Target = State;
+
+    fn deref(&self) -> &State {
+        &self.settled
+    }
+}
