@@ -1,5 +1,6 @@
 """`init_ledger` sets up a new directory exactly once, and changes no existing ledger."""
 
+import fcntl
 import os
 import shutil
 import signal
@@ -60,6 +61,16 @@ def test_workers_that_start_at_once_approve_once_also_after_one_was_killed(machi
     assert (proposal_count(machine), len(machine.chain())) == (1, 3)
     assert not list(machine.ledger.glob(".python*"))
     machine.run("verify")
+
+
+def test_the_records_are_anchored_when_the_last_process_has_ended(machine):
+    for runs in (1, 2):
+        run_workers(1)
+        [users] = machine.ledger.parent.glob(".local/state/althing/private/*/users")
+        with open(users) as lock:
+            fcntl.flock(lock, fcntl.LOCK_SH | fcntl.LOCK_NB)  # Raises while the server is still stopping.
+        [report] = machine.run("records", "verify")
+        assert (report["records"], report["anchored"]) == (runs, runs)
 
 
 @pytest.mark.parametrize("was_killed_after_the_approval", [False, True])
