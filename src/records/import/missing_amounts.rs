@@ -4,6 +4,7 @@
 //! never compared with anything must not count as satisfied.
 
 use super::log_line::{fields_of, unquoted};
+use super::mapping::values::{List, quoted};
 use super::paths::{fold, search};
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
@@ -61,4 +62,22 @@ pub(crate) fn doubt(row: &mut Row<'_>, name: &str, report: &mut LogReport) {
     );
     row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
     row.doubt(Doubt::Grant, Problem::Amount, &why, &advice, report);
+}
+
+/// Notes that a call has the limited value `name`, which shows that the mapping's paths fit the log.
+pub(crate) fn note_found(name: &str, report: &mut LogReport) {
+    if !report.found_amounts.contains(name) {
+        report.found_amounts.insert(name.to_owned());
+    }
+}
+
+/// Notes that a call has nothing at the mapping's `paths`. If no call has, the log has probably renamed the field.
+pub(in crate::records) fn note_absent(name: &str, paths: &List, report: &mut LogReport) {
+    report.note(Problem::AbsentAmount, name, || {
+        format!(
+            "a grant limits {name}, but no call has a value at {paths}; correct that path under `context`, \
+             or write optional = [{}] at the top of the mapping if calls need not have one",
+            quoted(name)
+        )
+    });
 }

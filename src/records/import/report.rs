@@ -1,6 +1,6 @@
 //! What was found while reading a log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::Serialize;
@@ -21,6 +21,8 @@ pub(crate) enum Problem {
     MissingField,
     /// Like a missing field, but reported only if every row lacks the field.
     UnusedOption,
+    /// A call has no limited value at the mapping's path. It is reported only if no call has one.
+    AbsentAmount,
     Time,
     Conflict,
     Amount,
@@ -57,7 +59,7 @@ impl Problem {
         match self {
             Self::Malformed | Self::Shape => "record.malformed",
             Self::TooDeep => "record.too-deep",
-            Self::MissingField | Self::UnusedOption => "record.missing-field",
+            Self::MissingField | Self::UnusedOption | Self::AbsentAmount => "record.missing-field",
             Self::Stray => "record.stray-row",
             Self::Time => "record.time",
             Self::CoarseTime => "record.coarse-time",
@@ -145,6 +147,8 @@ pub struct LogReport {
     pub(crate) last_record: Option<Head>,
     /// Only a dry run fills this.
     pub(crate) totals: BTreeMap<CallGroup, u64>,
+    /// The names of the limited values that some call has at a mapping file's path.
+    pub(crate) found_amounts: BTreeSet<String>,
     problems: BTreeMap<Problem, BTreeMap<String, LogWarning>>,
 }
 
@@ -260,8 +264,12 @@ impl LogReport {
     }
 
     fn problems(&self) -> impl Iterator<Item = (Problem, &LogWarning)> {
-        (self.problems.iter())
-            .flat_map(|(problem, warnings)| warnings.values().map(|warning| (*problem, warning)))
+        self.problems.iter().flat_map(move |(&problem, warnings)| {
+            warnings.iter().filter_map(move |(key, warning)| {
+                let is_found = problem == Problem::AbsentAmount && self.found_amounts.contains(key);
+                (!is_found).then_some((problem, warning))
+            })
+        })
     }
 
     /// Returns the problems that were found.
@@ -295,6 +303,7 @@ impl LogReport {
             Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
                 is_complete && warning.rows >= self.counts.recorded
             }
+            Problem::AbsentAmount => is_complete,
             Problem::Readable
             | Problem::CoarseTime
             | Problem::AssumedZone
@@ -325,6 +334,7 @@ impl LogReport {
             }
         }
 
+        self.found_amounts.extend(next.found_amounts);
         self.counts.add(&next.counts);
         self.rows += next.rows;
         self.skipped += next.skipped;

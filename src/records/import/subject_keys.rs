@@ -160,6 +160,17 @@ impl Source {
         !missing_amounts::has_none(row, bare_name(key), !empty_fields.is_empty())
     }
 
+    /// Returns whether a mapping file expects a limited value at its paths, in at least one call.
+    fn is_expected(&self, key: &ScopeKey, options: &LogOptions, row: &Row<'_>) -> bool {
+        let is_mapped = self.is_limit && options.mapping.is_some() && !self.paths.is_empty();
+        if !is_mapped || options.form.context.get(key).is_some() {
+            return false;
+        }
+        let mut optional = row.rules().optional.iter();
+        !optional
+            .any(|name| name == bare_name(key) || name.strip_prefix("max_") == Some(bare_name(key)))
+    }
+
     fn agrees(&self, key: &ScopeKey, given: &str, logged: &str) -> bool {
         match (given.parse::<f64>(), logged.parse::<f64>()) {
             (Ok(given), Ok(logged)) if key.is_limit() => logged <= given,
@@ -421,6 +432,7 @@ impl SubjectKeys {
     ) -> RowValues {
         let (mut values, mut is_incomplete) = (Vec::new(), false);
         let mut unknown_amounts = Vec::new();
+        let mut absent_amounts = Vec::new();
         for (key, source) in &self.sources {
             let is_absent = source.names.is_empty()
                 && source.paths.is_empty()
@@ -433,9 +445,15 @@ impl SubjectKeys {
                 if source.may_be_overlooked(key, options, row) {
                     unknown_amounts.push(bare_name(key));
                 }
+                if source.is_expected(key, options, row) {
+                    absent_amounts.push((bare_name(key), &source.paths));
+                }
                 continue;
             };
             is_incomplete |= value == INVALID;
+            if source.is_limit && options.mapping.is_some() {
+                missing_amounts::note_found(bare_name(key), report);
+            }
 
             match options.form.context.get(key) {
                 Some(given) if source.agrees(key, given, &value) => continue,
@@ -458,18 +476,38 @@ impl SubjectKeys {
         if is_incomplete {
             self.check_scope(options, row, &values, now, report);
         }
-        if !unknown_amounts.is_empty() {
-            let (context, _) = self.merge(&options.form.context, &values, false);
-            let interval = interval_of(row, now);
-            let changes = self.changes.iter().filter(|at| interval.contains(at));
-            let mut moments = changes.chain([interval.start()]);
-            if let Some(name) =
-                moments.find_map(|at| self.needed_amount(&unknown_amounts, &context, *at))
+        if let Some(name) = self.needed_in_call(&unknown_amounts, options, row, &values, now) {
+            missing_amounts::doubt(row, name, report);
+        }
+        for (name, paths) in absent_amounts {
+            if !report.found_amounts.contains(name)
+                && self
+                    .needed_in_call(&[name], options, row, &values, now)
+                    .is_some()
             {
-                missing_amounts::doubt(row, name, report);
+                missing_amounts::note_absent(name, paths, report);
             }
         }
         values
+    }
+
+    /// As [`needed_amount`](Self::needed_amount), at any moment at which a call may have happened.
+    fn needed_in_call(
+        &self,
+        unknown: &[&str],
+        options: &LogOptions,
+        row: &Row<'_>,
+        values: &RowValues,
+        now: Timestamp,
+    ) -> Option<&str> {
+        if unknown.is_empty() {
+            return None;
+        }
+        let (context, _) = self.merge(&options.form.context, values, false);
+        let interval = interval_of(row, now);
+        let changes = self.changes.iter().filter(|at| interval.contains(at));
+        let mut moments = changes.chain([interval.start()]);
+        moments.find_map(|at| self.needed_amount(unknown, &context, *at))
     }
 
     /// Returns the name of an unknown amount that the verdict depends on. Returns `None` if no grant allows the call,

@@ -48,6 +48,8 @@ pub(in crate::records) struct Rules {
     pub skip: Conditions,
     pub denied: Conditions,
     pub context: ContextPaths,
+    /// The limited values under `context` that a whole file may lack.
+    pub optional: List,
     pub constants: BTreeMap<ScopeKey, Constant>,
     pub calls: Arc<[CallRule]>,
     pub names: BTreeMap<String, Target>,

@@ -39,6 +39,9 @@ impl Rules {
         if !self.context.is_empty() {
             write("context", inline(&self.context));
         }
+        if !self.optional.is_empty() {
+            write("optional", self.optional.to_string());
+        }
 
         for rule in self.calls.iter() {
             text += &rule.to_toml();

@@ -206,3 +206,50 @@ fn a_call_satisfies_a_limit_only_if_its_amount_is_known_or_known_to_be_absent() 
     place.ok(&format!("record action --subject booker {log}"));
     assert_eq!(take_verdicts(&place), ["agent:booker lookup granted"]);
 }
+
+#[test]
+fn a_file_without_any_mapped_amount_is_refused_unless_the_amount_is_optional() {
+    let place = Place::founded();
+    place.pass("authorize-model lender --scope max_amount=5000");
+    place.pass("authorize-model free");
+    for (log, entry, expected) in [
+        ("model,loan_eur\nlender,9000", "", None),
+        ("model,loan,loan_eur\nlender,,9000", "", None),
+        ("model,loan_eur\nfree,1\nlender,9000", "", None),
+        ("model,loan_eur\nlender,9000", "optional = 'tokens'", None),
+        (
+            "model,note\nlender,x",
+            "optional = ['amount']",
+            Some("granted"),
+        ),
+        (
+            "model,note\nlender,x",
+            "optional = 'max_amount'",
+            Some("granted"),
+        ),
+        ("model,note\nfree,x", "", Some("granted")),
+        ("model,loan\nlender,\nlender,9000", "", Some("out-of-scope")),
+        ("model,loan\nlender,9000\nlender,", "", Some("granted")),
+    ] {
+        let mapping = "version = 1\nmodel = 'model'\ncontext = { amount = 'loan' }";
+        place.file("m.toml", format!("{mapping}\n{entry}"));
+        place.file("log.csv", log);
+        let record = "record prediction log.csv --mapping m.toml";
+
+        let Some(expected) = expected else {
+            assert_eq!(place.run(record).code, 1, "{log} {entry}");
+            assert_eq!(found(&place, "").len(), 0);
+            let report = place.json(&format!("{record} --lenient"));
+            assert_eq!(report["warnings"][0]["code"], "record.missing-field");
+            take_verdicts(&place);
+            continue;
+        };
+        let report = place.json(record);
+        assert!(
+            !report.to_string().contains("record.missing-field"),
+            "{report}"
+        );
+        let last = take_verdicts(&place).pop().unwrap();
+        assert!(last.ends_with(expected), "{log} {entry}: {last}");
+    }
+}
