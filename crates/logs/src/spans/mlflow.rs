@@ -14,7 +14,12 @@ use super::{OPERATIONS, Operation, Span, TRACES};
 
 /// Returns the id that MLflow gives a span's trace, or `None` for the span of another tracer.
 pub(super) fn trace_of(span: &Span) -> Option<String> {
-    text(&span.row, &["attributes.mlflow.traceRequestId"])
+    if let Some(id) = text(&span.row, &["attributes.mlflow.traceRequestId"]) {
+        return Some(id);
+    }
+    // A collector may have dropped the attribute, which MLflow derives from OpenTelemetry's id.
+    first(&span.row, &["attributes.mlflow.spanType"])?;
+    Some(format!("tr-{}", text(&span.row, TRACES)?))
 }
 
 /// Returns the spans of a saved trace, or `None` if it has no call inside: it is then one prediction as a whole.

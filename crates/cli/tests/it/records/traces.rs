@@ -184,6 +184,29 @@ fn a_tool_call_has_the_agent_of_a_remote_parent_an_id_or_a_resource() {
 }
 
 #[test]
+fn a_revoked_model_counts_wherever_a_span_names_it() {
+    let place = place();
+    let requested = [
+        ("mlflow.spanType", "\"CHAT_MODEL\""),
+        ("mlflow.spanInputs", r#"{"model": "small"}"#),
+    ];
+    for answered in [
+        ("mlflow.spanOutputs", r#"{"model": "large"}"#),
+        ("mlflow.llm.model", "large"),
+        ("embedding.model_name", "large"),
+        ("reranker.model_name", "large"),
+        ("langfuse.observation.model.name", "large"),
+    ] {
+        let mut call = span(1, None, &[requested[0], requested[1], answered]);
+        call["traceId"] = json!("ab");
+        call["startTimeUnixNano"] = json!(place.now());
+        for log in [export(&[(&[], &[&call])]), call] {
+            assert_eq!(judge(&place, "prediction", &log), RUN[2], "{log}");
+        }
+    }
+}
+
+#[test]
 fn a_mapping_takes_the_environment_from_a_resource() {
     let place = place();
     place.pass("authorize-model scoped --scope environment=prod");
