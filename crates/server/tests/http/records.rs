@@ -313,6 +313,41 @@ fn export_spans(server: &Server, spans: &[Value]) {
     export(server, "application/json", body.to_string().as_bytes()).is(200);
 }
 
+#[test]
+fn a_header_names_the_mapping_of_spans() {
+    let group = Group::new();
+    let dir = group.dir.join("ledger/mappings");
+    std::fs::create_dir(&dir).unwrap();
+    let mapping = "version = 1\nmodel = 'attributes.gen_ai.request.model'\nkeep = 'traceId'";
+    std::fs::write(dir.join("agents.toml"), mapping).unwrap();
+    let server = Server::start(&group, "signs");
+
+    for (id, query, header, status) in [
+        (1, "", "agents", 200),
+        (2, "?mapping=agents", "agents", 200),
+        (3, "?mapping=other", "agents", 400),
+        (4, "", "other", 400),
+    ] {
+        let attributes = [
+            ("gen_ai.request.model", "triage"),
+            ("gen_ai.output.messages", "See a doctor."),
+        ];
+        let body =
+            json!({"resourceSpans": [{"scopeSpans": [{"spans": [span(id, "", &attributes)]}]}]});
+        let headers = [
+            ("content-type", "application/json"),
+            ("x-althing-mapping", header),
+        ];
+        let path = format!("/v1/traces{query}");
+        server
+            .ask("POST", &path, &headers, &body.to_string())
+            .is(status);
+    }
+    let outputs = outputs(&group).concat();
+    assert_eq!(outputs.matches("traceId").count(), 2, "{outputs}");
+    assert!(!outputs.contains("doctor"), "{outputs}");
+}
+
 fn outputs(group: &Group) -> Vec<String> {
     let mut outputs = Vec::new();
     let log = RecordLog::at(group.dir.join("ledger"));

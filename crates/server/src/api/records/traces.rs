@@ -25,6 +25,9 @@ use althing_logs::{Format, record_export};
 
 pub(crate) const ROUTE: &str = "/v1/traces";
 
+/// Names the mapping. OTLP allows an exporter to drop the query of its endpoint, but not its headers.
+const MAPPING_HEADER: &str = "X-Althing-Mapping";
+
 /// The limit that OTLP recommends, before and after decompression.
 const MAX_BYTES: usize = 64 << 20;
 
@@ -36,7 +39,8 @@ const RETRIED: [StatusCode; 2] = [
 
 pub(crate) fn endpoint() -> Endpoint {
     let mut endpoint = post("exportTraces", ROUTE, export, TokenScope::Record)
-        .says("Records the calls in a trace: OTLP/HTTP in JSON or protobuf, with that protocol's responses and errors")
+        .says("Records the calls in a trace: OTLP/HTTP in JSON or protobuf, with that protocol's responses and errors. \
+               Name the mapping in `X-Althing-Mapping`, because some exporters drop the query")
         .takes("mapping subjects* context* erasable")
         .gives("", "partialSuccess:object?");
     endpoint.errors = serde_json::json!({
@@ -120,6 +124,23 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, HttpError> {
     Ok(plain)
 }
 
+/// Takes the mapping's name from the header, the query or both.
+fn mapping_of(
+    headers: &HeaderMap,
+    parameters: &mut Parameters,
+) -> Result<Option<String>, HttpError> {
+    let mut names = parameters.all("mapping");
+    for value in headers.get_all(MAPPING_HEADER) {
+        names.push(String::from_utf8_lossy(value.as_bytes()).into_owned());
+    }
+    names.dedup();
+    if names.len() > 1 {
+        let problem = format!("the request names several mappings; name one, in {MAPPING_HEADER}");
+        return Err(bad("mapping", problem));
+    }
+    Ok(names.pop())
+}
+
 /// Records a batch. An exporter drops a batch that is refused, so the refusal is recorded for the status.
 async fn export(
     asker: Asker,
@@ -165,6 +186,9 @@ async fn record(
             "subject",
             "a trace holds calls of models and of agents; set default_model or default_agent in a mapping",
         ));
+    }
+    if let Some(name) = mapping_of(request.headers(), &mut parameters)? {
+        parameters = parameters.with("mapping", name);
     }
     let form = form("action", &mut parameters)?;
     let options = options(asker, form, Format::JsonLines, &mut parameters).await?;
