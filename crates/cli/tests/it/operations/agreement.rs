@@ -165,16 +165,18 @@ fn texts(page: &Html, selector: &str) -> Vec<String> {
 
 /// The status in a model's row of an inventory table.
 fn listed_status(page: &Html, model: &str) -> String {
-    let names = texts(page, ".inventory tbody th bdi");
+    let names = texts(page, ".inventory .name, [aria-label=Inventory] .name");
     let row = names.iter().position(|name| name == model).unwrap();
-    statuses(page, ".inventory .badge").remove(row)
+    statuses(page, ".inventory .badge, [aria-label=Inventory] .badge").remove(row)
 }
 
-/// The badges that give a status. A stop that nothing enforces has a second one beside it.
+/// The statuses in badges, as the CSV file calls them. What needs attention follows a comma, and is left out.
 fn statuses(page: &Html, selector: &str) -> Vec<String> {
-    let mut badges = texts(page, selector);
-    badges.retain(|badge| badge != "may still be running");
-    badges
+    let status = |badge: &String| match badge.split(',').next().unwrap() {
+        "Being voted on" => "pending".to_owned(),
+        status => status.to_lowercase(),
+    };
+    texts(page, selector).iter().map(status).collect()
 }
 
 fn rows(list: &Value) -> impl Iterator<Item = &Value> {
