@@ -10,7 +10,7 @@ use althing_views::input;
 use althing_views::model::facts::SystemFacts;
 use althing_views::model::subjects::{slug, subject_for, subject_of};
 use althing_views::uses::date;
-use althing_views::wording::words::shortened;
+use althing_views::wording::words::{shortened, stated_day};
 
 pub(super) const MAX_CELL_CHARS: usize = 2_000;
 
@@ -80,7 +80,7 @@ impl Row {
         }
         if let Some(said) = &self.undated_review {
             let result = match default_review {
-                Some(date) => format!("its review is set for {date}"),
+                Some(date) => format!("its review is set for {}", stated_day(date)),
                 None => "its review date is not changed".to_owned(),
             };
             notes.push(format!(

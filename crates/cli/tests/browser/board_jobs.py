@@ -164,7 +164,7 @@ def keep_an_inventory(site, member):
     member.select_option("[name=name]", "Owner")
     check(not member.is_visible("#signing"), "nobody signs a preview of other columns")
     member.click("text=Update the preview")
-    says(member, "Radiology", "#preview-rows tbody th >> nth=0")
+    says(member, "Radiology", "#preview-rows .name >> nth=0")
     upload(site, member, rows)
     says(member, "13 new proposals, 0 rows already", "#plan")
     site.inspect(member, "import")

@@ -53,7 +53,7 @@ def choose_an_unclear_column(site, page, file):
     site.inspect(page, "unclear-column")
     page.select_option("[name=owner]", "Owner / Person")
     page.click("text=Update the preview")
-    for text in "Bo Lind", "2099-05-01":
+    for text in "Bo Lind", "1 May 2099":
         says(page, text, "#preview-rows")
 
 
@@ -63,18 +63,19 @@ def import_a_workbook(site):
     page, file = open_board(site), site.dir / "register.xlsx"
     choose_an_unclear_column(site, page, file)
 
-    def upload(team, stage):
-        rows = [["Tool", "Team", "Stage", "Notes"], ["Röntgen helper", team, "Rolled out", ""]]
+    def upload(risk, stage):
+        rows = [["Asset", "Lead", "Stage", "Risk", "Notes"], ["Röntgen helper", "Radiology", "Rolled out", risk]]
         rows += [["Chat desk", "Front desk", stage, ""], ["Forecast", "Finance", "Planned", ""]]
         # More than nginx accepts in one request.
-        rows += [[f"Old {number}", "", "Retired", "x" * 30_000] for number in range(40)]
+        rows += [[f"Old {number}", "", "Retired", "", "x" * 30_000] for number in range(40)]
+        rows += [["Total", "43"]]
         write_workbook(file, rows)
         page.goto(site.url + "/inventory/import")
         with page.expect_navigation():
             page.set_input_files(".upload [type=file]", file)
         says(page, "Choose the column that has the systems' names")
-        page.select_option("[name=name]", "Tool")
-        page.select_option("[name=owner]", "Team")
+        page.select_option("[name=name]", "Asset")
+        page.select_option("[name=owner]", "Lead")
         page.click("text=Update the preview")
         page.check("[value='Rolled out']")
         page.fill("[name=scope]", "Everywhere")
@@ -82,21 +83,23 @@ def import_a_workbook(site):
             page.click("text=Update the preview")
 
     def sign_with_file():
+        page.uncheck("li:has-text('Total') [name=row]")
         page.click("text=Use a key file")
         page.set_input_files("#signing-key", site.dir / "keys/chair.pem")
         sign(page)
 
-    upload("Radiology", "Deployed")
-    says(page, "2 new proposals, 0 rows already in the inventory. 41 rows left out.", "#plan")
+    upload("limited", "Deployed")
+    says(page, "3 new proposals, 0 rows already in the inventory. 41 rows left out.", "#plan")
     site.inspect(page, "import-workbook")
     sign_with_file()
-    upload("Imaging", "Retired")
-    says(page, "Imaging", "tr:has-text('changed'):has-text('Radiology')")
-    says(page, "retired", "tr:has-text('Chat desk')")
+    upload("high", "Retired")
+    says(page, "limited → high", ".cards > li:has-text('Changed'):has-text('Radiology')")
+    says(page, "Retired", ".cards > li:has-text('Chat desk')")
     site.inspect(page, "import-again")
     sign_with_file()
-    allowed = [site.run("check", name)["allowed"] for name in ("r%c3%b6ntgen-helper", "chat-desk", "forecast")]
-    check(allowed == [True, False, False], allowed)
+    names = "r%c3%b6ntgen-helper", "chat-desk", "forecast", "Total"
+    allowed = [site.run("check", name)["allowed"] for name in names]
+    check(allowed == [True, False, False, False], allowed)
 
 
 def a_thousand_systems(site):

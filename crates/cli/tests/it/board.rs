@@ -221,7 +221,7 @@ fn a_row_without_a_review_date_is_kept_and_its_address_is_never_signed() {
             json!([
                 "Dora Nagy",
                 "2022-05-04",
-                ["“TBD” is not a date, so its review is set for 2022-05-04"]
+                ["“TBD” is not a date, so its review is set for 4 May 2022"]
             ]),
             json!([
                 "Ward",

@@ -7,7 +7,7 @@ use maud::{Markup, html};
 use crate::model::facts::{FactChange, SystemFacts};
 use crate::pages::parts;
 use crate::text::{escaped, plural};
-use crate::wording::words::shortened;
+use crate::wording::words::{capitalized, shortened, stated_day};
 use althing::Subject;
 
 /// The value that chooses no column.
@@ -186,45 +186,51 @@ pub fn only_addresses(path: &str, count: usize) -> Markup {
 
 /// The rows, while they can't be signed yet.
 pub fn rows(preview: &Preview<'_>) -> Markup {
-    table(preview, |row| parts::said(&row.facts.name))
+    list(
+        preview,
+        |row| html! { span.name { (parts::said(&row.facts.name)) } },
+    )
 }
 
 /// The rows as fields of the form that signs them. A row that is unticked is not sent, and so not proposed.
 pub fn rows_to_tick(preview: &Preview<'_>) -> Markup {
-    let rows = table(preview, |row| {
-        html! { label { input type="checkbox" name="row" value=(row.token) checked; " " (parts::said(&row.facts.name)) } }
+    let rows = list(preview, |row| {
+        html! { label.name { input type="checkbox" name="row" value=(row.token) checked; " " (parts::said(&row.facts.name)) } }
     });
     html! { p { "Untick any row that is not a system, such as a total." } (rows) }
 }
 
-fn table(preview: &Preview<'_>, name: impl Fn(&PreviewRow<'_>) -> Markup) -> Markup {
-    let rows = html! {
-        @for row in &preview.rows {
-            @let facts = row.facts;
-            tr {
-                th scope="row" { (name(row)) details.terms { summary { "Identifier" } code.hash { (row.subject) } } }
-                td {
-                    (row.change)
-                    @for change in row.changes { br; small { (escaped(&change.to_string())) } }
-                    @for note in row.notes { br; small { (escaped(note)) } }
+fn list(preview: &Preview<'_>, name: impl Fn(&PreviewRow<'_>) -> Markup) -> Markup {
+    html! {
+        ul.cards aria-label="Proposals" {
+            @for row in &preview.rows {
+                li {
+                    div.spread { (name(row)) span.verb { (capitalized(row.change)) } }
+                    div.soft { (escaped(&facts_in_a_line(row))) }
+                    @for change in row.changes { div { (escaped(&change.to_string())) } }
+                    @for note in row.notes { p.objection { (escaped(&capitalized(note))) "." } }
                 }
-                td {
-                    (escaped(&shortened(&facts.owner, 80)))
-                    @if let Some(address) = row.address { br; small { (shortened(address, 80)) } }
-                }
-                @for cell in [&facts.purpose, &facts.risk, &facts.review_date] { td { (escaped(&shortened(cell, 80))) } }
             }
         }
-    };
-    let headings = [
-        "Name",
-        "Change",
-        "Owner",
-        "Purpose",
-        "Risk class",
-        "Review date",
+        details.terms {
+            summary { "Identifiers" }
+            ul.plain { @for row in &preview.rows { li { code { (row.subject) } } } }
+        }
+    }
+}
+
+fn facts_in_a_line(row: &PreviewRow<'_>) -> String {
+    let facts = row.facts;
+    let parts = [
+        ("", facts.owner.as_str()),
+        ("", row.address.unwrap_or_default()),
+        ("", &facts.purpose),
+        ("Risk: ", &facts.risk),
+        ("Review: ", &stated_day(&facts.review_date)),
     ];
-    parts::table("Proposals", &headings, &rows)
+    let stated = parts.iter().filter(|(_, text)| !text.is_empty());
+    Vec::from_iter(stated.map(|(label, text)| format!("{label}{}", shortened(text, 80))))
+        .join(" · ")
 }
 
 pub fn signing_fields(rows: &Markup) -> Markup {
