@@ -214,9 +214,10 @@ def a_review_fails(board):
     check(not board.may_run(SEPSIS), "it is revoked")
     check(not board.open("ben").locator("[data-topic]").count(), "nothing is left to warn of")
     page = board.open("ben", f"/authorizations?subject={SEPSIS}")
-    for text in "It missed two infants.", "Freeze ends", "rejected", "Untested on infants.":
+    for text in "It missed two infants.", "Freeze ends", "Rejected", "Untested on infants.":
         says(page, text, "#history")
     board.inspect_wide(page, "system-revoked")
+    page.click("#software summary")
     page.select_option("select[name=context]", "environment=prod")
     for day, answer in {5: "it was approved", 10: "it was frozen", 30: "it will be revoked"}.items():
         page.fill("[name=on]", board.date(day))

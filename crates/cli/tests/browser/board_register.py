@@ -138,7 +138,7 @@ def a_thousand_systems(site):
     for path, text in {
         "/": "Waiting for your vote 80",
         "/authorizations": "1080 uses",
-        f"/authorizations?subject={quote(first)}": "Its history",
+        f"/authorizations?subject={quote(first)}": "History of this use",
         "/authorizations?words=secretary&sort=-review": "1080 uses",
         "/review": "Mark the rest as approved",
         "/proposals": "50 of 1080 decisions",

@@ -120,10 +120,10 @@ def revoke(board: Board, app: str, name: str, team: str, days_unanswered: int) -
     board.site.inspect(board.phones["ben"], "inventory-not-switched-off")
     says(board.open("sam"), warning)
     board.site.inspect(board.phones["sam"], "not-switched-off")
-    sam = board.open("sam")
-    sam.click("text=Record that it is switched off")
+    sam = board.open("sam", "/authorizations")
+    sam.click(f"text={name}")
     sam.fill("[name=note]", "The vendor closed the account")
-    sam.click("button:has-text('It is switched off')")
+    sam.click("button:has-text('Record that it is off')")
     says(sam, "Sam Ito: The vendor closed the account")
     check(warning not in board.open("sam").inner_text("main"), "it needs no more attention")
 

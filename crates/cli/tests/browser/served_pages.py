@@ -67,6 +67,7 @@ def leads_from_question_to_answer(server, ledger):
     check("revoked" in page.inner_text("#standing").lower(), "a search: its answer")
     page.click("nav.sections >> text=Inventory")
     page.click("th a:has-text('sepsis-warning')")
+    page.click("#software summary")
     page.select_option("select[name=context]", "environment=prod")
     page.click("text=May it run?")
     page.wait_for_url("**context=environment*")

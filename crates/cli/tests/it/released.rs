@@ -85,6 +85,19 @@ fn every_answer_is_the_one_that_the_release_gave() {
     }
 }
 
+/// The expectation was recorded before proposals could say which use they are for.
+#[test]
+fn frozen_ledgers_keep_their_uses() {
+    let recorded: Value = serde_json::from_str(include_str!("released_uses.json")).unwrap();
+    for (fixture, expected) in recorded.as_object().unwrap() {
+        let place = Place::empty();
+        copy_private(&fixtures(fixture), place.dir.path());
+        let listed: Value =
+            serde_json::from_str(&run(&place, "authorization list").stdout).unwrap();
+        assert_eq!(listed["uses"], *expected, "{fixture}");
+    }
+}
+
 #[test]
 fn files_that_macos_leaves_behind_change_no_answer() {
     fn litter(dir: &Path) {

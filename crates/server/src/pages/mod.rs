@@ -200,6 +200,10 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             read(post(switch_off::receipt)).merge(back("/proposals")),
         )
         .route(
+            "/authorizations/address",
+            read(post(system::set_address)).merge(back("/authorizations")),
+        )
+        .route(
             "/requests",
             page(requests::list).merge(posted(requests::invite)),
         )

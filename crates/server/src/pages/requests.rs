@@ -141,8 +141,13 @@ async fn with_request<T>(
 
 fn shown(state: &SettledState<'_>, request: &Request, problem: Option<&str>) -> Response {
     let names = Names::of(state);
-    let form = request.can_be_corrected(state).then_some(&request.form);
-    let body = markup::page(&progress(state, &names, request), form, problem);
+    let progress = progress(state, &names, request);
+    let body = markup::page(
+        &progress,
+        &request.form,
+        request.can_be_corrected(state),
+        problem,
+    );
     bare(&format!("Your request to {}", state.name), &body)
 }
 

@@ -1,18 +1,29 @@
-//! One model or agent: where it may run, its facts, its use and its history.
+//! The page of a use, or of a system with several, and the address of a use's owner.
 
-use super::{Content, PageContent, PageSource, stop, switch_off};
+use axum::response::Response;
+
+use super::{Content, PageContent, PageSource, login, stop, switch_off};
 use crate::api::group::take_context;
+use crate::board::drafts::Drafts;
 use crate::error::HttpError;
-use crate::http::parameters::{Parameters, bad};
+use crate::http::parameters::{Parameters, Posted, bad};
+use crate::service::Asker;
+use crate::{Addressee, MailAddress, keep_owner_addresses};
 use althing::{GrantId, GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
+use althing_views::SettledState;
 use althing_views::input;
 use althing_views::model::inventory::{by_use, mark_running, system_kind, systems};
 use althing_views::model::switch_off::{StoppedUse, leaves_only_other_uses};
+use althing_views::model::system_uses::{Use, UseIndex};
 use althing_views::pages::Markup;
 use althing_views::pages::board::system as markup;
-use althing_views::pages::{NavItem, links, parts};
+use althing_views::pages::{LinkStyle, NavItem, links};
 use althing_views::uses::date;
+
+fn unknown_grant() -> HttpError {
+    HttpError::not_found("grant.unknown", "there is no such approval")
+}
 
 fn take_subject(
     state: &State,
@@ -20,8 +31,7 @@ fn take_subject(
     parameters: &mut Parameters,
 ) -> Result<(GrantKind, Subject), HttpError> {
     if let Some(id) = grant {
-        let unknown = || HttpError::not_found("grant.unknown", "there is no such approval");
-        let grant = state.grants.get(id).ok_or_else(unknown)?;
+        let grant = state.grants.get(id).ok_or_else(unknown_grant)?;
         return Ok((grant.kind, grant.terms.subject.clone()));
     }
     let name: SubjectName = parameters.require("subject")?;
@@ -45,8 +55,8 @@ fn take_other_day(
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let state = &source.state;
-    let chosen = parameters.take("grant")?;
-    let (kind, subject) = take_subject(state, chosen, parameters)?;
+    let grant = parameters.take("grant")?;
+    let (kind, subject) = take_subject(state, grant, parameters)?;
     let (context, given) = take_context(parameters)?;
     let other_day = take_other_day(parameters, state.at)?;
     let uses = source.asker.uses().and_then(Result::ok);
@@ -68,12 +78,32 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     );
     rows.retain(|row| system_kind(row.kind) == system_kind(kind));
 
+    let sole_grant = match &rows[..] {
+        [only] => only.decision.map(|vote| vote.id),
+        _ => None,
+    };
+    let chosen = grant
+        .or(sole_grant)
+        .and_then(|id| source.names.use_of_grant(id));
+
     let mut stops =
         EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
-    stops.retain(|stop| stop.subject.covers(&subject));
+    stops.retain(|stop| {
+        stop.subject.covers(&subject) && !is_about_another_use(source, stop, chosen.as_ref())
+    });
     let by_hand = switch_off::of_stops(source, &stops, &subject);
-    let unenforced = switch_off::in_force(source, Some(&subject));
+    let mut unenforced = switch_off::in_force(source, Some(&subject));
     mark_running(&mut rows, &unenforced, state.at);
+    unenforced.retain(|stop| chosen.as_ref().is_none_or(|own| own.id == stop.stopped.id));
+    switch_off::mark_untold(source, &mut unenforced);
+
+    // If the drafts can't be read, Today says so. This page must still show what is stopped.
+    let is_preparer = source.asker.require_preparer().is_ok();
+    let drafts = Drafts::new(&source.asker.service.dir, state, state.at);
+    let addresses = match &chosen {
+        Some(own) if is_preparer => drafts.addresses_of(&source.names, own).ok(),
+        _ => None,
+    };
 
     let page = markup::SystemPage {
         authorizer: source.authorizer,
@@ -81,17 +111,17 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         subject: &subject,
         system,
         rows: &rows,
-        chosen,
+        chosen: chosen.as_ref(),
         uses: uses.as_deref(),
         context: &context,
         given: &given,
         other_day,
         is_blocked: stop::is_blocked(source, &subject),
         is_operator: source.asker.operator().is_ok(),
-        still_running: parts::join([
-            still_running(source, &stops),
-            switch_off::notices(source, &unenforced),
-        ]),
+        is_preparer,
+        addresses: addresses.as_deref(),
+        unenforced: &unenforced,
+        still_running: still_running(source, &stops),
         stops: stop::notices(source, &subject),
         enforcement: enforcement(source, &subject, &stops, &by_hand)?,
     };
@@ -106,7 +136,52 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     Ok(PageContent {
         title: name.to_owned(),
         ..PageContent::of(NavItem::Authorizations, twin, body)
-    })
+    }
+    .with_own_title())
+}
+
+fn is_about_another_use(source: &PageSource<'_>, stop: &ConfirmedStop, own: Option<&Use>) -> bool {
+    let vote = source.state.proposals.get(stop.proposal);
+    let stopped = vote.and_then(|vote| source.names.use_of_vote(vote));
+    own.zip(stopped)
+        .is_some_and(|(own, stopped)| own.id != stopped.id)
+}
+
+/// Stores the address of a use's owner, or deletes it if the field is empty.
+pub(super) async fn set_address(
+    asker: Asker,
+    Posted(mut parameters): Posted,
+) -> Result<Response, HttpError> {
+    asker.require_preparer()?;
+    let grant: GrantId = parameters.require("grant")?;
+    let typed = parameters.take::<String>("address")?.unwrap_or_default();
+    let address = match typed.trim() {
+        "" => None,
+        typed => Some(
+            typed
+                .parse::<MailAddress>()
+                .map_err(|problem| bad("address", problem))?,
+        ),
+    };
+
+    let authorizer = asker.service.authorizer().await?;
+    let dir = asker.service.dir.clone();
+    let write = move || {
+        let state = SettledState::of(&authorizer);
+        let found = UseIndex::of(&state)
+            .use_of_grant(grant)
+            .ok_or_else(unknown_grant)?;
+        match address {
+            Some(address) => Ok(keep_owner_addresses(
+                &dir,
+                &state,
+                &[(Addressee::Use(grant), address)],
+            )?),
+            None => Drafts::new(&dir, &state, state.at).delete_addresses(&found),
+        }
+    };
+    asker.read(write).await?;
+    Ok(login::see(&LinkStyle::Paths.grant(grant)))
 }
 
 /// Those of the stops that a member has failed to carry out.

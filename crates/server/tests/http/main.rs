@@ -18,6 +18,7 @@ mod gate;
 mod harness;
 mod lifecycle;
 mod outside;
+mod owners;
 mod pages;
 mod passkeys;
 mod records;

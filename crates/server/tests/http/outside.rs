@@ -142,7 +142,7 @@ fn a_webhook_is_told_of_each_entry_until_it_has_taken_it_also_after_a_restart() 
 }
 
 /// Waits until a file has a text.
-fn wait_for(path: &Path, text: &str) -> String {
+pub fn wait_for(path: &Path, text: &str) -> String {
     let start = Instant::now();
     loop {
         if let Ok(found) = fs::read_to_string(path)

@@ -7,12 +7,12 @@ use althing_server::TokenScope;
 use super::harness::{Answer, Group, Server};
 use super::secretary::{Person, after, member};
 
-fn invite(chair: &Person<'_>) -> String {
+pub fn invite(chair: &Person<'_>) -> String {
     let page = chair.post("/requests", "team=Wards").is(200).text();
     format!("/request/{}", after(&page, "/request/", 32))
 }
 
-fn submit(server: &Server, link: &str, name: &str, more: &str) -> Answer {
+pub fn submit(server: &Server, link: &str, name: &str, more: &str) -> Answer {
     let form = format!(
         "display_name={name}&subject=gpt&purpose=Notes&owner={name}+team&address=team@clinic.example{more}"
     );
@@ -23,7 +23,7 @@ fn first_draft(chair: &Person<'_>) -> String {
     format!("/drafts/{}", after(&chair.get("/").text(), "/drafts/", 32))
 }
 
-fn sign_first_draft(group: &Group, server: &Server, chair: &Person<'_>) -> ProposalId {
+pub fn sign_first_draft(group: &Group, server: &Server, chair: &Person<'_>) -> ProposalId {
     server
         .post(
             &first_draft(chair),
@@ -156,7 +156,7 @@ fn two_requests_on_equal_terms_are_two_uses_and_each_is_switched_off_by_hand() {
             for reader in [&chair, &visitor] {
                 let page = reader.get(path).is(200).text();
                 assert_eq!(
-                    page.matches(" team, to switch it off").count(),
+                    page.matches(", to switch it off").count(),
                     expected,
                     "{path}"
                 );

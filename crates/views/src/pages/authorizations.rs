@@ -160,8 +160,7 @@ pub fn history(why: &WhyView, links: LinkStyle) -> Markup {
 }
 
 /// Proposals that are at hand: another grant, the end of all, a freeze or the end of one.
-#[doc(hidden)]
-pub fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
+fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
     let (kind, subject) = (why.check.kind, &why.check.subject);
     let last = why.grants.last().map(|it| &it.grant);
     let stands = |it: &GrantOrigin| it.grant.ended_at.is_none() && !it.grant.is_over(why.check.at);

@@ -22,5 +22,6 @@ pub mod running;
 pub mod stop;
 pub mod switch_off;
 pub mod system;
+mod system_answer;
 mod system_uses;
 pub mod voting;

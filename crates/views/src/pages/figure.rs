@@ -13,12 +13,15 @@ use althing::values::time::Seconds;
 /// The width of the axis. Positions are drawn as percentages, so that text keeps its size on a phone.
 const WIDTH: u64 = 1_000;
 /// The room that a label takes on a phone.
-const LABEL_WIDTH: u64 = 440;
+const LABEL_WIDTH: u64 = 300;
+/// Where the room for the word "Today" begins.
+const TODAY: u64 = 850;
 
 // Heights, in pixels.
 const BARS: u64 = 96;
-const STRIP: u64 = 16;
+const STRIP: u64 = 8;
 const LINE: u64 = 18;
+const LABEL: u64 = 2 * LINE + 4;
 
 /// The latest changes that are drawn, and those that get a label.
 const DRAWN: usize = 200;
@@ -54,6 +57,7 @@ pub(crate) fn figure(
     state: &SettledState<'_>,
     changes: &[Change],
     uses: Option<(&UsedName, &DailyUses)>,
+    may_be_running: bool,
 ) -> Markup {
     let days = uses.map_or_else(Vec::new, |(name, uses)| chart_of(state, name, uses));
     let (start, end) = match (days.first(), days.last(), changes.first()) {
@@ -63,26 +67,31 @@ pub(crate) fn figure(
     };
     let length = end.as_micros().saturating_sub(start.as_micros()).max(1);
     // The margin shows the present, so that a system that has just stopped does not look allowed.
+    let last_change = changes.last().map_or(0, |last| {
+        last.at.as_micros().saturating_sub(start.as_micros())
+    });
     let axis = Axis {
         start,
-        micros: length + length / 32,
+        micros: length.max((last_change / TODAY).saturating_mul(WIDTH)),
     };
-    let top = if days.is_empty() { 0 } else { LINE + BARS + 12 };
+
+    let top = if days.is_empty() { 4 } else { LINE + BARS + 12 };
     let (labels, lines) = labels(&axis, changes, top + STRIP);
     let total = uses.map(|(name, uses)| summary(name.kind, uses));
     html! {
         figure.uses {
-            p.label { @if days.is_empty() { "When it was allowed" } @else { "Use by day, and whether it was allowed" } }
             // The history and the caption say the same in words.
-            svg.strip width="100%" height=(top + STRIP + lines * LINE + 4) aria-hidden="true" {
+            svg.strip width="100%" height=(top + STRIP + lines.max(1) * LABEL + 4) aria-hidden="true" {
                 (bars(&axis, &days))
-                (strip(&axis, changes, top))
+                (strip(&axis, changes, top, may_be_running))
                 (labels)
+                text x="100%" y=(top + STRIP + LINE) text-anchor="end" { "Today" }
             }
-            p.days { span { (words::day(start)) } span { "today" } }
-            figcaption {
-                @if let Some(total) = total { strong { (total) } " " a href=(TABLE) { "Download as CSV" } br; }
-                "The strip is green while it was allowed, red while it was frozen or blocked, and grey without an approval."
+            @if let Some(total) = total {
+                figcaption {
+                    strong { (total) } " " a href=(TABLE) { "Download as CSV" } br;
+                    "The bars show its use by day since " (words::day(start)) ". The strip is dark while it was allowed, and red while it was frozen or blocked."
+                }
             }
         }
     }
@@ -113,17 +122,25 @@ fn bars(axis: &Axis, days: &[ChartDay]) -> Markup {
     }
 }
 
-fn strip(axis: &Axis, changes: &[Change], top: u64) -> Markup {
+fn strip(axis: &Axis, changes: &[Change], top: u64, may_be_running: bool) -> Markup {
     let changes = &changes[changes.len().saturating_sub(DRAWN)..];
+    let unknown_from = changes
+        .last()
+        .filter(|_| may_be_running)
+        .map(|last| axis.x(last.at));
+    let known = unknown_from.unwrap_or(WIDTH);
     let ends = changes.iter().skip(1).map(|next| axis.x(next.at));
     html! {
-        rect.all y=(top) width="100%" height=(STRIP) {}
-        @for (change, end) in changes.iter().zip(ends.chain([WIDTH])) {
+        rect.all y=(top) width=(percent(known)) height=(STRIP) rx="2" {}
+        @for (change, end) in changes.iter().zip(ends.chain([known])) {
             @let x = axis.x(change.at);
             @if change.standing != DayStanding::None && end > 0 {
-                rect.good[change.standing == DayStanding::Authorized].bad[change.standing == DayStanding::Frozen]
-                    x=(percent(x)) y=(top) width=(percent(end.saturating_sub(x).max(4))) height=(STRIP) {}
+                rect.bad[change.standing == DayStanding::Frozen]
+                    x=(percent(x)) y=(top) width=(percent(end.saturating_sub(x).max(4))) height=(STRIP) rx="2" {}
             }
+        }
+        @if let Some(x) = unknown_from {
+            line.unknown x1=(percent(x + 5)) x2="100%" y1=(top + STRIP / 2) y2=(top + STRIP / 2) {}
         }
     }
 }
@@ -134,7 +151,7 @@ fn labels(axis: &Axis, changes: &[Change], top: u64) -> (Markup, u64) {
     let mut placed = Vec::new();
     for change in &changes[changes.len().saturating_sub(LABELLED)..] {
         let x = axis.x(change.at);
-        let is_leftwards = x + LABEL_WIDTH > WIDTH;
+        let is_leftwards = x + LABEL_WIDTH > TODAY;
         let left = if is_leftwards { x - LABEL_WIDTH } else { x };
         let mut lines = line_ends.iter_mut().zip(1..);
         if change.at >= axis.start
@@ -145,11 +162,11 @@ fn labels(axis: &Axis, changes: &[Change], top: u64) -> (Markup, u64) {
         }
     }
     let labels = html! {
-        @for (_, x, _, line) in &placed { rect.tick x=(percent(*x)) y=(top) width="1" height=(line * LINE) {} }
         @for (change, x, is_leftwards, line) in &placed {
-            text x=(percent(*x)) y=(top + line * LINE - 2) dx=(if *is_leftwards { -4 } else { 5 }) text-anchor=[is_leftwards.then_some("end")] {
-                (change.label) ", " (words::short_day(change.at))
-            }
+            @let y = top + (line - 1) * LABEL + LINE;
+            @let anchor = is_leftwards.then_some("end");
+            text.strong x=(percent(*x)) y=(y) text-anchor=[anchor] { (change.label) }
+            text x=(percent(*x)) y=(y + LINE) text-anchor=[anchor] { (words::day(change.at)) }
         }
     };
     let lines = placed.iter().map(|(.., line)| *line).max();

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 
+use super::icons::Icon;
 use super::{LinkStyle, decision};
 use crate::SettledState;
 use crate::model::review::{Conclusion, link, overlapping, siblings};
@@ -17,7 +18,7 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
     html! {
         p.intro {
             "This review is about the approval that holds " (limits(state, &[id])) ". "
-            a.link href=(LinkStyle::Paths.grant(id)) { "See its use and history" }
+            a href=(LinkStyle::Paths.grant(id)) { "See its use and history" } "."
         }
         (decision::facts(&reviewed.facts))
         div.label { h3 { "What should the group decide?" } }
@@ -25,6 +26,7 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
             @for conclusion in Conclusion::ALL {
                 @let (name, label, effect) = conclusion.words();
                 article.row {
+                    span.symbol { (icon(conclusion)) }
                     div {
                         p { (effect) }
                         @if conclusion == Conclusion::Limit && !also_limited.is_empty() {
@@ -39,6 +41,14 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
             }
         }
         p.foot { small { "Rejecting a review stops nothing. Only a limit or a revocation that passes does." } }
+    }
+}
+
+const fn icon(conclusion: Conclusion) -> Icon {
+    match conclusion {
+        Conclusion::Continue => Icon::Continue,
+        Conclusion::Limit => Icon::Limit,
+        Conclusion::Withdraw => Icon::Stop,
     }
 }
 

@@ -1,23 +1,31 @@
 //! One system's timeline, as its page and the calendar tell it.
 
+use std::collections::BTreeSet;
+
 use maud::{Markup, html};
 
-use super::card::Card;
 use super::figure::{Change, figure};
+use super::icons::Icon;
 use crate::SettledState;
 use crate::model::inventory::system_kind;
+use crate::model::notices::Notice;
 use crate::model::outcome::Outcome;
 use crate::model::standing::{KINDS, charted, live_grants};
+use crate::model::system_uses::{Use, was_live};
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
-use crate::pages::{LinkStyle, links, parts};
-use crate::text::{distance, escaped};
+use crate::pages::{LinkStyle, effect, links, parts};
+use crate::text::{distance, escaped, shortened};
 use crate::uses::DayStanding;
+use crate::wording::consequences::prevailing_reason;
+use crate::wording::effect::Effect;
 use crate::wording::names::Names;
-use crate::wording::words::{self, shortened};
-use althing::authorization::{LocalDenial, Standings};
+use crate::wording::words;
+use althing::authorization::{GrantStanding, LocalDenial, Standings, VoteBrief};
 use althing::records::{UseCounts, UsedName};
-use althing::{Action, GrantKind, Subject, Timestamp};
+use althing::rules::state::ProposalState;
+use althing::{Action, GrantId, GrantKind, Subject, Timestamp};
 
+const REASON_CHARS: usize = 300;
 /// The events in each list. The search finds the earlier decisions.
 const MOST: usize = 25;
 
@@ -41,13 +49,29 @@ pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) ->
     }
 }
 
-/// The parts of a system's page that come from its timeline.
+/// Whether a vote from a system's timeline is part of one use's story.
+fn concerns(state: &SettledState<'_>, names: &Names<'_>, own: &Use, vote: &ProposalState) -> bool {
+    let action = &vote.content.action;
+    if system_of(action).is_some_and(|subject| *subject != own.subject) {
+        // It is about an agent that delegates to this one.
+        return true;
+    }
+    match names.use_of_vote(vote) {
+        Some(found) => found.id == own.id,
+        None if action.grants().is_some() => false,
+        None => own.grants.iter().any(|id| was_live(state, *id, Some(vote))),
+    }
+}
+
+/// The parts of a page that come from the timeline of a system, or of one of its uses.
 pub struct Story<'a> {
     state: &'a SettledState<'a>,
     names: &'a Names<'a>,
     timeline: &'a Timeline<'a>,
     subject: &'a Subject,
     events: Vec<Event<'a>>,
+    /// Includes the grants of one use, also those that open votes will issue. `None` for a whole system.
+    own_grants: Option<BTreeSet<GrantId>>,
     /// The group's decisions alone, which the history consists of.
     decided: Standings<'a>,
     /// What holds at this installation, past and future.
@@ -60,16 +84,49 @@ impl<'a> Story<'a> {
         names: &'a Names<'a>,
         timeline: &'a Timeline<'a>,
         subject: &'a Subject,
+        only: Option<&Use>,
     ) -> Self {
+        let mut events = timeline.of_system(subject);
+        let mut own_grants = None;
+        if let Some(only) = only {
+            events.retain(|event| concerns(state, names, only, event.proposal));
+            own_grants = Some(events.iter().map(|event| event.proposal.id).collect());
+        }
         Self {
             state,
             names,
             timeline,
             subject,
-            events: timeline.of_system(subject),
+            events,
+            own_grants,
             decided: Standings::of(state),
             here: timeline.standings(),
         }
+    }
+
+    fn is_own(&self, grant: GrantId) -> bool {
+        self.own_grants
+            .as_ref()
+            .is_none_or(|own| own.contains(&grant))
+    }
+
+    fn live_grants(&self, standings: &Standings<'_>, at: Timestamp) -> Vec<GrantStanding> {
+        let mut live = live_grants(standings, self.subject, at);
+        live.retain(|grant| self.is_own(grant.id));
+        live
+    }
+
+    /// Its freezes and failed reviews.
+    pub fn alarms(&self) -> Vec<Notice> {
+        let mut alarms = self.timeline.notices_from(self.names, &self.events);
+        alarms.retain(|notice| {
+            notice.topic.is_alarm()
+                && notice
+                    .subject
+                    .as_ref()
+                    .is_none_or(|other| other == self.subject)
+        });
+        alarms
     }
 
     /// What held just before an event and what holds after it, if they differ.
@@ -84,7 +141,7 @@ impl<'a> Story<'a> {
 
         let just_before = Timestamp::from_micros(event.at.as_micros().checked_sub(1)?)?;
         let [before, after] =
-            [just_before, event.at].map(|at| charted(live_grants(standings, self.subject, at)));
+            [just_before, event.at].map(|at| charted(self.live_grants(standings, at)));
         (before != after).then_some([before, after])
     }
 
@@ -104,7 +161,7 @@ impl<'a> Story<'a> {
 
     /// The block or unrecorded stop that keeps the system from running here now.
     fn local_stop(&self) -> Option<Change> {
-        let grants = live_grants(&self.here, self.subject, self.state.at);
+        let grants = self.live_grants(&self.here, self.state.at);
         let cause = grants
             .iter()
             .find_map(|grant| grant.local_denial())?
@@ -120,22 +177,20 @@ impl<'a> Story<'a> {
         })
     }
 
-    /// How it came to stand as it does, and when that will change.
-    pub fn lead(&self) -> Markup {
-        let last = self
-            .events
-            .iter()
-            .rfind(|event| event.is_past && self.change(event).is_some());
-        let grants = KINDS.map(|kind| self.here.grant_ids(kind, self.subject));
+    /// When it will next start or stop.
+    pub fn next_change(&self) -> Markup {
+        let mut grants = KINDS
+            .map(|kind| self.here.grant_ids(kind, self.subject))
+            .concat();
+        grants.retain(|id| self.is_own(*id));
         let next = self
             .here
-            .next_change(&grants.concat(), self.state.at.max(self.state.now));
+            .next_change(&grants, self.state.at.max(self.state.now));
         html! {
-            @if let Some(event) = last { (escaped(&self.cause(event))) " " }
             @if let Some(change) = next {
-                span.soft {
+                p.intro {
                     "Unless someone acts, it "
-                    @if change.allows { "may run from " } @else { "stops on " }
+                    @if change.allows { "may run from " } @else { "must stop on " }
                     (parts::utc(change.at)) "."
                 }
             }
@@ -156,31 +211,13 @@ impl<'a> Story<'a> {
         }
     }
 
-    fn cause(&self, event: &Event<'_>) -> String {
-        let day = words::day(event.at);
-        let action = &event.proposal.content.action;
-        let verb = match event.kind {
-            EventKind::GrantStarts => return format!("Its approval began on {day}."),
-            EventKind::GrantExpires => return format!("Its approval ran out on {day}."),
-            EventKind::FreezeEnds => return format!("A freeze ran out on {day}."),
-            _ => self.verb(event),
-        };
-        let card = Card::of(self.state, self.names, event.proposal);
-        let summary = &card.view.summary;
-        let votes = format!(
-            "{verb} on {day} by {} of {} votes",
-            summary.approve_weight, summary.total_weight
-        );
-        match card.cause() {
-            Some(cause) if action.grants().is_none() => {
-                format!("{votes}: “{}”", cause.replace('\n', " "))
-            }
-            _ => format!("{votes}."),
-        }
-    }
-
     /// When it was allowed and frozen, below its use by day if this installation has recorded any.
-    pub fn figure(&self, kind: GrantKind, uses: Option<&UseCounts>) -> Markup {
+    pub fn figure(
+        &self,
+        kind: GrantKind,
+        uses: Option<&UseCounts>,
+        may_be_running: bool,
+    ) -> Markup {
         let past = self.events.iter().filter(|event| event.is_past);
         let changes = past.filter_map(|event| {
             Some(Change {
@@ -200,7 +237,7 @@ impl<'a> Story<'a> {
             name: self.subject.to_string(),
         };
         let uses = uses.and_then(|uses| uses.names.get_key_value(&name));
-        figure(self.state, &changes, uses)
+        figure(self.state, &changes, uses, may_be_running)
     }
 
     /// What will happen unless someone acts, the next event first.
@@ -208,19 +245,21 @@ impl<'a> Story<'a> {
         let events = Vec::from_iter(self.events.iter().filter(|event| !event.is_past));
         html! {
             @if !events.is_empty() {
-                h3.label { "Unless someone acts" }
-                ol.events #future { @for event in events.iter().take(MOST) { (self.row(event)) } }
+                div.label { h3 { "Unless someone acts" } }
+                div.cards { ol.events #future { @for event in events.iter().take(MOST) { (self.row(event)) } } }
             }
         }
     }
 
-    /// What has happened, the latest event first.
-    pub fn history(&self) -> Markup {
+    /// What has happened, the latest event first, below a `figure`. A `link` stands beside the heading.
+    pub fn history(&self, heading: &str, link: &Markup, figure: &Markup) -> Markup {
         let events = Vec::from_iter(self.events.iter().rev().filter(|event| event.is_past));
         html! {
-            @if !events.is_empty() {
-                h3.label { "Its history" }
-                ol.events #history { @for event in events.iter().take(MOST) { (self.row(event)) } }
+            div.label { h3 { (heading) } (link) }
+            div.cards {
+                (figure)
+                @if events.is_empty() { p.soft { "The group has decided nothing about it." } }
+                @else { ol.events #history { @for event in events.iter().take(MOST) { (self.row(event)) } } }
                 @if events.len() > MOST {
                     p { a href=(links::query("/search", [("q", self.subject.as_str())])) { (events.len() - MOST) " earlier events" } }
                 }
@@ -230,81 +269,85 @@ impl<'a> Story<'a> {
 
     fn row(&self, event: &Event<'_>) -> Markup {
         let link = LinkStyle::Paths.proposal(event.proposal.id);
-        let (tone, symbol) = symbol(event);
+        let (icon, word) = match event.kind {
+            EventKind::VoteEnds(outcome) => return self.vote(event, outcome, &link),
+            EventKind::GrantStarts => (Icon::Clock, "Start"),
+            EventKind::GrantExpires | EventKind::FreezeEnds => (Icon::Clock, "End"),
+            EventKind::ReviewDue => (Icon::Calendar, "Review"),
+        };
+        let result = match self.start_or_stop(event) {
+            Some(DayStanding::Authorized) if event.is_past => Some("it could run from then"),
+            Some(DayStanding::Authorized) => Some("it may run from then"),
+            Some(_) if event.is_past => Some("it was no longer allowed"),
+            Some(_) => Some("it must stop"),
+            None => None,
+        };
         html! {
             li {
-                span class={ "symbol " (tone) } aria-hidden="true" { (symbol) }
-                div {
-                    @if let EventKind::VoteEnds(outcome) = event.kind {
-                        (self.vote(event, outcome, &link))
-                    } @else {
-                        p {
-                            a href=(link) { (escaped(&caption(self.timeline, self.names, event))) }
-                            @match self.start_or_stop(event) {
-                                Some(DayStanding::Authorized) if event.is_past => " — it could run from then",
-                                Some(DayStanding::Authorized) => " — it may run from then",
-                                Some(_) if event.is_past => " — it was no longer allowed",
-                                Some(_) => " — it stops",
-                                None => {},
-                            }
-                        }
-                        p.soft { (self.when(event)) }
-                    }
+                span.verb { (icon) (word) }
+                div.lede { h4.effect {
+                    a.name.whole href=(link) { (escaped(&caption(self.timeline, self.names, event))) }
+                    @if let Some(result) = result { " " span.term { (result) } }
+                } }
+                p.when {
+                    (parts::day(event.at))
+                    @if event.at > self.timeline.now { small { (distance(self.timeline.now, event.at)) } }
                 }
             }
         }
     }
 
-    fn when(&self, event: &Event<'_>) -> Markup {
-        html! {
-            @if event.kind == EventKind::ReviewDue { (words::day(event.at)) } @else { (parts::utc(event.at)) }
-            @if event.at > self.timeline.now { " (" (distance(self.timeline.now, event.at)) ")" }
-        }
-    }
-
     fn vote(&self, event: &Event<'_>, outcome: Outcome, link: &str) -> Markup {
-        let card = Card::of(self.state, self.names, event.proposal);
-        let summary = &card.view.summary;
-        let verdict = match outcome {
-            _ if event.is_past => outcome.name(),
-            Outcome::Passed => "passes as it stands",
-            Outcome::Rejected => "is rejected as it stands",
-            Outcome::Lapsed => "lapses as it stands",
-            _ => "comes to nothing as it stands",
+        let vote = event.proposal;
+        let mut shown = Effect::of(self.state, self.names, vote);
+        if system_of(&vote.content.action) == Some(self.subject) {
+            // The page names the system already.
+            shown.label.tag = None;
+        }
+        let title = words::title_of(self.names, &vote.content);
+        let brief = VoteBrief::of(vote);
+        let objection = brief
+            .objections()
+            .next()
+            .map(|comment| comment.reason.as_str());
+        // An approval's description is its whole case, which its own page shows.
+        let reason = match vote.content.action.grants() {
+            Some(_) => objection,
+            None => prevailing_reason(&brief).or(objection),
         };
-        let reason = match outcome {
-            Outcome::Rejected => card.objection(),
-            _ => card.cause().filter(|cause| *cause != card.heading),
+
+        let verdict = match outcome {
+            _ if event.is_past => words::capitalized(outcome.name()),
+            Outcome::Passed => "Passes as it stands".to_owned(),
+            Outcome::Rejected => "Is rejected as it stands".to_owned(),
+            Outcome::Lapsed => "Lapses as it stands".to_owned(),
+            _ => "Comes to nothing as it stands".to_owned(),
+        };
+        let (approve, reject) = match vote.ended.as_ref().and_then(|end| end.decision.as_ref()) {
+            Some(count) => (count.approve, count.reject),
+            None => {
+                let tally = self.state.tally(vote);
+                (tally.approve, tally.reject)
+            }
         };
         html! {
-            p { a href=(link) { (parts::said(&card.heading)) } " — " (verdict) }
-            p.soft {
-                @if outcome != Outcome::Passed || !event.is_past { "Proposed: " }
-                (escaped(&shortened(&card.effect, 400)))
-            }
-            p.soft {
-                (self.when(event)) " · " (summary.approve_weight) " of " (summary.total_weight) " for, " (summary.reject_weight) " against"
-                @if let Some(reason) = reason { " · " (parts::prose(&reason)) }
+            li {
+                (effect::verb(shown.verb, Outcome::of(vote)))
+                div.lede {
+                    h4.effect { (effect::name(&shown.label, Some(link))) " " span.term { (escaped(&shown.term)) } }
+                    p.said { (parts::said(&self.names.person(vote.content.proposer))) ": " q { (parts::said(&title)) } }
+                    @if let Some(reason) = reason.filter(|reason| !reason.is_empty() && *reason != title) {
+                        p.soft {
+                            @if Some(reason) == objection { "Objection: " } @else { "Reason: " }
+                            q { (parts::prose(&shortened(reason, REASON_CHARS))) }
+                        }
+                    }
+                }
+                p.when {
+                    (parts::day(event.at))
+                    small { (verdict) ", " (approve) " for" @if reject > 0 { ", " (reject) " against" } }
+                }
             }
         }
-    }
-}
-
-fn symbol(event: &Event<'_>) -> (&'static str, &'static str) {
-    let action = &event.proposal.content.action;
-    match event.kind {
-        EventKind::VoteEnds(_) if !event.is_past => ("open", "?"),
-        EventKind::VoteEnds(Outcome::Passed) => match action {
-            Action::EmergencyFreeze { .. } => ("bad", "II"),
-            Action::LiftFreeze { .. } => ("good", "►"),
-            _ if action.revokes().is_some() => ("bad", "■"),
-            _ => ("good", "✓"),
-        },
-        EventKind::VoteEnds(Outcome::Rejected) => ("bad", "×"),
-        EventKind::VoteEnds(_) => ("over", "–"),
-        EventKind::GrantStarts => ("good", "►"),
-        EventKind::FreezeEnds => ("open", "►"),
-        EventKind::GrantExpires => ("open", "■"),
-        EventKind::ReviewDue => ("open", "!"),
     }
 }

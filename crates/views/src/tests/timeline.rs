@@ -101,12 +101,12 @@ fn a_freeze_warns_says_when_it_has_ended_and_keeps_its_reason() {
     assert_eq!(topics(&group), []);
     let (state, names) = (settled(&group), Names::of(&group.state));
     let (timeline, subject) = (Timeline::of(&state), actions::model("sepsis"));
-    let story = Story::new(&state, &names, &timeline, &subject);
-    let figure = story.figure(GrantKind::Model, None).into_string();
-    for label in [">Approved, ", ">Frozen, ", ">Unfrozen, "] {
-        assert!(figure.contains(label), "{figure}");
+    let story = Story::new(&state, &names, &timeline, &subject, None);
+    let figure = story.figure(GrantKind::Model, None, false);
+    for label in [">Approved<", ">Frozen<", ">Unfrozen<"] {
+        assert!(figure.0.contains(label), "{}", figure.0);
     }
-    let history = story.history().into_string();
+    let history = story.history("History", &Default::default(), &figure).0;
     assert!(
         history.contains("Misses infants.") && history.contains("Freeze ends: sepsis"),
         "{history}"
@@ -257,10 +257,10 @@ fn an_approval_that_begins_during_a_freeze_stops_nothing() {
     let (state, names) = (settled(&group), Names::of(&group.state));
     let timeline = Timeline::of(&state);
     let subject = actions::model("sepsis");
-    let story = Story::new(&state, &names, &timeline, &subject);
-    let text = story.lead().into_string() + &story.future().into_string();
+    let story = Story::new(&state, &names, &timeline, &subject, None);
+    let text = story.next_change().into_string() + &story.future().into_string();
     assert!(
-        text.contains("may run from") && !text.contains("stops"),
+        text.contains("may run from") && !text.contains("must stop"),
         "{text}"
     );
 }

@@ -112,7 +112,7 @@ impl<'a> Ownership<'a> {
             };
         };
 
-        let id = newest_live(self.state, owned, self.state.at).or(owned.grants.last().copied());
+        let id = self.current_grant(owned);
         match id.and_then(|id| self.state.grants.get(id).zip(self.status(id))) {
             Some((grant, Status::Approved | Status::Scheduled)) => self.approval(grant),
             Some((_, status)) => format!(
@@ -121,6 +121,24 @@ impl<'a> Ownership<'a> {
                 status.name()
             ),
             None => self.decision(self.request),
+        }
+    }
+
+    fn current_grant(&self, owned: &Use) -> Option<GrantId> {
+        newest_live(self.state, owned, self.state.at).or(owned.grants.last().copied())
+    }
+
+    /// Where the use stands, or else the request. `None` once the use has another owner.
+    pub fn standing(&self) -> Option<Status> {
+        if let Some(owned) = &self.owned {
+            return self.status(self.current_grant(owned)?);
+        }
+        match Outcome::of(self.request) {
+            Outcome::Passed => None,
+            Outcome::Open => Some(Status::Pending),
+            Outcome::Rejected => Some(Status::Rejected),
+            Outcome::Withdrawn => Some(Status::Withdrawn),
+            Outcome::Lapsed | Outcome::Failed | Outcome::Superseded => Some(Status::Lapsed),
         }
     }
 

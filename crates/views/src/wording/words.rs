@@ -49,12 +49,6 @@ pub fn day(at: Timestamp) -> String {
     format!("{day} {month:.3} {year}")
 }
 
-/// "31 Mar", where the year is plain.
-pub(crate) fn short_day(at: Timestamp) -> String {
-    let (_, month, day) = calendar_date(at);
-    format!("{day} {month:.3}")
-}
-
 /// "March 2027".
 pub fn month(at: Timestamp) -> String {
     let (year, month, _) = calendar_date(at);

@@ -286,6 +286,26 @@ impl<'a> Drafts<'a> {
         Ok(contacts)
     }
 
+    /// The addresses of a use's owner.
+    pub(crate) fn addresses_of(
+        &self,
+        index: &UseIndex<'_>,
+        of: &Use,
+    ) -> Result<Vec<String>, HttpError> {
+        let contacts = self.contacts(index, |subject| subject == of.subject.as_str())?;
+        let own = contacts
+            .into_iter()
+            .filter(|contact| of.grants.contains(&contact.vote.id));
+        Ok(own.map(|contact| contact.address).collect())
+    }
+
+    pub(crate) fn delete_addresses(&self, of: &Use) -> Result<(), HttpError> {
+        self.change(|content| {
+            content.delete_addresses(self.state, of);
+            Ok(())
+        })
+    }
+
     /// Marks the stops whose owners have no address.
     pub(crate) fn mark_untold(
         &self,

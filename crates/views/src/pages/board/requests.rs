@@ -5,10 +5,12 @@ use maud::{Markup, html};
 use crate::forms::FieldInput;
 use crate::forms::request::{DOCUMENTS, FIELDS, IS_AGENT, RequestForm, max_chars};
 use crate::forms::rows::FILE;
+use crate::model::inventory::Status;
+use crate::pages::icons::Icon;
 use crate::pages::lists::ListPage;
 use crate::pages::{inputs, parts};
 use crate::wording::owners::Ownership;
-use crate::wording::words::shortened;
+use crate::wording::words::{capitalized, shortened};
 
 /// How far a request has come.
 pub enum Progress<'a> {
@@ -26,6 +28,27 @@ impl Progress<'_> {
             Self::Discarded => "The board did not put this request to the vote. It can be corrected and sent again.".to_owned(),
             Self::Signed(ownership) => ownership.outcome(),
         }
+    }
+
+    /// The tone, icon and heading of the team's page.
+    fn state(&self) -> (&'static str, Icon, String) {
+        let standing = match self {
+            Self::Blank => return ("", Icon::Document, "Not sent yet".to_owned()),
+            Self::Submitted => return ("allows", Icon::Clock, "Sent".to_owned()),
+            Self::Discarded => return ("open", Icon::Missing, "Not put to the vote".to_owned()),
+            Self::Signed(ownership) => ownership.standing(),
+        };
+        let Some(status) = standing else {
+            return ("", Icon::Person, "It has another owner".to_owned());
+        };
+        let (tone, icon) = match status {
+            Status::Pending => return ("allows", Icon::HalfDone, "The board is voting".to_owned()),
+            Status::Approved => ("good", Icon::Passed),
+            Status::Scheduled => ("allows", Icon::Clock),
+            Status::Rejected | Status::Lapsed | Status::Withdrawn => ("open", Icon::Rejected),
+            _ => ("bad", Icon::Stop),
+        };
+        (tone, icon, capitalized(status.name()))
     }
 }
 
@@ -77,13 +100,54 @@ fn row(request: &ListedRequest<'_>) -> Markup {
     }
 }
 
-/// The team's page. It has the form for as long as the request can be corrected.
-pub fn page(progress: &Progress<'_>, form: Option<&RequestForm>, problem: Option<&str>) -> Markup {
+/// The team's page. It has the form for as long as the request can be corrected, and then what was sent.
+pub fn page(
+    progress: &Progress<'_>,
+    form: &RequestForm,
+    can_be_corrected: bool,
+    problem: Option<&str>,
+) -> Markup {
+    let (tone, icon, heading) = progress.state();
     html! {
-        @if let Some(problem) = problem { p.notice.bad role="alert" { "This was not sent. " (parts::prose(problem)) } }
-        p.notice #outcome { (parts::prose(&progress.sentence())) }
-        p { "Keep this link: it shows what becomes of your request." }
-        @if let Some(form) = form { (fields(form)) }
+        div.slim {
+            @if let Some(problem) = problem { p.notice.bad role="alert" { "This was not sent. " (parts::prose(problem)) } }
+            div.cards #outcome {
+                (parts::state(tone, icon, &heading, &parts::prose(&progress.sentence())))
+                @if let Progress::Signed(ownership) = progress {
+                    @for stop in ownership.news(&[]).iter().filter(|news| news.is_stop) { p { (parts::prose(&stop.text)) } }
+                }
+                p.soft { "Keep this link: it shows what becomes of your request." }
+            }
+            @if let Progress::Signed(ownership) = progress { (comments(ownership)) }
+            div.label { h3 { @if matches!(progress, Progress::Blank) { "Your request" } @else { "What you sent" } } }
+            @if can_be_corrected { (fields(form)) } @else { (sent(form)) }
+        }
+    }
+}
+
+fn comments(ownership: &Ownership<'_>) -> Markup {
+    let comments = ownership.comments();
+    html! {
+        @if !comments.is_empty() {
+            div.label { h3 { "Questions and reasons" } }
+            ul.cards #comments {
+                @for (member, reason) in &comments { li { strong { (parts::said(member)) } p.words { (parts::prose(reason)) } } }
+            }
+        }
+    }
+}
+
+fn sent(form: &RequestForm) -> Markup {
+    let filled = FIELDS
+        .iter()
+        .filter(|field| !form.value(field.name).is_empty());
+    let documents = (1..=DOCUMENTS).map(|number| form.value(&format!("{FILE}.{number}.name")));
+    html! {
+        dl.cards.facts #sent {
+            @for field in filled { div { dt { (field.label) } dd { (parts::prose(form.value(field.name))) } } }
+            @if !form.value(IS_AGENT).is_empty() { div { dt { "Kind" } dd { "An agent" } } }
+            @for name in documents.filter(|name| !name.is_empty()) { div { dt { "Document" } dd { (parts::said(name)) } } }
+        }
     }
 }
 
@@ -109,7 +173,7 @@ fn fields(form: &RequestForm) -> Markup {
                 p { "A file stays on your device. The board gets its link, and a checksum that shows it has not changed." }
                 @for row in proposal.rows(FILE, DOCUMENTS).iter().take(DOCUMENTS) { (inputs::citation(row)) }
             }
-            p { small { "Once a member signs it, everything but the mail address stays on the board's record for good." } }
+            p { small { "Once a member signs it, everything but the mail address stays on the board's record permanently." } }
             p { button type="submit" { "Send to the board" } }
         }
     }

@@ -3,9 +3,10 @@
 use maud::{Markup, html};
 
 use crate::model::inventory::MAY_BE_RUNNING;
-use crate::model::switch_off::StoppedUse;
-use crate::pages::{LinkStyle, links};
-use crate::text::escaped;
+use crate::model::switch_off::{Ending, StoppedUse};
+use crate::pages::icons::Icon;
+use crate::pages::{LinkStyle, links, parts};
+use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
 use crate::wording::owners;
 
@@ -19,10 +20,7 @@ pub fn notices(names: &Names<'_>, stops: &[StoppedUse], may_record: bool) -> Mar
 
     html! {
         @for stop in stops.iter().take(SHOWN) {
-            div.notice.unenforced.bad[stop.needs_attention()] {
-                p { (escaped(&owners::unenforced(names, stop))) }
-                @if may_record && stop.needs_attention() { (form(stop)) }
-            }
+            (notice(names, stop, Some(&names.grant(stop.stopped.id)), may_record))
         }
         @if stops.len() > SHOWN {
             @let inventory = links::query("/authorizations", [("status", MAY_BE_RUNNING)]);
@@ -31,19 +29,47 @@ pub fn notices(names: &Names<'_>, stops: &[StoppedUse], may_record: bool) -> Mar
     }
 }
 
+/// One use's ending. It needs a `name` unless the page is that of the use.
+pub(super) fn notice(
+    names: &Names<'_>,
+    stop: &StoppedUse,
+    name: Option<&str>,
+    may_record: bool,
+) -> Markup {
+    if !stop.needs_attention() {
+        return html! { p.notice { (escaped(&owners::unenforced(names, stop))) } };
+    }
+    let ended = match stop.cause {
+        Ending::Freeze => "Frozen",
+        Ending::Revocation => "Revoked",
+        Ending::Expiry => "Expired",
+    };
+    let owner = shortened(&stop.stopped.facts.owner, 120);
+    let text = html! {
+        @if let Some(name) = name { b { (parts::said(name)) } br; }
+        (ended) " on " (parts::utc(stop.decided_at)) ", but no software is known to enforce that." br;
+        @if owner.is_empty() { "No owner is on record. Ask the people who run it to switch it off." }
+        @else { "Ask its owner, " b { (parts::said(&owner)) } ", to switch it off." }
+        @if stop.is_owner_untold { (owners::OWNER_UNTOLD) }
+    };
+    html! {
+        div.cards.alerts {
+            (parts::state("bad", Icon::Warning, "May still be running", &text))
+            @if may_record { (form(stop)) }
+        }
+    }
+}
+
 fn form(stop: &StoppedUse) -> Markup {
     html! {
-        details.more {
-            summary { "Record that it is switched off" }
-            form method="post" action={ (LinkStyle::Paths.proposal(stop.decision)) "/switched-off" } {
-                input type="hidden" name="use" value=(stop.stopped.id);
-                label.field {
-                    "Who switched it off, and how do you know?"
-                    input type="text" name="note" required maxlength=(MAX_NOTE_CHARS);
-                    small { "This stays in the records, with your name." }
-                }
-                p { button type="submit" { "It is switched off" } }
+        form.unenforced method="post" action={ (LinkStyle::Paths.proposal(stop.decision)) "/switched-off" } {
+            input type="hidden" name="use" value=(stop.stopped.id);
+            label.field {
+                "Who switched it off, and how do you know?"
+                input type="text" name="note" required maxlength=(MAX_NOTE_CHARS);
             }
+            button.button.first type="submit" { "Record that it is off" }
+            small { "This stays in the records, with your name. It counts as your word, not as proof." }
         }
     }
 }

@@ -1,34 +1,27 @@
-//! One model or agent: where it may run, its facts, its use and its history.
+//! The page of a use: whether it is running, its history and its facts. A system with several uses also has a page
+//! that lists them.
 
 use maud::{Markup, html};
 
-use super::{stop, system_uses};
+use super::{stop, switch_off, system_answer, system_uses};
 use crate::SettledState;
-use crate::model::inventory::{Status, System, short_name, system_kind};
-use crate::model::notices::Notice;
-use crate::model::review;
-use crate::model::standing::end_of;
+use crate::forms::ProposalForm;
+use crate::model::inventory::{Status, System, short_name};
+use crate::model::switch_off::StoppedUse;
+use crate::model::system_uses::Use;
 use crate::model::timeline::Timeline;
-use crate::pages::agenda;
 use crate::pages::story::Story;
-use crate::pages::table;
-use crate::pages::{LinkStyle, authorizations, decision, parts};
+use crate::pages::{LinkStyle, agenda, parts, table};
 use crate::stops::StopReport;
 use crate::text::escaped;
-use crate::uses::date;
-use crate::why::WhyView;
+use crate::wording::members;
 use crate::wording::names::Names;
-use crate::wording::vocabulary::Vocabulary;
-use crate::wording::{answers, members, words};
-use althing::Context;
 use althing::authorization::Authorizer;
-use althing::authorization::Question;
-use althing::authorization::Standings;
 use althing::receipts::confirmation::{GroupOutcome, Outcome};
 use althing::records::UseCounts;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::{GrantId, GrantKind, ProposalKind, State, Subject, Timestamp};
+use althing::{Context, GrantKind, Subject, Timestamp};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
@@ -42,8 +35,8 @@ pub struct SystemPage<'a> {
     pub system: Option<&'a System<'a>>,
     /// One row for each of its uses.
     pub rows: &'a [System<'a>],
-    /// The grant whose use the reader asked for.
-    pub chosen: Option<GrantId>,
+    /// The approved use that the page is about.
+    pub chosen: Option<&'a Use>,
     pub uses: Option<&'a UseCounts>,
     /// The context of the reader's question.
     pub context: &'a Context,
@@ -53,116 +46,151 @@ pub struct SystemPage<'a> {
     pub other_day: Option<Timestamp>,
     pub is_blocked: bool,
     pub is_operator: bool,
+    /// Whether the reader is a member or the secretary.
+    pub is_preparer: bool,
+    /// The owner's addresses, if the reader may see them.
+    pub addresses: Option<&'a [String]>,
+    /// The endings that no software is known to enforce.
+    pub unenforced: &'a [StoppedUse],
     pub still_running: Markup,
     pub stops: Markup,
     pub enforcement: Markup,
 }
 
-impl SystemPage<'_> {
+impl<'a> SystemPage<'a> {
     pub fn title(&self) -> &str {
-        match self.rows {
-            [only] => only.name(),
-            _ => short_name(self.subject.as_str()),
+        self.row()
+            .map_or_else(|| short_name(self.subject.as_str()), System::name)
+    }
+
+    /// The row of the use that the page is about; `None` on the page of a whole system.
+    pub(super) fn row(&self) -> Option<&'a System<'a>> {
+        if let [only] = self.rows {
+            return Some(only);
         }
+        let grants = &self.chosen?.grants;
+        self.rows
+            .iter()
+            .find(|row| row.decision.is_some_and(|vote| grants.contains(&vote.id)))
+    }
+
+    pub(super) fn status(&self) -> Status {
+        self.row()
+            .or(self.system)
+            .map_or(Status::Unregistered, |row| row.status)
+    }
+
+    pub(super) const fn is_shared(&self) -> bool {
+        self.rows.len() > 1
     }
 }
 
 pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
-    let SystemPage {
-        authorizer,
-        kind,
-        subject,
-        system,
-        uses,
-        context,
-        given,
-        other_day,
-        ..
-    } = *page;
-    let status = system.map_or(Status::Unregistered, |system| system.status);
-    // Every yes or no about the present comes from the authorizer, which also knows of blocks and pending stops.
-    let why = WhyView::of(state, kind, subject, context);
-
+    let SystemPage { kind, subject, .. } = *page;
+    let row = page.row();
     let timeline = Timeline::for_system(state, subject);
-    let story = Story::new(state, names, &timeline, subject);
-    let mut alarms = timeline.notices_from(names, &timeline.of_system(subject));
-    alarms.retain(|notice| {
-        notice.topic.is_alarm() && notice.subject.as_ref().is_none_or(|other| other == subject)
-    });
-    let is_shared = page.rows.len() > 1;
-    let current = match why.open_vote {
-        None if !is_shared => system.and_then(|system| system.grants.last().copied()),
-        _ => None,
+    let only = if page.is_shared() { page.chosen } else { None };
+    let story = Story::new(state, names, &timeline, subject, only);
+
+    // The records can't tell uses apart, so only the whole system has a chart of its calls.
+    let calls = if only.is_some() { None } else { page.uses };
+    let may_be_running = row.is_some_and(|row| row.may_be_running);
+    let figure = story.figure(kind, calls, may_be_running);
+    let heading = if row.is_some() {
+        "History of this use"
+    } else {
+        "Its history"
     };
-    let mut actions = authorizations::proposable(&why);
-    // Stop proposes a freeze, and the alarms have their own buttons.
-    actions.retain(|(_, form)| {
-        let is_offered = |notice: &Notice| {
-            notice
-                .remedies
-                .iter()
-                .any(|remedy| remedy.link == form.link())
-        };
-        form.kind != ProposalKind::EmergencyFreeze && !alarms.iter().any(is_offered)
-    });
-    if is_shared {
-        // Each use has its own renewal and revocation.
-        actions.retain(|(_, form)| form.kind.grants().is_none());
-        for (label, form) in &mut actions {
-            if form.kind != ProposalKind::LiftFreeze {
-                *label = "Propose to revoke every use";
+
+    let badges = html! {
+        (table::status(page.status()))
+        @if let Some(problem) = row.and_then(|row| row.review_problem) { (parts::badge("bad", problem.name())) }
+        @if page.status().can_be_stopped() {
+            div.propose { a.button.stop href=(stop::link("/stop", subject)) { @if page.is_shared() { "Stop every use" } @else { "Stop" } } }
+        }
+    };
+    html! {
+        p.crumbs {
+            a href="/authorizations" { "Inventory" } " / "
+            a href=(LINKS.uses(kind, subject.as_str())) { (parts::said(short_name(subject.as_str()))) }
+        }
+        div #standing { (parts::title(page.title(), &badges)) (story.next_change()) }
+        div.columns.system {
+            div {
+                (warnings(state, names, page, &story))
+                (story.future())
+                (story.history(heading, &next_proposal(state, names, page), &figure))
+                div.cards.folded {
+                    (system_answer::folded(state, names, page))
+                    (parts::folded("The name that programs use", &html! { code.hash { (subject) } }))
+                }
+            }
+            aside {
+                @if let Some(row) = row {
+                    (system_uses::facts(row))
+                    (system_uses::address(page))
+                    (system_uses::approvals(state, names, row))
+                }
+                (system_uses::others(state, page))
+                (system_uses::stops(state, names, page))
             }
         }
     }
-    let is_unaddressed = given.is_empty()
-        && system.is_some_and(|system| {
-            system
-                .grants
-                .iter()
-                .any(|(id, _)| needs_context(state, *id))
-        });
-    let name = page.title();
-    let sole_use = if is_shared { None } else { page.rows.first() };
+}
 
+/// Whether it is running, and everything else that must not be missed.
+fn warnings(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    page: &SystemPage<'_>,
+    story: &Story<'_>,
+) -> Markup {
+    let report = page
+        .uses
+        .and_then(|uses| StopReport::of(state, uses, page.subject));
+    let alarms = story.alarms();
     html! {
-        p.crumbs { a href="/authorizations" { "Inventory" } " / " (system_kind(kind))
-            @if names.system(subject.as_str()) != name { " " code.hash { (short_name(subject.as_str())) } } }
-        @if is_shared { (page.still_running) (system_uses::list(state, names, page.rows, page.chosen)) }
-        p #standing { (sole_use.map_or_else(|| table::status(status), table::statuses)) " " (story.lead()) }
-        @if !is_shared { (page.still_running) }
+        (page.still_running)
+        @if page.row().is_some() {
+            @for ending in page.unenforced { (switch_off::notice(names, ending, None, page.is_preparer)) }
+        } @else {
+            (switch_off::notices(names, page.unenforced, page.is_preparer))
+        }
         @for notice in &alarms { (agenda::alarm(state, names, notice)) }
-        @if let Some(report) = uses.and_then(|uses| StopReport::of(state, uses, subject)).filter(|report| report.is_current(authorizer)) { p.notice #stopped { "On this server: " (report) "." } }
+        @if let Some(report) = report.filter(|report| report.is_current(page.authorizer)) {
+            p.notice #stopped { "On this server: " (report) "." }
+        }
         (page.stops)
         @if page.is_blocked { (stop::block_notice()) }
-        @if page.is_blocked && page.is_operator { (stop::unblock_button(subject)) }
-        p.propose {
-            @if status.can_be_stopped() { a.stop href=(stop::link("/stop", subject)) { "Stop" } }
-            @if let Some(vote) = why.open_vote { a href=(LINKS.proposal(vote)) { "Go to the open vote" } }
-            @if let Some((grant, _)) = current {
-                a href=(review::link(grant)) { "Review it" }
-                a href={ "/propose?facts=" (grant) } { "Change the facts" }
-            }
-            @for (label, form) in actions { a href=(form.link()) { (label) } }
-        }
-        @let figure = story.figure(kind, uses);
-        @if !figure.0.is_empty() { div.card { (figure) } }
-        div.columns.system {
-            div { (story.future()) (story.history()) }
-            div {
-                @if let Some(system) = sole_use { (approvals(state, system)) }
-                div.card {
-                    h3.label { "May it " (verb(kind)) "…" }
-                    (authorizations::question_about(&why, given, &date(other_day.unwrap_or(state.at))))
-                    @let question = Question::new(kind, subject, context);
-                    @if let Some(day) = other_day { (answer_for_day(state, question, day)) }
-                    @else if !is_unaddressed { (answer(authorizer, names, question)) }
-                    details.terms { summary { "The name that programs use" } p { code.hash { (subject) } } }
-                }
-                (page.enforcement)
-                @for (label, facts) in sole_use.into_iter().flat_map(|system| [("Approved facts", &system.approved), ("Proposed, not approved", &system.proposed)]) {
-                    @if facts.stated().next().is_some() { div.card { h3.label { (label) } (decision::facts(facts)) } }
-                }
-            }
+        @if page.is_blocked && page.is_operator { (stop::unblock_button(page.subject)) }
+        (page.enforcement)
+    }
+}
+
+/// The way to an approval, for a use that has none.
+fn next_proposal(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
+    let row = page.row();
+    if row.is_none() && page.is_shared() {
+        return Markup::default();
+    }
+    let mut open = state.proposals.open().filter(|vote| {
+        vote.content
+            .action
+            .grants()
+            .is_some_and(|(_, terms)| terms.subject == *page.subject)
+    });
+    let own = page.chosen.map(|own| own.id);
+    if let Some(vote) = open.find(|vote| names.use_of_vote(vote).map(|found| found.id) == own) {
+        return html! { a.link href=(LINKS.proposal(vote.id)) { "Go to the open vote" } };
+    }
+    if row.is_some_and(|row| !row.grants.is_empty()) {
+        return Markup::default();
+    }
+
+    match row.and_then(|row| system_uses::renewal(state, row, row.decision?.id)) {
+        Some(form) => html! { a.link href=(form.link()) { "Propose to approve it again" } },
+        None => {
+            html! { a.link href=(ProposalForm::allow(page.kind, page.subject).link()) { "Propose to allow it" } }
         }
     }
 }
@@ -225,93 +253,4 @@ pub struct RecentStop<'a> {
     pub is_allowed_now: bool,
     /// Whether what is allowed now is another use than the stopped one.
     pub leaves_only_other_uses: bool,
-}
-
-/// Without a context such a grant denies, which would read as if the system could not run at all.
-fn needs_context(state: &State, grant: GrantId) -> bool {
-    state
-        .grants
-        .get(grant)
-        .is_some_and(|grant| !grant.terms.scope.admits(&althing::Context::default()))
-}
-
-fn answer(authorizer: &Authorizer, names: &Names<'_>, question: Question<'_>) -> Markup {
-    html! {
-        @match authorizer.authorize(question) {
-            Ok(answer) => {
-                p #answer data-reason=(answer.reason()) {
-                    (yes_or_no(answer.is_allowed())) " "
-                    (escaped(&answers::answer(&SettledState::of(authorizer), Vocabulary::Board(names), question, &answer)))
-                }
-            }
-            Err(unavailable) => {
-                p.notice.bad #answer data-reason=(unavailable.code()) { "This server can't tell, so treat it as not allowed: " (unavailable) "." }
-            }
-        }
-    }
-}
-
-fn yes_or_no(is_allowed: bool) -> Markup {
-    match is_allowed {
-        true => parts::badge("good", "yes"),
-        false => parts::badge("bad", "no"),
-    }
-}
-
-/// What holds at the start of a past or future day. Open votes end with the ballots that they have now.
-fn answer_for_day(state: &SettledState<'_>, question: Question<'_>, day: Timestamp) -> Markup {
-    let then = state.settled(day.max(state.at));
-    let (_, verdict) = question.in_history(&then, day);
-    let local = verdict.grant.and_then(|grant| {
-        let standings = Standings::of(&then).with_denials(state.denials.as_ref());
-        standings.grant(grant, day)?.local_denial().cloned()
-    });
-    let reason = match &local {
-        Some(cause) if verdict.is_allowed() => cause.reason,
-        _ => verdict.reason,
-    };
-
-    let standing = match verdict.reason {
-        CheckReason::Granted if local.is_some() => "approved for this, but stopped on this server",
-        CheckReason::Granted => "approved for this",
-        CheckReason::Frozen => "frozen",
-        CheckReason::Revoked => "revoked or replaced",
-        CheckReason::Expired => "past the end of its approval",
-        CheckReason::NoGrant | CheckReason::NotYetValid => "not approved",
-        CheckReason::OutOfScope => "approved only within other limits",
-        CheckReason::ParentNotLive => "acting for an agent that is stopped",
-    };
-    html! {
-        p #answer data-reason=(reason) {
-            (yes_or_no(reason == CheckReason::Granted)) " At the start of " (words::day(day)) " (UTC), it "
-            @if day < state.at { "was " (standing) "." } @else { "will be " (standing) ", unless someone acts." }
-        }
-    }
-}
-
-fn approvals(state: &State, system: &System<'_>) -> Markup {
-    let grants = system
-        .grants
-        .iter()
-        .filter_map(|(id, status)| Some((state.grants.get(*id)?, *status)));
-    html! {
-        @if !system.grants.is_empty() {
-            div.card #where {
-                h3.label { @if system.status == Status::Approved { "Where it may " (verb(system.kind)) } @else { "What the group approved" } }
-                @for (grant, status) in grants {
-                    p {
-                        (table::status(status)) " " strong { (escaped(&words::limits(&grant.terms.scope))) }
-                        @match end_of(state, grant) { Some(end) => { ", until " (parts::utc(end)) }, None => ", with no end date" }
-                    }
-                }
-            }
-        }
-    }
-}
-
-const fn verb(kind: GrantKind) -> &'static str {
-    match kind {
-        GrantKind::Model => "run",
-        GrantKind::Agent | GrantKind::Delegation => "act",
-    }
 }

@@ -1,86 +1,234 @@
-//! The uses on the page of a model or agent that has several.
+//! The side of a use's page: its facts, its approvals, and the other uses of the same system.
 
 use maud::{Markup, html};
 
+use super::stop;
+use super::system::SystemPage;
 use crate::SettledState;
 use crate::forms::ProposalForm;
+use crate::forms::review::revocation_of_use;
 use crate::model::facts::SystemFacts;
-use crate::model::inventory::{System, short_name};
+use crate::model::inventory::{Status, System, short_name, system_kind};
 use crate::model::review;
 use crate::model::standing::end_of;
-use crate::pages::{decision, links, parts, table};
-use crate::text::escaped;
+use crate::pages::{LinkStyle, links, parts, table};
+use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
-use crate::wording::words::{self, shortened};
-use althing::{Grant, GrantId};
+use crate::wording::words;
+use althing::{Grant, GrantId, GrantKind};
 
 /// The inventory has the rest.
 const SHOWN: usize = 10;
+/// The longest address that mail servers accept.
+const MAX_ADDRESS_CHARS: usize = 254;
 
-/// Every use, or only the one that the `chosen` grant belongs to.
-pub(super) fn list(
+pub(super) fn facts(row: &System<'_>) -> Markup {
+    let kind = match system_kind(row.kind) {
+        GrantKind::Model => "a model",
+        _ => "an agent",
+    };
+    let system =
+        html! { div { dt { "System" } dd { (parts::said(short_name(row.id))) ", " (kind) } } };
+    let has_proposed = row.proposed.stated().next().is_some();
+    html! {
+        dl.cards.facts { (stated(&row.approved, row.name())) (system) }
+        @if has_proposed {
+            div.label { h3 { "Proposed, not approved" } }
+            dl.cards.facts { (stated(&row.proposed, "")) }
+        }
+    }
+}
+
+/// The facts, without the name if it is the page's `title`.
+fn stated(facts: &SystemFacts, title: &str) -> Markup {
+    let mut facts = facts.clone();
+    if facts.name == title {
+        facts.name.clear();
+    }
+    facts.risk = words::capitalized(&facts.risk);
+    facts.review_date = words::stated_day(&facts.review_date);
+    let conditions = std::mem::take(&mut facts.conditions);
+
+    html! {
+        @for (label, value) in facts.stated() { div { dt { (label) } dd { (parts::prose(value)) } } }
+        @if !conditions.is_empty() {
+            div { dt { "Conditions" } dd { (parts::prose(&conditions)) small { "Not enforced by software" } } }
+        }
+    }
+}
+
+pub(super) fn address(page: &SystemPage<'_>) -> Markup {
+    let (Some(chosen), Some(addresses)) = (page.chosen, page.addresses) else {
+        return Markup::default();
+    };
+    let summary = match words::listed(addresses.iter().cloned()) {
+        Some(addresses) => format!("Mail goes to {addresses}"),
+        None => "Add the owner's mail address".to_owned(),
+    };
+    let form = html! {
+        form method="post" action="/authorizations/address" {
+            input type="hidden" name="grant" value=(chosen.id);
+            label.field {
+                "Owner's mail address"
+                input type="text" name="address" value=[addresses.last()] maxlength=(MAX_ADDRESS_CHARS) autocapitalize="none";
+                small { "For decisions and stops. It stays on this server. Leave it empty to delete it." }
+            }
+            p { button.button type="submit" { "Save the address" } }
+        }
+    };
+    html! { div.cards #address { (parts::folded(&summary, &form)) } }
+}
+
+/// The approvals that have not ended, each with what can be proposed about it.
+pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &System<'_>) -> Markup {
+    if row.grants.is_empty() {
+        return Markup::default();
+    }
+    let are_several = row.grants.len() > 1;
+    let grants = row
+        .grants
+        .iter()
+        .filter_map(|(id, status)| Some((*id, state.grants.get(*id)?, *status)));
+    html! {
+        div.label { h3 { @if are_several { "Its approvals" } @else { "Its approval" } } }
+        ul.cards #where {
+            @for (id, grant, status) in grants {
+                li {
+                    p.spread {
+                        strong { (escaped(&words::capitalized(&words::limits(&grant.terms.scope)))) }
+                        @if status != row.status { (table::status(status)) }
+                    }
+                    small { (words::capitalized(&end(state, grant))) }
+                    p.foot {
+                        a.link href=(review::link(id)) { "Review it" }
+                        a.link href={ "/propose?facts=" (id) } { "Change the facts" }
+                        @if let Some(form) = renewal(state, row, id) { a.link href=(form.link()) { "Propose to renew it" } }
+                        @if are_several {
+                            @if let Some(form) = revocation_of_use(state, names, id) {
+                                a.link href=(form.and("grant", id).link()) { "Propose to revoke this approval" }
+                            }
+                        }
+                    }
+                }
+            }
+        }
+    }
+}
+
+fn end(state: &SettledState<'_>, grant: &Grant) -> String {
+    match end_of(state, grant) {
+        Some(end) => format!("until {}", words::moment(end)),
+        None => "no end date".to_owned(),
+    }
+}
+
+pub(super) fn renewal(
     state: &SettledState<'_>,
-    names: &Names<'_>,
-    rows: &[System<'_>],
-    chosen: Option<GrantId>,
-) -> Markup {
-    let chosen = chosen.and_then(|id| names.use_of_grant(id));
-    let is_shown = |row: &&System<'_>| match &chosen {
-        Some(chosen) => row
-            .decision
-            .is_some_and(|vote| chosen.grants.contains(&vote.id)),
-        None => true,
-    };
-    let shown = Vec::from_iter(rows.iter().filter(is_shown).take(SHOWN));
-    let subject = rows.first().map_or("", |row| short_name(row.id));
-
-    html! {
-        div.cards #uses { @for row in &shown { (card(state, names, row)) } }
-        @if shown.len() < rows.len() {
-            p { a href=(links::query("/authorizations", [("words", subject)])) { "All " (rows.len()) " uses" } }
-        }
-        h3.label { (parts::said(subject)) ", over all its uses" }
-    }
+    row: &System<'_>,
+    id: GrantId,
+) -> Option<ProposalForm> {
+    let form = ProposalForm::renewal(state, id, state.grants.get(id)?);
+    Some(form.and("title", format!("Renew {}", shortened(row.name(), 50))))
 }
 
-fn card(state: &SettledState<'_>, names: &Names<'_>, row: &System<'_>) -> Markup {
-    let grant = |id: GrantId| Some((id, state.grants.get(id)?));
-    let stated = if row.decision.is_some() {
-        &row.approved
-    } else {
-        &row.proposed
+/// The system's uses, without the one that the page is about. Those that are approved come first.
+pub(super) fn others(state: &SettledState<'_>, page: &SystemPage<'_>) -> Markup {
+    let own = page.row();
+    let is_other = |row: &&System<'_>| own.is_none_or(|own| !std::ptr::eq(own, *row));
+    let mut others = Vec::from_iter(page.rows.iter().filter(is_other));
+    others.sort_by_key(|row| row.status);
+
+    let heading = match (own, &others[..]) {
+        (_, []) => return Markup::default(),
+        (None, _) => "Its uses",
+        (Some(own), [other]) if own.grants.is_empty() && other.status == Status::Approved => {
+            "Another use is still approved"
+        }
+        (Some(_), _) => "Other uses of this system",
     };
-    // The heading has the name.
-    let facts = SystemFacts {
-        name: String::new(),
-        ..stated.clone()
-    };
+    let subject = short_name(page.subject.as_str());
     html! {
-        article {
-            h3 { (parts::said(row.name())) " " (table::statuses(row)) }
-            (decision::facts(&facts))
-            @if row.grants.len() > 1 { p.notice.open { "This use has several approvals. To end it, revoke each of them." } }
-            @for (id, grant) in row.grants.iter().filter_map(|(id, _)| grant(*id)) {
-                p {
-                    "Approved " strong { (escaped(&words::limits(&grant.terms.scope))) }
-                    @match end_of(state, grant) { Some(end) => { ", until " (parts::utc(end)) "." }, None => ", with no end date." }
-                }
-                p.propose {
-                    a href=(review::link(id)) { "Review it" }
-                    a href={ "/propose?facts=" (id) } { "Change the facts" }
-                    (renewal(state, row, id, grant))
-                    @if let Some(form) = crate::forms::review::revocation_of_use(state, names, id) { a href=(form.link()) { "Propose to revoke this use" } }
+        div.label { h3 { (heading) } }
+        div.cards #uses {
+            @for other in others.iter().take(SHOWN) { (other_use(state, other)) }
+            @if let Some(overlapping) = own.and_then(|own| overlapping(state, own, &others)) {
+                p.soft {
+                    "Software can't tell this use from " (parts::said(&overlapping))
+                    ", because their limits overlap. It allows both while either is approved."
                 }
             }
-            @if row.grants.is_empty() {
-                @if let Some((id, grant)) = row.decision.and_then(|vote| grant(vote.id)) { p.propose { (renewal(state, row, id, grant)) } }
+            @if others.len() > SHOWN {
+                p { a href=(links::query("/authorizations", [("words", subject)])) { "All " (page.rows.len()) " uses" } }
             }
         }
     }
 }
 
-fn renewal(state: &SettledState<'_>, row: &System<'_>, id: GrantId, grant: &Grant) -> Markup {
-    let form = ProposalForm::renewal(state, id, grant)
-        .and("title", format!("Renew {}", shortened(row.name(), 50)));
-    html! { a href=(form.link()) { "Propose to renew it" } }
+fn other_use(state: &SettledState<'_>, row: &System<'_>) -> Markup {
+    let owner = shortened(row.fact(|facts| &facts.owner), 120);
+    let end = row.live(state).last().map(|grant| end(state, grant));
+    let details = Vec::from_iter(
+        [owner]
+            .into_iter()
+            .chain(end)
+            .filter(|text| !text.is_empty()),
+    );
+    let name = parts::said(&shortened(row.name(), 120));
+    html! {
+        div {
+            p.spread {
+                @match row.decision {
+                    Some(vote) => a.name.whole href=(LinkStyle::Paths.grant(vote.id)) { (name) },
+                    None => span.name { (name) },
+                }
+                span { (table::statuses(row)) }
+            }
+            small { (parts::said(&details.join(", "))) }
+        }
+    }
+}
+
+/// The other uses whose approvals allow some of what this one has, or last had.
+fn overlapping(
+    state: &SettledState<'_>,
+    own: &System<'_>,
+    others: &[&System<'_>],
+) -> Option<String> {
+    let latest = state.grants.get(own.decision?.id)?;
+    let scopes = Vec::from_iter(
+        own.live(state)
+            .chain([latest])
+            .map(|grant| &grant.terms.scope),
+    );
+    let overlaps = |grant: &Grant| {
+        scopes
+            .iter()
+            .any(|scope| scope.overlaps(&grant.terms.scope))
+    };
+    let found = others
+        .iter()
+        .filter(|other| other.live(state).any(overlaps));
+    words::listed(found.map(|other| shortened(other.name(), 60)))
+}
+
+/// The ways to stop this use, or all of them.
+pub(super) fn stops(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
+    let Some(system) = page.system.filter(|system| !system.grants.is_empty()) else {
+        return Markup::default();
+    };
+    let own = match page.row().map(|row| &row.grants[..]) {
+        Some([(only, _)]) if page.is_shared() => revocation_of_use(state, names, *only),
+        _ => None,
+    };
+    let what = if page.is_shared() { "every use" } else { "it" };
+    html! {
+        p.foot {
+            // A use that can itself be stopped has the button beside its title.
+            @if system.status.can_be_stopped() && !page.status().can_be_stopped() {
+                a.link.stop href=(stop::link("/stop", page.subject)) { "Stop " (what) }
+            }
+            @if let Some(form) = own { a.link href=(form.link()) { "Propose to revoke this use" } }
+            a.link href=(ProposalForm::recall(page.kind, page.subject).link()) { "Propose to revoke " (what) }
+        }
+    }
 }

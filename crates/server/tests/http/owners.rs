@@ -1,0 +1,321 @@
+//! A use and its owner: who may change it, where its mail goes, and what its pages say when it ends.
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::PathBuf;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use althing::ledger::signing::ProposalDraft;
+use althing::rules::action::RevocationTerms;
+use althing::testing::{TestGroup, actions};
+use althing::{Action, Command, Decision, Digest, GrantKind, Proposal, ProposalId, ProposalKind};
+use althing_app::import::columns::{Mapping, Register};
+use althing_app::import::{ImportPlan, ImportTerms};
+use althing_server::{Addressee, TokenScope, keep_owner_addresses};
+use althing_views::SettledState;
+use althing_views::forms::ProposalForm;
+use althing_views::forms::request::RequestForm;
+use althing_views::model::system_uses::{Use, UseIndex, Uses};
+
+use super::harness::{Group, PATIENCE, Server};
+use super::outside::wait_for;
+use super::requests::{invite, sign_first_draft, submit};
+use super::secretary::{Person, member};
+
+fn pairs(fields: &[(&str, &str)]) -> Vec<(String, String)> {
+    let fields = fields.iter();
+    fields
+        .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
+        .collect()
+}
+
+/// What a team's request, or a spreadsheet with one row, proposes.
+fn asked_for(
+    group: &TestGroup,
+    is_import: bool,
+    name: &str,
+    owner: &str,
+    purpose: &str,
+) -> Vec<ProposalDraft> {
+    if is_import {
+        let rows = [
+            ["Name", "Subject", "Owner", "Purpose"],
+            [name, "gpt", owner, purpose],
+        ];
+        let rows = rows.map(|row| row.map(str::to_owned).to_vec());
+        let sheet = (String::new(), (1..).zip(rows).collect());
+        let register = Register::find(vec![sheet], &Mapping::default()).unwrap();
+        let plan = ImportPlan::new(
+            &group.state,
+            None,
+            group.now,
+            &register,
+            &ImportTerms::usual(group.now),
+        );
+        return plan.today.into_iter().map(|row| row.draft).collect();
+    }
+
+    let fields = [
+        ("display_name", name),
+        ("subject", "gpt"),
+        ("owner", owner),
+        ("purpose", purpose),
+        ("address", "a@b"),
+    ];
+    let mut draft = RequestForm::from_pairs(pairs(&fields))
+        .draft(group.now)
+        .unwrap();
+    UseIndex::of(&group.state).assign(&mut draft);
+    vec![draft]
+}
+
+fn uses(group: &TestGroup) -> Vec<Use> {
+    Uses::of(&group.state, GrantKind::Model, &actions::model("gpt"))
+        .all()
+        .to_vec()
+}
+
+#[test]
+fn no_request_or_import_changes_another_owner_s_use() {
+    const NAMES: [&str; 5] = ["Scribe", "scribe", "Scribe (Labs)", "Menu", "gpt"];
+    const OWNERS: [&str; 3] = ["Wards", "Labs", "Kitchen"];
+    let mut clashes = [0; 2];
+    for seed in 0..60 {
+        let mut group = TestGroup::of(&[1; 2]);
+        let mut open = Vec::new();
+        for step in 0..10 {
+            let random = Digest::of(format!("{seed} {step}").as_bytes());
+            let pick = |byte: usize, choices: usize| usize::from(random.as_bytes()[byte]) % choices;
+            let (name, owner, source) = (NAMES[pick(0, 5)], OWNERS[pick(1, 3)], pick(2, 2));
+
+            let is_taken = uses(&group)
+                .iter()
+                .any(|it| it.facts.name == name && it.facts.owner != owner);
+            for draft in asked_for(&group, source == 1, name, owner, &format!("Step {step}")) {
+                let proposal = Proposal {
+                    parameters: draft.parameters,
+                    ..group.draft(0, draft.action)
+                };
+                let signed = group.signers[0].sign(proposal);
+                group.submit(&Command::Propose(signed)).unwrap();
+                open.push((group.state.proposals.iter().next_back().unwrap().id, owner));
+                clashes[source] += usize::from(is_taken);
+            }
+
+            // Votes stay open for a while, and pass in any order.
+            if open.is_empty() || pick(3, 3) == 0 {
+                continue;
+            }
+            let (id, owner) = open.swap_remove(pick(4, open.len()));
+            let before = uses(&group);
+            for member in 0..2 {
+                group.vote(member, id, Decision::Approve).unwrap();
+            }
+            let after = uses(&group);
+            for (old, new) in before
+                .iter()
+                .zip(&after)
+                .filter(|(old, _)| old.facts.owner != owner)
+            {
+                assert_eq!(
+                    (&old.facts, &old.grants),
+                    (&new.facts, &new.grants),
+                    "seed {seed}, step {step}"
+                );
+            }
+        }
+    }
+    assert!(clashes.iter().all(|count| *count > 10), "{clashes:?}");
+}
+
+/// A server that appends its mail to the returned file.
+fn mailing(group: &Group) -> (Server, PathBuf) {
+    let (program, sent) = (group.dir.join("sendmail"), group.dir.join("sent"));
+    fs::write(&program, format!("#!/bin/sh\ncat >> {}\n", sent.display())).unwrap();
+    fs::set_permissions(&program, Permissions::from_mode(0o700)).unwrap();
+    (
+        Server::start(group, &format!("tokens signs mail={}", program.display())),
+        sent,
+    )
+}
+
+/// Has the server sign a form, and a second member approve it.
+fn pass(group: &mut Group, server: &Server, form: &ProposalForm) -> ProposalId {
+    let body = form.link().replace("/propose?", "approve=on&");
+    server
+        .post("/propose", &group.token(&[TokenScope::Sign]), &body)
+        .is(303);
+    let id = group
+        .ledger
+        .view()
+        .unwrap()
+        .state
+        .proposals
+        .iter()
+        .next_back()
+        .unwrap()
+        .id;
+    let ballot = group.ballot(1, id, Decision::Approve);
+    group.ledger.submit(ballot).unwrap();
+    id
+}
+
+fn use_form(name: &str, owner: &str) -> ProposalForm {
+    let fields = [
+        ("subject", "gpt"),
+        ("title", name),
+        ("display_name", name),
+        ("owner", owner),
+    ];
+    ProposalForm::from_pairs(ProposalKind::AuthorizeModel, pairs(&fields))
+}
+
+fn page_of(reader: &Person<'_>, grant: ProposalId) -> String {
+    reader
+        .get(&format!("/authorizations?grant={grant}"))
+        .is(200)
+        .text()
+}
+
+#[test]
+fn an_address_follows_its_proposal_to_the_use_and_goes_with_its_owner() {
+    let mut group = Group::new();
+    let dir = group.dir.join("ledger");
+    let form = use_form("Scribe", "Wards");
+    let view = group.ledger.view().unwrap();
+    let draft = form.draft_in(&view.state).unwrap();
+    let address = (
+        Addressee::Proposal(&draft),
+        "wards@clinic.example".parse().unwrap(),
+    );
+    keep_owner_addresses(
+        &dir,
+        &SettledState::new(&view.state, group.ledger.now()),
+        &[address],
+    )
+    .unwrap();
+
+    let (server, sent) = mailing(&group);
+    let chair = member(&server, &group, 0);
+    let scribe = pass(&mut group, &server, &form);
+    group.pass(actions::freeze("gpt", 3));
+    wait_for(&sent, "Subject: URGENT: Scribe must stop");
+    let page = page_of(&chair, scribe);
+    assert!(page.contains("wards@clinic.example") && !page.contains("was not told"));
+    for path in [
+        "/inventory.csv?by=use",
+        "/v1/authorizations",
+        "/report?since=2020-01-01",
+    ] {
+        assert!(!chair.get(path).is(200).text().contains("wards@"), "{path}");
+    }
+
+    let change = ProposalForm::change_facts(&group.ledger.view().unwrap().state, scribe).unwrap();
+    pass(
+        &mut group,
+        &server,
+        &change.and("owner", "Labs").and("title", "Hand over"),
+    );
+    let page = page_of(&chair, scribe);
+    assert!(!page.contains("wards@") && page.contains("was not told"));
+
+    let path = "/authorizations/address";
+    let body = format!("grant={scribe}&address=labs@clinic.example");
+    server
+        .post(path, &group.token(&[TokenScope::Read]), &body)
+        .is(401);
+    chair
+        .post(path, &format!("grant={scribe}&address=labs"))
+        .is(400);
+    chair.post(path, &body).is(303);
+    let stored = || fs::read_to_string(dir.join("drafts.json")).unwrap();
+    assert!(stored().contains("labs@") && !stored().contains("wards@"));
+    chair
+        .post(path, &format!("grant={scribe}&address="))
+        .is(303);
+    assert!(!stored().contains("labs@"));
+}
+
+#[test]
+fn an_expired_use_may_be_running_until_someone_records_that_it_is_off() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let pilot = pass(
+        &mut group,
+        &server,
+        &use_form("Pilot", "Wards").and("duration", "1s"),
+    );
+
+    let endings = || chair.get("/v1/status").json()["not_switched_off"].clone();
+    let start = Instant::now();
+    while endings()[0]["cause"] != "expiry" {
+        assert!(start.elapsed() < PATIENCE, "it never expires");
+        thread::sleep(Duration::from_millis(100));
+    }
+    let is_flagged = || {
+        chair
+            .get("/inventory.csv?by=use")
+            .text()
+            .contains("may still be running")
+    };
+    assert!(is_flagged() && page_of(&chair, pilot).contains("May still be running"));
+
+    chair
+        .post(
+            &format!("/proposals/{pilot}/switched-off"),
+            &format!("use={pilot}&note=The+vendor+did"),
+        )
+        .is(303);
+    assert!(endings()[0].is_null() && !is_flagged());
+    assert!(page_of(&chair, pilot).contains("The vendor did"));
+}
+
+#[test]
+fn a_revoked_use_s_page_has_no_green_yes_and_no_other_use_s_history() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let [adverts, invoices] = [("Adverts", "People"), ("Invoices", "Finance")]
+        .map(|(name, owner)| pass(&mut group, &server, &use_form(name, owner)));
+    let revocation = group.pass(Action::RevokeModel(RevocationTerms {
+        grant_id: Some(adverts),
+        subject: actions::model("gpt"),
+    }));
+
+    let green_yes = "class=\"badge good\">yes";
+    let revoked = page_of(&chair, adverts);
+    assert!(!revoked.contains(green_yes) && revoked.contains("their limits overlap"));
+    assert!(!revoked.contains(&format!("/proposals/{invoices}")));
+    let approved = page_of(&chair, invoices);
+    assert!(
+        approved.contains(green_yes) && !approved.contains(&format!("/proposals/{revocation}"))
+    );
+}
+
+#[test]
+fn an_applicant_sees_what_they_sent_and_the_questions() {
+    let group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let link = invite(&chair);
+    submit(&server, &link, "Scribe", "&conditions=A+doctor+signs").is(303);
+    let id = sign_first_draft(&group, &server, &chair);
+    server
+        .post(
+            "/review",
+            &group.token(&[TokenScope::Sign]),
+            &format!("decision.{id}=reject&rationale.{id}=Are+patients+told%3F"),
+        )
+        .is(303);
+
+    let page = server.ask("GET", &link, &[], "").is(200).text();
+    for text in [
+        "A doctor signs",
+        "team@clinic.example",
+        "Are patients told?",
+    ] {
+        assert!(page.contains(text), "{text}");
+    }
+}
