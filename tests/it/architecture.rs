@@ -406,11 +406,13 @@ fn pure_parts_know_no_clock_no_chance_no_files_no_floats_and_no_unordered_maps()
 
 #[test]
 fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
-    // The first is built for tests only, the others read certificates and models that the user names.
+    // The first is built for tests only, the others read certificates and models that the user names, and list the
+    // user's own spool.
     let others = [
         "storage/faulty.rs",
         "server/src/http/tls.rs",
         "src/artifact.rs",
+        "records/store/spool.rs",
     ];
     for dir in ["src", "crates/app/src", "crates/server/src"] {
         for (place, line) in code_below(dir) {

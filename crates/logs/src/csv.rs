@@ -185,8 +185,13 @@ impl Dialect {
             .split(|byte| *byte == delimiter)
             .nth(1)
             .is_some_and(|rest| rest.starts_with(b" "));
+        // A log that has gained a column is still a table, although most of its rows may not fit the header.
+        let has_grown = known > 0
+            && !is_spaced
+            && !data.is_empty()
+            && data.iter().all(|row| row.len() >= header.len());
         let is_regular = header.len() > 1
-            && fitting_rows * 2 > data.len()
+            && (fitting_rows * 2 > data.len() || has_grown)
             && (known > 0 && !is_spaced
                 || (known > 0 || !is_spaced) && data.iter().flatten().any(is_number));
         Some(Self {

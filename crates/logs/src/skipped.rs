@@ -60,8 +60,8 @@ pub(crate) fn no_row_fits(notes: Notes) -> LogError {
 fn cause(notes: Notes) -> String {
     match notes.unreadable_row {
         Some(row) if row.is_too_wide => format!(
-            "line {} has more cells than the header has columns. If the log has gained a column, add its name to the \
-             header, and the file is read again; otherwise quote cells that contain the delimiter",
+            "line {} has more cells than the header has columns. If the log has gained a column, have it start a new \
+             file, and import the wider rows from a file with the new header; otherwise quote cells that contain the delimiter",
             row.line
         ),
         Some(row) => format!(

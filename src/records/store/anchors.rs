@@ -20,6 +20,7 @@ use crate::storage::LedgerReader;
 use crate::values::digest::Digest;
 
 pub(crate) const FILE: &str = "anchor.json";
+const OPERATION: &str = "records_anchored";
 const MAX_ROOTS: usize = 64;
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -131,7 +132,6 @@ pub(crate) fn earlier(ledger: &Path, state: &State) -> Result<Vec<RecordsAnchor>
         return Ok(anchors);
     };
 
-    const OPERATION: &str = "records_anchored";
     let may_be_anchor = has_any(&[OPERATION]);
     let mut lines = LineReader::new(files.reader());
     while let Some(raw) = lines.next_line()? {

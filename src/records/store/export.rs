@@ -29,7 +29,7 @@ impl RecordLog {
         // The copy gets its name last, so that an interrupted one can't pass for a shorter log.
         let target = files::resolve(target);
         let partial = target.join("records.tmp");
-        create_empty(&partial).map_err(failed(&partial))?;
+        files::create_dir(&partial, DIR_MODE).map_err(failed(&partial))?;
         copy_chain(&chain, &segments, &partial.join("ledger")).map_err(failed(&partial))?;
 
         for name in SIDE_FILES {
@@ -51,13 +51,6 @@ impl RecordLog {
             .and_then(|()| files::sync_dir(&target))
             .map_err(failed(&target))
     }
-}
-
-fn create_empty(dir: &Path) -> io::Result<()> {
-    if dir.exists() {
-        std::fs::remove_dir_all(dir)?;
-    }
-    files::create_dir(dir, DIR_MODE)
 }
 
 /// Copies the complete writes that `chain` saw when it was opened, with the seals of all files but the last.

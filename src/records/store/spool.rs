@@ -2,12 +2,11 @@
 //!
 //! `SERVER` is a quoted URL or, if the package runs the server itself, the SHA-256 of the ledger directory's path.
 
-#![allow(clippy::disallowed_methods, reason = "a spool is in files")]
-
 use std::fs::{self, File, TryLockError};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::storage::files;
 use crate::values::digest::Digest;
 
 /// Counts one queue of every spool that may be meant for `ledger`. A URL doesn't say which ledger it serves, so its
@@ -17,20 +16,21 @@ pub(crate) fn count(state_directory: &Path, ledger: &Path, queue: &str) -> u64 {
     let own = own.map(|path| Digest::of(path.as_os_str().as_bytes()));
 
     let mut count = 0;
-    for (name, spool) in entries(&state_directory.join("spool")) {
+    for (name, spool) in entries(&files::resolve(&state_directory.join("spool"))) {
         if name.parse().is_ok_and(|other| Some(other) != own) {
             continue;
         }
         for (name, path) in entries(&spool.join(queue)) {
             // A file gets its name, which begins with the time, once it is complete.
             let is_complete = name.starts_with(|first: char| first.is_ascii_digit());
-            count += u64::from(is_complete && path.is_file() && !is_reserved(&path));
+            count += u64::from(is_complete && !is_reserved(&path));
         }
     }
     count
 }
 
-/// A directory that this user can't list holds none of their records.
+/// A directory that this user can't list holds none of their records. After a long outage, a spool has more files than
+/// [`files::list`] accepts.
 fn entries(dir: &Path) -> impl Iterator<Item = (String, PathBuf)> + use<> {
     let entries = fs::read_dir(dir).into_iter().flatten().flatten();
     entries.map(|entry| (entry.file_name().to_string_lossy().into(), entry.path()))
@@ -39,5 +39,5 @@ fn entries(dir: &Path) -> impl Iterator<Item = (String, PathBuf)> + use<> {
 /// A locked file stands in for a call that is still running.
 fn is_reserved(path: &Path) -> bool {
     let is_locked = |file: File| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock));
-    File::open(path).is_ok_and(is_locked)
+    files::open(path).is_ok_and(is_locked)
 }

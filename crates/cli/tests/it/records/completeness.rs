@@ -142,7 +142,7 @@ fn following(place: &Place, work: impl FnOnce()) -> String {
 }
 
 #[test]
-fn rows_with_a_new_column_are_counted_once_and_recorded_when_the_header_names_it() {
+fn rows_with_a_new_column_are_counted_once_across_restarts() {
     let place = approved();
     let path = place.path(place.file("calls.csv", "request_id,score\nr1,1\nr2,2\n"));
     let append = |rows: &str| {
@@ -181,9 +181,11 @@ fn rows_with_a_new_column_are_counted_once_and_recorded_when_the_header_names_it
         (json!({"not_anchored": 4, "skipped": 3}), true)
     );
 
-    let text = fs::read_to_string(&path).unwrap();
-    fs::write(&path, text.replace("score", "score,region")).unwrap();
-    following(&place, || await_calls(5));
+    place.file(
+        "wider.csv",
+        "request_id,score,region\nr3,3,eu\nr4,4,eu\nr5,5,us\n",
+    );
+    place.ok("record prediction wider.csv --subject triage");
     place.wait_days(31);
     assert_eq!(
         account(&place),
