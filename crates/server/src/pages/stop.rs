@@ -22,7 +22,7 @@ use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::by_use;
 use althing_views::pages::Markup;
-use althing_views::pages::board::plan::if_approved;
+use althing_views::pages::board::plan::{changes, if_approved};
 use althing_views::pages::board::stop::{self as markup, link};
 use althing_views::pages::card::Card;
 use althing_views::pages::signing::Signing;
@@ -127,7 +127,8 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         open,
         card,
         plan: plan
-            .map(|plan| if_approved(&WordedPlan::of(&plan, state, &source.names)))
+            .map(|plan| WordedPlan::of(&plan, state, &source.names))
+            .map(|plan| parts::join([if_approved(&plan), changes(&plan)]))
             .unwrap_or_default(),
         is_blocked: is_blocked(source, &subject),
         signing,
