@@ -78,6 +78,13 @@ impl Today<'_> {
                 a.button href="/propose" { (Icon::Plus) "Propose something" }
             }
         };
+        let waiting = html! {
+            (self.votes("A colleague objects to what you approved", &votes.disputed, &html! {}))
+            (self.votes(StatusSection::YOURS, &votes.awaiting_reader, &review_all))
+            (self.to_propose_again())
+            (self.to_prepare())
+            (self.votes(others, &votes.others, &html! {}))
+        };
 
         html! {
             (parts::title("Today", &beside_title))
@@ -85,12 +92,11 @@ impl Today<'_> {
             (self.alerts())
             div.columns.today {
                 div {
-                    @if !self.needs_attention && self.drafts.is_empty() { h3.label { "Waiting" } p.card { (NOTHING_WAITS) } }
-                    (self.votes("A colleague objects to what you approved", &votes.disputed, &html! {}))
-                    (self.votes(StatusSection::YOURS, &votes.awaiting_reader, &review_all))
-                    (self.to_propose_again())
-                    (self.to_prepare())
-                    (self.votes(others, &votes.others, &html! {}))
+                    @if waiting.0.is_empty() {
+                        h3.label { "Waiting" }
+                        p.card { @if self.needs_attention { "Nothing is waiting for a vote." } @else { (NOTHING_WAITS) } }
+                    }
+                    (waiting)
                 }
                 aside aria-label="The last 30 days" {
                     (self.unauthorized())
