@@ -240,7 +240,7 @@ def a_members_own_server_signs(ledger, browser):
         page.keyboard.press("Enter")
         page.wait_for_selector("text=coast has voted: Reject")
         page.goto(server.url + "/authorizations?subject=did:example:sepsis-warning&kind=model")
-        page.click("text=Propose to renew it")
+        page.click("text=Propose to approve it again")
         check("for 90 days" in page.inner_text("#preview"), "a renewal says what it does")
         page.click("text=Sign and propose")
         page.wait_for_url("**/proposals/*")
