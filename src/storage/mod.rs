@@ -196,7 +196,7 @@ pub enum AppendError {
     #[error("the append failed and may or may not have reached the disk: {0}")]
     DurabilityUnknown(#[source] io::Error),
     /// The file could not be examined, or the next segment could not be created. Nothing was written.
-    #[error("the ledger can't be appended to: {0}")]
+    #[error("a file can't be read or written: {0}")]
     Io(#[source] io::Error),
 }
 

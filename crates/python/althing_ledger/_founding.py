@@ -12,6 +12,7 @@ from pathlib import Path
 
 from ._keeper import error_message
 from ._private import NotStarted, find_program
+from ._spool import log
 
 MARKER = ".python-setup-v1"
 
@@ -37,6 +38,8 @@ def found_if_new(ledger: Path, model: str, member: str) -> None:
             raise
         marker.unlink()
         os.fsync(directory)
+        # A job that starts in another directory would otherwise begin a second log unnoticed.
+        log.warning("Set up a new ledger in %s, in which %s may run.", ledger, model)
     finally:
         fcntl.flock(directory, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
         os.close(directory)

@@ -12,7 +12,7 @@ from pathlib import Path
 from threading import Thread
 
 
-def main(program: str, ledger: str, directory: Path) -> None:
+def main(program: str, ledger: str, directory: Path, options: list[str]) -> None:
     def command(*arguments: str) -> list[str]:
         return [program, *arguments, "--ledger", ledger, "--no-input", "--json"]
 
@@ -21,7 +21,7 @@ def main(program: str, ledger: str, directory: Path) -> None:
         sys.exit(error_message(created.stdout + created.stderr))
     token = json.loads(created.stdout)
     try:
-        serve = command("serve", "--listen", "127.0.0.1:0", "--access", "tokens", "--log", "warn")
+        serve = command("serve", "--listen", "127.0.0.1:0", "--access", "tokens", "--log", "warn", *options)
         # The server inherits the lock, so the address is valid exactly as long as the lock is held.
         with open(directory / "address", "w") as address, open(directory / "log", "wb") as log:
             fcntl.flock(address, fcntl.LOCK_EX)
@@ -59,4 +59,4 @@ def error_message(output: bytes) -> str:
 
 # The caller reaps the parent at once, so it is never left with a zombie.
 if __name__ == "__main__" and os.fork() == 0:
-    main(sys.argv[1], sys.argv[2], Path(sys.argv[3]))
+    main(sys.argv[1], sys.argv[2], Path(sys.argv[3]), sys.argv[4:])

@@ -10,10 +10,13 @@ from ._retry import deliver_before_leaving, deliver_meanwhile
 from ._server import Rejected, leave_private_server, select_ledger
 
 
-def init_ledger(directory: str | os.PathLike[str], *, model: str, member: str = "owner") -> None:
+def init_ledger(
+    directory: str | os.PathLike[str], *, model: str, member: str = "owner", erasable: bool = False
+) -> None:
     """Sets up a group of one that allows `model`, if the directory is new or empty. Then does what `use_ledger` does.
 
     `member` is your name in the group, and the name of your key, which is created if you have none of that name.
+    `erasable` encrypts each person's records from now on, so that `althing records forget` erases them.
     An existing ledger is used as it is: nothing is approved in it, so a revoked model stays revoked.
     Any number of workers may call this at once. Raises `Unreachable` if the ledger cannot be set up or opened.
     """
@@ -22,7 +25,7 @@ def init_ledger(directory: str | os.PathLike[str], *, model: str, member: str = 
         found_if_new(ledger, model, member)
     except (NotStarted, OSError) as error:
         raise Rejected(f"the ledger in {ledger} cannot be set up: {error}") from error
-    use_ledger(ledger)
+    _switch_to(ledger, ["--erasable"] if erasable else [])
 
 
 def use_ledger(directory: str | os.PathLike[str] | None) -> None:
@@ -32,9 +35,13 @@ def use_ledger(directory: str | os.PathLike[str] | None) -> None:
     That process waits while the server anchors the new records.
     Call this at start-up; any number of workers may. Raises `Unreachable` if the ledger cannot be opened.
     """
+    _switch_to(None if directory is None else Path(directory).expanduser().resolve(), [])
+
+
+def _switch_to(ledger: Path | None, server_options: list[str]) -> None:
     deliver_before_leaving()
-    select_ledger(None if directory is None else Path(directory).expanduser().resolve())
-    if directory is not None:
+    select_ledger(ledger, server_options)
+    if ledger is not None:
         deliver_meanwhile()
 
 

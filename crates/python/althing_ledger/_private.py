@@ -29,8 +29,9 @@ class NotStarted(Exception):
 class PrivateServer:
     """The server for one ledger directory."""
 
-    def __init__(self, ledger: Path, directory: Path) -> None:
+    def __init__(self, ledger: Path, directory: Path, options: list[str]) -> None:
         self.ledger, self._directory = ledger, directory
+        self._options = options
         directory.mkdir(0o700, parents=True, exist_ok=True)
         self._users: list[int] = []  # After `leave`, several threads may join again at once.
         self._join()
@@ -98,6 +99,7 @@ class PrivateServer:
     def _start(self) -> tuple[str, str]:
         keeper = Path(__file__).with_name("_keeper.py")
         command = [sys.executable, "-I", str(keeper), find_program(), str(self.ledger), str(self._directory)]
+        command += self._options
         # In its own session, Ctrl-C for one worker does not stop the server of the others.
         started = subprocess.run(
             command,

@@ -41,7 +41,7 @@ class Rejected(Unreachable):
     """No decision, but no plain outage either, so the model must not run."""
 
 
-def select_ledger(ledger: Path | None) -> None:
+def select_ledger(ledger: Path | None, server_options: list[str]) -> None:
     """Switches to a private server on the directory, or with `None` to `ALTHING_URL`."""
     global _private
     previous = _private
@@ -49,7 +49,7 @@ def select_ledger(ledger: Path | None) -> None:
         _private = None
     else:
         try:
-            _private = PrivateServer(ledger, _state() / "private" / sha256(bytes(ledger)).hexdigest())
+            _private = PrivateServer(ledger, _state() / "private" / sha256(bytes(ledger)).hexdigest(), server_options)
         except OSError as error:
             raise Rejected(f"set ALTHING_STATE to a writable directory: {error}") from error
     if previous:

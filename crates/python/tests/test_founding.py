@@ -129,3 +129,18 @@ def test_a_colleague_can_be_admitted(machine):
     [listed] = machine.run("members", "list")
     assert sorted(member["name"] for member in listed["nodes"]) == ["ada", "bo"]
     assert predict() == 1
+
+
+def test_a_new_ledger_is_announced_once(machine, caplog):
+    for _ in range(2):
+        althing.init_ledger("althing-ledger", model="forest")
+    assert [str(machine.ledger) in message for message in caplog.messages] == [True]
+
+
+def test_the_first_person_can_be_erased(machine):
+    althing.init_ledger("althing-ledger", model="forest", erasable=True)
+    althing.audited("forest", person=lambda name: name, on_failure="raise")(lambda name: "positive")("Anna Lind")
+    assert "positive" in machine.run("records", "find")[0]["output"]
+
+    machine.run("records", "forget", "Anna Lind")
+    assert machine.run("records", "find")[0]["erased"]

@@ -151,9 +151,8 @@ impl RecordLog {
     #[doc(hidden)]
     pub fn count_spool(&self, state_directory: Option<&Path>, account: &mut Completeness) {
         // What an auditor's own programs have spooled says nothing about a member's copy.
-        let is_export = Settings::load(&self.ledger).is_ok_and(|settings| settings.is_export);
         if let Some(state_directory) = state_directory
-            && !is_export
+            && !self.is_export()
         {
             account.waiting = spool::count(state_directory, &self.ledger, "waiting");
             account.refused = spool::count(state_directory, &self.ledger, "refused");

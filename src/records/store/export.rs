@@ -18,6 +18,13 @@ use crate::storage::{LedgerFiles, LedgerReader, SegmentInfo, files};
 const SIDE_FILES: [&str; 3] = [anchors::FILE, restores::FILE, retraction::INDEX];
 
 impl RecordLog {
+    /// Returns whether this is an auditor's copy. The copy says so itself, so no verification may depend on it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_export(&self) -> bool {
+        Settings::load(&self.ledger).is_ok_and(|settings| settings.is_export)
+    }
+
     /// Copies the chain into the ledger directory `target`, which has no records yet. Writers need not stop.
     #[doc(hidden)]
     pub fn export(&self, target: &Path) -> Result<(), RecordsError> {

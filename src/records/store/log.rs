@@ -277,7 +277,7 @@ impl RecordLog {
             None => Vec::from_iter(query.person),
         };
 
-        let is_export = Settings::load(&self.ledger).is_ok_and(|settings| settings.is_export);
+        let is_export = self.is_export();
         let mut keys = None;
         query.search_fields(&self.ledger, &pseudonyms, |record| {
             let record = match is_export {

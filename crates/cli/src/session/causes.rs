@@ -6,6 +6,7 @@ use super::CliSession;
 use crate::enforcement::server::server_url;
 use crate::error::CliError;
 use crate::exit::ExitReason;
+use althing::records::RecordLog;
 use althing::storage::LedgerReader;
 
 /// Limits how much of a damaged ledger is read for a diagnosis.
@@ -22,6 +23,12 @@ impl CliSession {
             failure
                 .causes
                 .push("only `check`, `run` and `mcp` ask the server in ALTHING_URL".to_owned());
+        }
+        if failure.code == "checkpoint.truncated" && RecordLog::at(&self.ledger).is_export() {
+            return failure.hint(
+                "this machine has seen a later state of the ledger. That is normal for an earlier export: verify it \
+                 with --state and an empty directory. If it was handed over as the latest, it was cut off",
+            );
         }
         if failure.exit == ExitReason::ChainBroken
             && let Some(conversion) = self.conversion()

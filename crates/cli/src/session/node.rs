@@ -8,6 +8,7 @@ use althing::authorization::Authorizer;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
 use althing::plan::Plan;
+use althing::records::RecordLog;
 use althing::replay::UncheckedSignatures;
 use althing::{Command, Entry, LedgerError, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, Plans, Replication, SyncOptions};
@@ -80,6 +81,10 @@ impl CliSession {
             asks_everyone: true,
         })?;
         let node = self.node()?;
+        // Nothing runs under an auditor's copy, which is often read-only.
+        if RecordLog::at(&self.ledger).is_export() {
+            return Ok(node);
+        }
         if let Err(error) = EnforcementPoints::of(node).confirm() {
             self.warn(&escaped(&format!("stops were not confirmed: {error}")));
         }

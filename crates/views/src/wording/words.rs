@@ -351,7 +351,10 @@ pub fn limits(scope: &Scope) -> String {
 /// "environment is prod and ward is 3"; empty for a scope without limits.
 pub(crate) fn conditions_of(scope: &Scope) -> String {
     let limits = scope.dimensions().map(|(key, dimension)| match dimension {
-        ScopeDimension::Limit(limit) => format!("{key} is {limit}"),
+        ScopeDimension::Limit(limit) => {
+            let name = key.as_str().trim_start_matches("max_");
+            format!("{name} is at most {limit}")
+        }
         ScopeDimension::Values(_) if key.as_str() == ARTIFACT => {
             format!(
                 "the model files are {}",

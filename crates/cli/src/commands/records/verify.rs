@@ -136,7 +136,7 @@ impl CommandReport for VerifyReport {
         let mut text = if gaps.is_empty() && !has_losses {
             Text::of(green("The records are intact."))
         } else {
-            Text::of("The records verify, but some calls are not in them.")
+            Text::of("The records verify, but they may lack some calls.")
         };
         text.append(fields(&lines)).gap();
         text.line(completeness::summary(&self.completeness));
@@ -277,7 +277,7 @@ fn explain(
         {
             let message = "this member has anchored records, but none of them are here";
             CliError::new(ExitReason::Mismatch, "records.other", message).hint(
-                "restore them from a backup, or accept the loss with `althing restore --in-place`; if they are on another machine, verify them there",
+                "records are not replicated, so verify them on the machine that made them. If that is this one, restore them from a backup, or accept the loss with `althing restore --in-place`",
             )
         }
         VerifyLogError::Anchor(ref anchor) => {

@@ -240,3 +240,15 @@ fn the_independent_verifier_agrees_on_every_copy() {
         assert!(refused.stderr.contains(code), "{refused:?}");
     }
 }
+
+#[test]
+fn an_earlier_export_verifies_with_an_empty_state_directory() {
+    let place = Place::founded();
+    record(&place, "Anna Lind");
+    place.ok("export --records earlier");
+    place.pass("authorize-model triage");
+
+    let verify = "records verify --ledger earlier";
+    assert!(place.run(verify).exits(12).stderr.says("earlier export"));
+    place.ok(&format!("{verify} --state empty"));
+}
