@@ -12,7 +12,6 @@ use super::deletion::start_of_rest;
 use super::extent::Extent;
 use super::restores::Restores;
 use super::search::reader;
-use super::settings::Settings;
 use super::spool;
 use crate::records::{EventKind, RecordEvent, RecordLog, RecordsError, StoredRecord, UseCounts};
 use crate::rules::state::State;

@@ -83,10 +83,10 @@ fn a_report_shows_its_own_period_however_long_ago() {
         .stdout;
     let new = place.ok("report --since 2020-05-05 --out -").stdout;
     for text in [
-        ">approved<",
+        ">Approved<",
         "environment prod, version 1.2, for 365 days",
         "1 without any approval",
-        ">never proposed<",
+        ">Never proposed<",
     ] {
         assert!(old.contains(text) && !new.contains(text), "{text}");
     }
