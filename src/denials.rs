@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use crate::records::{EventKind, RecordEvent, Records, RecordsError};
+use crate::records::{DeniedRequest, EventKind, RecordEvent, Records, RecordsError};
 use crate::rules::grants::CheckReason;
 use crate::values::id::Subject;
 use crate::values::time::Timestamp;
@@ -20,6 +20,9 @@ const MAX_INTERVAL_SECONDS: u32 = 60;
 
 /// Callers can invent any number of names. Once there are this many counters, further names without a grant share one.
 const MAX_UNKNOWN: usize = 16;
+
+/// Callers choose the contexts too. Once there are this many counters, further contexts are left out.
+const MAX_REQUESTS: usize = 48;
 
 /// Counts denied attempts and records the totals: within a second at first, and once a minute while denials continue.
 ///
@@ -30,8 +33,15 @@ pub struct DenialLog {
     timer: Option<(Sender<()>, JoinHandle<()>)>,
 }
 
-/// For each subject and reason, the number of attempts and the time of the last.
-type Tallies = BTreeMap<(Option<Subject>, String), (u64, Timestamp)>;
+/// By subject and reason.
+type Tallies = BTreeMap<(Option<Subject>, String), Vec<Tally>>;
+
+#[derive(Debug)]
+struct Tally {
+    request: Option<DeniedRequest>,
+    count: u64,
+    last_at: Timestamp,
+}
 
 #[derive(Debug)]
 struct Shared {
@@ -71,8 +81,25 @@ impl DenialLog {
 
     /// Counts one attempt, without waiting for the disk. `reason` is that of the answer, such as `revoked`.
     pub fn count(&self, subject: &Subject, reason: &str, at: Timestamp) {
+        self.count_request(subject, None, reason, at);
+    }
+
+    /// As [`count`](Self::count), and also records what was asked for.
+    #[doc(hidden)]
+    pub fn count_request(
+        &self,
+        subject: &Subject,
+        request: Option<DeniedRequest>,
+        reason: &str,
+        at: Timestamp,
+    ) {
+        let tally = Tally {
+            request,
+            count: 1,
+            last_at: at,
+        };
         self.shared
-            .add((Some(subject.clone()), reason.to_owned()), 1, at);
+            .add((Some(subject.clone()), reason.to_owned()), tally);
     }
 
     /// Records the counts now. If the write fails, they are kept for the next write.
@@ -95,34 +122,54 @@ impl Shared {
         self.tallies.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn add(&self, mut key: (Option<Subject>, String), count: u64, at: Timestamp) {
+    fn add(&self, mut key: (Option<Subject>, String), mut new: Tally) {
         let mut tallies = self.tallies();
         if key.1 == CheckReason::NoGrant.name()
             && tallies.len() >= MAX_UNKNOWN
             && !tallies.contains_key(&key)
         {
             key.0 = None;
+            new.request = None;
         }
-        let tally = tallies.entry(key).or_insert((0, at));
-        *tally = (tally.0.saturating_add(count), tally.1.max(at));
+
+        let is_full = tallies.values().flatten().nth(MAX_REQUESTS - 1).is_some();
+        let same_key = tallies.entry(key).or_default();
+        if is_full && !same_key.iter().any(|it| it.request == new.request) {
+            new.request = None;
+        }
+        match same_key.iter_mut().find(|it| it.request == new.request) {
+            Some(tally) => {
+                tally.count = tally.count.saturating_add(new.count);
+                tally.last_at = tally.last_at.max(new.last_at);
+            }
+            None => same_key.push(new),
+        }
     }
 
     fn flush(&self) {
         // Hold this lock throughout, so that the flush before exit waits for a flush that is already under way.
         let records = self.records.lock().unwrap_or_else(PoisonError::into_inner);
         let tallies = std::mem::take(&mut *self.tallies());
-        let events = tallies.iter().map(|((subject, reason), (count, at))| {
-            let event = RecordEvent::new(EventKind::Denied, *at)
-                .with_count(*count)
-                .with_detail(reason);
-            subject
-                .iter()
-                .cloned()
-                .fold(event, RecordEvent::with_subject)
-        });
-        if !tallies.is_empty() && records.append_events(events.collect()).is_err() {
-            for (key, (count, at)) in tallies {
-                self.add(key, count, at);
+
+        let mut events = Vec::new();
+        for ((subject, reason), same_key) in &tallies {
+            for tally in same_key {
+                let event = RecordEvent::new(EventKind::Denied, tally.last_at)
+                    .with_count(tally.count)
+                    .with_detail(reason)
+                    .with_request(tally.request.clone());
+                events.push(match subject {
+                    Some(subject) => event.with_subject(subject.clone()),
+                    None => event,
+                });
+            }
+        }
+
+        if !events.is_empty() && records.append_events(events).is_err() {
+            for (key, same_key) in tallies {
+                for tally in same_key {
+                    self.add(key.clone(), tally);
+                }
             }
         }
     }

@@ -108,6 +108,8 @@ pub const STAGING_LOCK: SideFile = SideFile::bare("next.lock");
 pub const PEERS_LOCK: SideFile = SideFile::bare("peers.lock");
 /// Held by a host's server once it may record deadlines.
 pub const HOSTING_LOCK: SideFile = SideFile::bare("hosting.lock");
+/// Shared by the servers that run in this directory.
+pub const SERVER_LOCK: SideFile = SideFile::bare("server.lock");
 /// The start of the name of a history that was set aside; the term follows.
 pub const OLD_HISTORY: &str = "ledger-of-term-";
 

@@ -38,6 +38,8 @@ GAUGES = [
     ("stop_members", 'outcome="unconfirmed"', "0x5 1x14", None),
     ("stop_members", 'outcome="cannot-confirm"', "1x20", None),
     ("stop_members_declared", "", "1x20", None),
+    ("webhook_failing", "", "0x9 1x10", "AlthingWebhookFailing"),
+    ("webhook_failing", "", "0x10 1x9", None),
     ("leases_lost", "", "0x14 1x5", "AlthingLeaseLost"),
     ("replica_state", 'state="isolated"', "0x17 1x2", "AlthingReplicaUnhealthy"),
     ("replica_state", 'state="key-rotated"', "0x17 1x2", "AlthingReplicaUnhealthy"),

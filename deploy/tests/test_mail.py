@@ -57,7 +57,7 @@ def test_the_image_mails_over_implicit_tls_once_the_relay_is_up(container, tls, 
         assert server.terminate() == 0
 
     (message,) = messages()
-    assert (message["X-MailFrom"], message["X-RcptTo"]) == (BOARD, BOARD)
+    assert (message["X-MailFrom"], message["X-RcptTo"]) == (USER, BOARD)
     assert message["Subject"].startswith("Klinik Süd 東: ")
     assert "Für die Notaufnahme" in message.get_content()
     assert PASSWORD not in server.log.read_text()
@@ -90,7 +90,6 @@ def test_the_service_mails_over_starttls_with_a_password_file(machine, tls, tmp_
         assert messages() == []
 
         (etc / "althing/smtp-password").write_bytes(f"\ufeff{PASSWORD}\r\n".encode())
-        shell("systemctl restart althing")
         wait_until(lambda: not failures())
 
     (message,) = messages()

@@ -84,6 +84,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} can't deliver mail to {{ $value }} addresses. `althing status` says why."
+      - alert: AlthingWebhookFailing
+        expr: althing_webhook_failing == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The webhook of {{ $labels.instance }} accepts no posts. `althing status` says why."
       - alert: AlthingLeaseLost
         expr: althing_leases_lost > 0
         for: 5m

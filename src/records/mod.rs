@@ -54,6 +54,8 @@ pub use store::stored::StoredRecord;
 pub use store::verifying::{RecordAudit, RecordCounts, VerifiedRecords, verify};
 pub use store::writer::{RecordResult, Records};
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
+#[doc(hidden)]
+pub use usage::refusals::{DeniedAttempts, DeniedRequest};
 pub use usage::uses::{
     DailyUses, RefusedBatches, SetAside, USED_DAYS, UseCounts, UsedName, day_before,
 };

@@ -5,4 +5,5 @@
 
 pub(crate) mod event;
 pub(crate) mod judgement;
+pub(crate) mod refusals;
 pub(crate) mod uses;

@@ -17,9 +17,13 @@ pub mod report;
 #[doc(hidden)]
 pub mod side_file;
 #[doc(hidden)]
+pub mod situation;
+#[doc(hidden)]
 pub mod status;
 #[doc(hidden)]
 pub mod switch_off;
+#[doc(hidden)]
+pub mod webhook;
 
 /// How much of an installation's private data a reader may see.
 #[doc(hidden)]

@@ -4,19 +4,17 @@ use std::io;
 use std::path::Path;
 
 use crate::Access;
-use crate::invitations::Invitations;
-use crate::switch_off::Unenforced;
+use crate::situation::Situation;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;
 use althing_hosting::Node;
 use althing_hosting::internal::EnforcementPoints;
-use althing_views::SettledState;
 use althing_views::pages::report::{Period, Report};
 use althing_views::wording::integrity::Integrity;
 
 /// The report for a period. It counts uses only if the reader may see the records, and they pass verification.
 pub fn assemble<'a>(
-    node: &Node,
+    node: &'a Node,
     dir: &Path,
     state_directory: Option<&Path>,
     authorizer: &'a Authorizer,
@@ -40,32 +38,23 @@ pub fn assemble<'a>(
     };
 
     let stops = EnforcementPoints::of(node).stops_where(authorizer, |_, at| period.contains(at));
-    let names = Invitations::new(dir, state, authorizer.now()).names();
 
     // A use may have been switched off after the period, and every reader may know that.
-    let mut records = UseCounts::default();
-    let is_intact = integrity.as_ref().is_none_or(|it| it.failure.is_none());
-    let is_read = is_intact && records.update(dir, authorizer.now()).is_ok();
+    let mut situation = Situation::now(node, authorizer);
+    if integrity.as_ref().is_some_and(|it| it.failure.is_some()) {
+        situation = situation.with_damaged_records();
+    }
     let decisions = Vec::from_iter(
         stops
             .iter()
             .filter_map(|stop| state.proposals.get(stop.proposal)),
     );
-    let unenforced = Unenforced {
-        node,
-        authorizer,
-        state: &SettledState::of(authorizer),
-        names: &names,
-        records: is_read.then_some(&records),
-    };
-    let in_force = unenforced.in_force(None);
-    let of_period = unenforced.of(&decisions, None);
 
     Ok(Report {
         authorizer,
-        names,
-        unenforced: of_period,
-        unenforced_now: in_force,
+        unenforced: situation.unenforced_by(&decisions, None),
+        unenforced_now: situation.unenforced(None),
+        names: situation.names,
         period,
         uses,
         integrity,

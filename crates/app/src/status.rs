@@ -1,59 +1,56 @@
-//! The one status that `althing status`, `/v1/status` and *Today* show.
+//! The one status, which the terminal, `/v1/status`, *Today*, mail and the metrics show.
 //!
-//! It combines the group's notices with what only this installation knows, and decides whether anything needs
-//! attention. The interfaces only lay it out.
+//! [`Status::of`] gathers what one reader may know, and [`Status::alerts`] lists what of that needs attention. The
+//! interfaces only filter that list and lay it out.
 
 mod alerts;
 mod document;
+mod overdue;
 mod pending;
+mod sentences;
 mod subject;
 mod token;
 
 use std::io;
 use std::path::Path;
 
+use uuid::Uuid;
+
 use crate::mail::{MailFailure, MailLog};
-use crate::switch_off::Unenforced;
+use crate::situation::Situation;
+use crate::webhook::StuckWebhook;
 use crate::{Access, blocks};
-use althing::NodeId;
-use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Role};
-use althing::plan::outgrown::is_outgrown;
+use althing::authorization::{Block, DroppedDecision, Health, Role};
 use althing::records::{
     Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
 };
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, OpenLease, ledger_dir};
-use althing_hosting::{Node, NodeError, NodeReport};
-use althing_views::SettledState;
-use althing_views::evidence::EvidenceSummary;
-use althing_views::evidence::open_conflicts;
-use althing_views::model::notices::{Notice, Topic};
+use althing::{NodeId, Subject};
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, Replication};
+use althing_hosting::{NodeError, NodeReport};
+use althing_views::evidence::{EvidenceSummary, open_conflicts};
+use althing_views::model::notices::Notice;
+use althing_views::model::refusals::Refusal;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
 use althing_views::wording::completeness::RecordGap;
-use althing_views::wording::names::Names;
 use althing_views::wording::vocabulary::Vocabulary;
 
 pub use alerts::Alert;
-pub use document::StatusDocument;
+pub use document::{RefusalView, StatusDocument};
+pub use overdue::OverdueStop;
 pub use pending::PendingStop;
 pub use subject::SubjectStatus;
 pub use token::ExpiringToken;
 
-/// Who asks for the status, and about which moment.
-#[derive(Clone, Copy)]
+/// Who asks for the status.
 pub struct Inquiry<'a> {
-    /// The group, now or in the past. The installation's own facts are always those of the present.
-    pub state: &'a SettledState<'a>,
-    pub names: &'a Names<'a>,
     pub vocabulary: Vocabulary<'a>,
     /// The member whose vote is "your vote".
     pub member: Option<NodeId>,
     pub access: Access,
     /// The server owns the token file, so the caller looks them up.
-    pub expiring_tokens: &'a [ExpiringToken],
-    /// The installation's records. A foreign reader learns from them only which stopped uses may still be running.
-    pub uses: Option<Result<&'a UseCounts, &'a io::Error>>,
+    pub expiring_tokens: Vec<ExpiringToken>,
     /// Where the Python package keeps the records that it has not delivered.
     pub state_directory: Option<&'a Path>,
     /// True if this process has not asked the host, or got no usable answer.
@@ -61,174 +58,166 @@ pub struct Inquiry<'a> {
 }
 
 pub struct Status<'a> {
-    inquiry: Inquiry<'a>,
-    authorizer: &'a Authorizer,
+    pub situation: &'a Situation<'a>,
+    pub member: Option<NodeId>,
+    is_out_of_touch: bool,
     pub timeline: Timeline<'a>,
     pub notices: Vec<Notice>,
     pub conflicts: Vec<EvidenceSummary>,
-    pub unauthorized: Vec<UnauthorizedUse>,
-    pub unjudged: Vec<UnjudgedCalls>,
-    refused_batches: Option<RefusedBatches>,
-    /// `None` if there is nothing to count, or the reader may not know.
-    pub completeness: Option<Completeness>,
-    record_gaps: Vec<RecordGap>,
     pub node: NodeReport,
     pub blocks: Vec<Block>,
     pub not_switched_off: Vec<StoppedUse>,
     pub confirmations: Vec<ConfirmedStop>,
+    overdue_stops: Vec<OverdueStop>,
     pending_stops: Vec<PendingStop>,
     health: Health,
-    has_lost_lease: bool,
-    has_silent_machine: bool,
-    expiring_tokens: &'a [ExpiringToken],
-    mail_failures: Vec<MailFailure>,
     dropped: Vec<DroppedDecision>,
+    pub own: OwnFacts<'a>,
+}
+
+/// What only the installation's own users may know. It is empty for any other reader.
+#[derive(Default)]
+pub struct OwnFacts<'a> {
+    records: Option<&'a UseCounts>,
+    pub unauthorized: Vec<UnauthorizedUse>,
+    pub unjudged: Vec<UnjudgedCalls>,
+    refused_batches: Option<RefusedBatches>,
+    /// `None` if there is nothing to count.
+    pub completeness: Option<Completeness>,
+    record_gaps: Vec<RecordGap>,
+    /// The subjects of the leases that only an operator can end.
+    lost_leases: Vec<Subject>,
+    has_silent_machine: bool,
+    unretired_originals: Vec<Uuid>,
+    unserved_address: Option<String>,
+    expiring_tokens: Vec<ExpiringToken>,
+    mail_failures: Vec<MailFailure>,
+    pub stuck_webhook: Option<StuckWebhook>,
 }
 
 impl<'a> Status<'a> {
-    pub fn of(
-        node: &Node,
-        authorizer: &'a Authorizer,
-        mut inquiry: Inquiry<'a>,
-    ) -> Result<Self, NodeError> {
-        let Inquiry { state, names, .. } = inquiry;
-        let not_switched_off = match inquiry.uses {
-            Some(records) => Unenforced {
-                node,
-                authorizer,
-                state,
-                names,
-                records: records.ok(),
-            }
-            .current(),
-            None => Vec::new(),
-        };
-
-        let mut report = node.report()?;
-        if inquiry.access == Access::Foreign {
-            report.outbox.clear();
-            inquiry.uses = None;
-        }
-
-        let (mut unauthorized, unjudged) = match inquiry.uses {
-            Some(Ok(uses)) => (
-                UnauthorizedUse::worded(state, inquiry.vocabulary, uses),
-                UnjudgedCalls::all(state.at, uses),
-            ),
-            Some(Err(error)) => (vec![UnauthorizedUse::unknown(state.at, error)], Vec::new()),
-            None => (Vec::new(), Vec::new()),
-        };
-
-        let completeness = completeness(node, authorizer, inquiry).unwrap_or_else(|error| {
-            if matches!(inquiry.uses, Some(Ok(_))) {
-                unauthorized.push(UnauthorizedUse::unknown(state.at, &io::Error::other(error)));
-            }
-            None
-        });
-        // Skipped rows need attention for 30 days, as refused batches do.
-        let recently = day_before(authorizer.now(), 29);
-        let record_gaps = completeness
-            .as_ref()
-            .map(|account| RecordGap::all(account, recently));
-
+    pub fn of(situation: &'a Situation<'a>, inquiry: Inquiry<'_>) -> Result<Self, NodeError> {
+        let Situation {
+            node,
+            authorizer,
+            state,
+            names,
+            ..
+        } = situation;
         let timeline = Timeline::for_notices(state);
         let mut notices = timeline.notices(names);
         notices.retain(|notice| notice.is_shown_to(inquiry.member));
 
-        // `althing leases` reports what can't be read.
-        let points = EnforcementPoints::of(node);
-        let confirmations = points.recent_stops(authorizer);
-        let is_own = inquiry.access == Access::Own;
-        let has_lost_lease = is_own
-            && points
-                .leases()
-                .is_ok_and(|leases| leases.iter().any(OpenLease::needs_operator));
-        let has_silent_machine = is_own
-            && confirmations
-                .iter()
-                .any(|stop| stop.members.needs_attention())
-            && points.other_machines().is_ok_and(|machines| {
-                machines
-                    .iter()
-                    .any(|machine| !machine.unreported.is_empty())
-            });
-
-        // The server logs a file that it can't read.
-        let mail_failures = match MailLog::read(ledger_dir(node)) {
-            Ok(log) if is_own => log.failures,
-            _ => Vec::new(),
+        let confirmations = EnforcementPoints::of(node).recent_stops(authorizer);
+        let mut report = node.report()?;
+        let own = match inquiry.access {
+            Access::Own => OwnFacts::of(situation, &inquiry, &confirmations),
+            Access::Foreign => {
+                report.outbox.clear();
+                OwnFacts::default()
+            }
         };
 
         Ok(Self {
-            inquiry,
-            has_lost_lease,
-            has_silent_machine,
-            mail_failures,
-            expiring_tokens: if is_own { inquiry.expiring_tokens } else { &[] },
-            authorizer,
+            situation,
+            member: inquiry.member,
+            is_out_of_touch: inquiry.is_out_of_touch,
             timeline,
             notices,
             conflicts: open_conflicts(state, names),
-            not_switched_off,
-            unauthorized,
-            unjudged,
-            refused_batches: inquiry
-                .uses
-                .and_then(|uses| uses.ok()?.refused_batches(state.at)),
-            completeness,
-            record_gaps: record_gaps.unwrap_or_default(),
-            pending_stops: PendingStop::all(node, &report)?,
+            not_switched_off: situation.not_switched_off(),
+            pending_stops: PendingStop::all(node, &report),
             node: report,
             blocks: blocks::visible(authorizer, inquiry.access),
+            overdue_stops: OverdueStop::among(&confirmations, situation),
             confirmations,
             health: authorizer.health(),
             dropped: authorizer.dropped(),
+            own,
         })
     }
 
-    /// Whether anything is wrong, stopped or waiting. Past decisions and running work are only information.
-    pub fn needs_attention(&self) -> bool {
-        !self.alerts().is_empty()
-            || !self.conflicts.is_empty()
-            || !self.unauthorized.is_empty()
-            || !self.unjudged.is_empty()
-            || self
-                .confirmations
-                .iter()
-                .any(ConfirmedStop::is_still_running)
-            || self.notices.iter().any(|notice| !self.is_moot(notice))
-    }
-
-    /// Whether a notice is about a vote that can't pass, and that nobody has to propose again.
-    fn is_moot(&self, notice: &Notice) -> bool {
-        let Inquiry { state, names, .. } = self.inquiry;
-        match (notice.topic, state.proposals.get(notice.proposal_id)) {
-            (Topic::Vote, Some(vote)) => is_outgrown(state, vote),
-            (Topic::ProposeAgain, Some(vote)) => names.is_cancelled(&vote.content.action),
-            _ => false,
+    /// What this installation has refused lately. A gate that refuses is doing its job, so this is only information.
+    pub fn refusals(&self, only: Option<&Subject>) -> Vec<Refusal> {
+        match self.own.records {
+            Some(records) => Refusal::all(self.situation.authorizer, records, only),
+            None => Vec::new(),
         }
     }
 
     /// Whether the unrecorded statements are merely waiting. Otherwise the host has answered and left them out.
     fn is_keeping(&self) -> bool {
-        self.inquiry.is_out_of_touch
+        self.is_out_of_touch
             || self.health.problem().is_some()
             || self.node.awaits_replicas
             || self.health.role() == Role::ClusterNode
     }
 }
 
+impl<'a> OwnFacts<'a> {
+    fn of(situation: &'a Situation<'a>, inquiry: &Inquiry<'_>, stops: &[ConfirmedStop]) -> Self {
+        let Situation {
+            node, authorizer, ..
+        } = situation;
+
+        // `althing leases` and the server's log report the files that can't be read.
+        let points = EnforcementPoints::of(node);
+        let mut leases = points.leases().unwrap_or_default();
+        leases.retain(|lease| lease.needs_operator());
+        let has_silent_machine = stops.iter().any(|stop| stop.members.needs_attention())
+            && (points.other_machines())
+                .is_ok_and(|machines| machines.iter().any(|it| !it.unreported.is_empty()));
+
+        Self {
+            lost_leases: leases.into_iter().map(|lease| lease.subject).collect(),
+            has_silent_machine,
+            unretired_originals: points.unretired_originals().unwrap_or_default(),
+            unserved_address: Replication::of(node).unserved_address(authorizer.state()),
+            expiring_tokens: inquiry.expiring_tokens.clone(),
+            mail_failures: MailLog::read(situation.dir()).unwrap_or_default().failures,
+            stuck_webhook: StuckWebhook::find(situation.dir(), authorizer.view().head.seq),
+            ..Self::from_records(situation, inquiry)
+        }
+    }
+
+    fn from_records(situation: &'a Situation<'a>, inquiry: &Inquiry<'_>) -> Self {
+        let state = &situation.state;
+        let mut facts = Self::default();
+        match situation.records() {
+            Ok(records) => {
+                facts.records = Some(records);
+                facts.unauthorized = UnauthorizedUse::worded(state, inquiry.vocabulary, records);
+                facts.unjudged = UnjudgedCalls::all(state.at, records);
+                facts.refused_batches = records.refused_batches(state.at);
+            }
+            Err(error) => facts.unauthorized = vec![UnauthorizedUse::unknown(state.at, error)],
+        }
+
+        match completeness(situation, inquiry.state_directory) {
+            Ok(Some(account)) => {
+                // Skipped rows need attention for 30 days, as refused batches do.
+                let recently = day_before(situation.authorizer.now(), 29);
+                facts.record_gaps = RecordGap::all(&account, recently);
+                facts.completeness = Some(account);
+            }
+            Err(error) if facts.records.is_some() => {
+                let unknown = UnauthorizedUse::unknown(state.at, &io::Error::other(error));
+                facts.unauthorized.push(unknown);
+            }
+            Ok(None) | Err(_) => {}
+        }
+        facts
+    }
+}
+
 /// Accounts for the installation's records. It names no member, whose anchors might be those of another machine.
 fn completeness(
-    node: &Node,
-    authorizer: &Authorizer,
-    inquiry: Inquiry<'_>,
+    situation: &Situation<'_>,
+    state_directory: Option<&Path>,
 ) -> Result<Option<Completeness>, RecordsError> {
-    let Some(uses) = inquiry.uses else {
-        return Ok(None);
-    };
-    let log = RecordLog::at(ledger_dir(node));
-    let mut account = log.completeness(authorizer.state(), &[], None, uses.ok())?;
-    log.count_spool(inquiry.state_directory, &mut account);
+    let log = RecordLog::at(situation.dir());
+    let state = situation.authorizer.state();
+    let mut account = log.completeness(state, &[], None, situation.records().ok())?;
+    log.count_spool(state_directory, &mut account);
     Ok((account != Completeness::default()).then_some(account))
 }

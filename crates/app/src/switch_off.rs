@@ -4,70 +4,61 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use althing::authorization::Authorizer;
-use althing::records::UseCounts;
+use crate::situation::Situation;
 use althing::rules::state::ProposalState;
 use althing::{ProposalId, State, Subject};
-use althing_hosting::Node;
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
-use althing_views::SettledState;
 use althing_views::model::facts::SYSTEM;
 use althing_views::model::switch_off::StoppedUse;
-use althing_views::wording::names::Names;
 
 /// Whether any proposal has described a system, as a board's do.
-pub fn keeps_inventory(state: &State) -> bool {
+fn keeps_inventory(state: &State) -> bool {
     state.proposals.with_parameter(SYSTEM).next().is_some()
 }
 
-pub struct Unenforced<'a> {
-    pub node: &'a Node,
-    pub authorizer: &'a Authorizer,
-    pub state: &'a SettledState<'a>,
-    pub names: &'a Names<'a>,
-    /// The installation's records, the same for every reader. `None` if they can't be read; nothing is then known to be off.
-    pub records: Option<&'a UseCounts>,
-}
-
-impl Unenforced<'_> {
+impl Situation<'_> {
     /// The latest freeze, revocation or expiry that is in force for each use, or `only` for those of one subject.
-    pub fn in_force(&self, only: Option<&Subject>) -> Vec<StoppedUse> {
-        self.among(StoppedUse::in_force(self.state, self.names, only))
+    pub fn unenforced(&self, only: Option<&Subject>) -> Vec<StoppedUse> {
+        self.keep_unenforced(StoppedUse::in_force(&self.state, &self.names, only))
     }
 
     /// The stops that need attention now, because nobody has recorded that the use is off.
     ///
     /// Only the pages can record that. A group that keeps no inventory may never serve them, and would be warned for ever.
-    pub fn current(&self) -> Vec<StoppedUse> {
-        if !keeps_inventory(self.state) {
+    pub fn not_switched_off(&self) -> Vec<StoppedUse> {
+        if !keeps_inventory(&self.state) {
             return Vec::new();
         }
-        let mut stopped = self.in_force(None);
+        let mut stopped = self.unenforced(None);
         stopped.retain(StoppedUse::needs_attention);
         stopped
     }
 
     /// The uses that these decisions have stopped, whether or not they are still in force.
-    pub fn of(&self, stops: &[&ProposalState], only: Option<&Subject>) -> Vec<StoppedUse> {
+    pub fn unenforced_by(
+        &self,
+        stops: &[&ProposalState],
+        only: Option<&Subject>,
+    ) -> Vec<StoppedUse> {
         let stopped = stops
             .iter()
-            .flat_map(|stop| StoppedUse::all(self.state, self.names, stop, only));
-        self.among(stopped.collect())
+            .flat_map(|stop| StoppedUse::all(&self.state, &self.names, stop, only));
+        self.keep_unenforced(stopped.collect())
     }
 
     /// Those of the stops that apply to an unenforced use. A group that keeps no inventory has none.
-    pub fn decisions(&self, stops: &[ConfirmedStop]) -> BTreeSet<ProposalId> {
-        if !keeps_inventory(self.state) {
+    pub fn unenforced_decisions(&self, stops: &[ConfirmedStop]) -> BTreeSet<ProposalId> {
+        if !keeps_inventory(&self.state) {
             return BTreeSet::new();
         }
         let votes = stops
             .iter()
             .filter_map(|stop| self.state.proposals.get(stop.proposal));
-        let stopped = self.of(&Vec::from_iter(votes), None);
+        let stopped = self.unenforced_by(&Vec::from_iter(votes), None);
         stopped.iter().map(|one| one.decision).collect()
     }
 
-    fn among(&self, stopped: Vec<StoppedUse>) -> Vec<StoppedUse> {
+    fn keep_unenforced(&self, stopped: Vec<StoppedUse>) -> Vec<StoppedUse> {
         if stopped
             .first()
             .is_none_or(|one| self.may_run_unseen(one.decision))
@@ -92,7 +83,8 @@ impl Unenforced<'_> {
                 return None;
             }
             let outcome = outcomes.get(&one.decision).copied();
-            one.unless_enforced(outcome, self.records)
+            // If the records can't be read, nothing is known to be off.
+            one.unless_enforced(outcome, self.records().ok())
         });
         unenforced.collect()
     }
@@ -100,7 +92,7 @@ impl Unenforced<'_> {
     /// Whether models may run under wrappers at another member, because one of its installations has enrolled or
     /// reported. Members don't share their records, and without an inventory nothing suggests a vendor's product.
     fn may_run_unseen(&self, stop: ProposalId) -> bool {
-        if keeps_inventory(self.state) {
+        if keeps_inventory(&self.state) {
             return false;
         }
         let state = self.authorizer.state();

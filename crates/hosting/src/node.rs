@@ -89,6 +89,7 @@ mod record;
 mod report;
 mod requests;
 mod restoring;
+mod servers;
 mod snapshot;
 mod submit;
 mod sync;

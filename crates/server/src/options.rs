@@ -27,7 +27,7 @@ impl ServerOptions {
         self
     }
 
-    /// Sets the sender of mail, which is otherwise the first recipient.
+    /// Sets the sender of mail, which is otherwise the relay's user if that is an address, or the first recipient.
     #[must_use]
     pub fn with_mail_from(mut self, address: impl Into<Option<MailAddress>>) -> Self {
         self.mail_from = address.into();

@@ -2,7 +2,7 @@
 
 use std::io;
 use std::path::PathBuf;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::extract::FromRequestParts;
@@ -30,11 +30,13 @@ use althing::storage::LedgerFiles;
 use althing::values::time::Seconds;
 use althing::{Ledger, LedgerError, NodeId, PublicKey, State};
 use althing_app::Access;
-use althing_app::status::ExpiringToken;
+use althing_app::situation::{RecordCache, Situation};
+use althing_app::status::{ExpiringToken, Inquiry};
 use althing_hosting::internal::{EnforcementPoints, OpenLease, ReplicaId, Serving};
 use althing_hosting::{MachineKey, Node};
 use althing_views::SettledState;
 use althing_views::status::StatusView;
+use althing_views::wording::vocabulary::Vocabulary;
 
 /// Requests that read a part of the files or compute, at a time.
 const READS: usize = 8;
@@ -86,7 +88,7 @@ pub(crate) struct Service {
     pub(crate) machine: Option<MachineKey>,
     pub(crate) anchor_interval: Seconds,
     pub(crate) state_directory: Option<PathBuf>,
-    uses: std::sync::Mutex<Arc<UseCounts>>,
+    pub(crate) record_cache: RecordCache,
     signer: Option<Mutex<JournaledKey>>,
     signer_key: Option<PublicKey>,
     reads: FairShares,
@@ -158,7 +160,7 @@ impl Service {
         Ok(Self {
             node,
             machine: config.machine,
-            uses: std::sync::Mutex::default(),
+            record_cache: RecordCache::default(),
             denials: althing::DenialLog::start(records.clone()).map_err(io::Error::other)?,
             records: RecordDesk::start(records),
             ledger,
@@ -303,9 +305,28 @@ impl Service {
 
     /// Everything that the member used lately. It waits for the disk.
     pub(crate) fn uses(&self) -> io::Result<Arc<UseCounts>> {
-        let mut uses = self.uses.lock().unwrap_or_else(PoisonError::into_inner);
-        Arc::make_mut(&mut uses).update(&self.dir, system_time())?;
-        Ok(Arc::clone(&uses))
+        self.record_cache.updated(&self.dir, system_time())
+    }
+
+    pub(crate) fn situation<'a>(&'a self, authorizer: &'a Authorizer) -> Situation<'a> {
+        Situation::now(&self.node, authorizer).with_cache(&self.record_cache)
+    }
+
+    /// A reader of this server's status. This reads files.
+    pub(crate) fn inquiry<'a>(
+        &'a self,
+        access: Access,
+        member: Option<NodeId>,
+        vocabulary: Vocabulary<'a>,
+    ) -> Inquiry<'a> {
+        Inquiry {
+            vocabulary,
+            member,
+            access,
+            expiring_tokens: self.expiring_tokens(),
+            state_directory: self.state_directory.as_deref(),
+            is_out_of_touch: false,
+        }
     }
 
     /// The member that the service signs for, if it does and is one.

@@ -6,6 +6,7 @@ pub mod facts;
 pub mod inventory;
 pub mod notices;
 pub mod outcome;
+pub mod refusals;
 pub mod register;
 pub mod renewal;
 pub mod review;

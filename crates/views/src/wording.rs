@@ -20,6 +20,7 @@ pub mod owners;
 pub mod plan;
 pub mod progress;
 pub mod reasons;
+pub mod refusals;
 pub mod rules;
 pub(crate) mod shared_model;
 pub mod standing;

@@ -6,6 +6,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::refusals::DeniedRequest;
 use crate::records::store::book::RecordBook;
 use crate::records::store::draft::{RecordDraft, RecordDrafts, SharedFields};
 use crate::records::store::marks::Marks;
@@ -74,6 +75,8 @@ pub struct RecordEvent {
     grant: Option<GrantId>,
     #[serde(skip_serializing_if = "Option::is_none")]
     decision: Option<ProposalId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    request: Option<DeniedRequest>,
 }
 
 impl RecordEvent {
@@ -93,6 +96,7 @@ impl RecordEvent {
             run: None,
             grant: None,
             decision: None,
+            request: None,
         }
     }
 
@@ -136,6 +140,20 @@ impl RecordEvent {
     pub const fn with_decision(mut self, decision: ProposalId) -> Self {
         self.decision = Some(decision);
         self
+    }
+
+    /// Sets what was denied. It is recorded unencrypted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_request(mut self, request: Option<DeniedRequest>) -> Self {
+        self.request = request;
+        self
+    }
+
+    /// What was denied. An event that a client has posted may hold more than the limit.
+    pub(super) fn request(&self) -> Option<DeniedRequest> {
+        let request = self.request.as_ref()?;
+        DeniedRequest::new(request.kind, &request.context)
     }
 
     /// Returns the grant that the process or stream ran under.
@@ -207,6 +225,7 @@ impl RecordEvent {
             .map(|text| text.chars().take(MAX_DETAIL_CHARS).collect());
         let shortened = Self {
             detail,
+            request: self.request(),
             ..self.clone()
         };
         self.draft_as(&serde_json::json!(shortened).to_string(), drafts);

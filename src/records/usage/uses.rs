@@ -11,6 +11,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::refusals::{DeniedAttempts, Refusals};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
 use crate::records::import::log_line::unquoted;
 use crate::records::store::book::records_dir;
@@ -81,6 +82,7 @@ pub struct UseCounts {
     /// By day.
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
     omissions: Omissions,
+    refusals: Refusals,
 }
 
 /// Batches of spans that the server refused, and that their exporters have therefore dropped.
@@ -191,6 +193,13 @@ impl UseCounts {
             count: days.map(|(_, day)| day.count).sum(),
             ..last.clone()
         })
+    }
+
+    /// Returns the requests that were denied most often lately.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn denied_attempts(&self) -> &[DeniedAttempts] {
+        &self.refusals.0
     }
 
     pub(crate) const fn omissions(&self) -> Omissions {
@@ -405,6 +414,9 @@ impl UseCounts {
             self.connected.insert(subject.clone());
         }
 
+        if event.kind() == EventKind::Denied {
+            self.refusals.add(event);
+        }
         if event.kind() == EventKind::BatchRefused {
             let day = day_before(event.at(), 0);
             let refused = RefusedBatches {

@@ -1,27 +1,41 @@
-//! What this installation knows beyond the ledger, and somebody should look at.
+//! The one list of what needs attention, and the ways to filter it.
 
-use super::{ExpiringToken, PendingStop, Status};
+use serde::Serialize;
+use uuid::Uuid;
+
+use super::overdue::has_lasted;
+use super::{ExpiringToken, OverdueStop, PendingStop, Status};
 use crate::mail::MailFailure;
+use crate::situation::Situation;
+use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, DroppedDecision, Health, Role};
+use althing::plan::outgrown::is_outgrown;
 use althing::records::RefusedBatches;
-use althing::rules::statements::id_of;
-use althing::{Command, NodeId, State};
-use althing_hosting::{SentStatement, StopProgress, StopState};
-use althing_views::layout::time;
+use althing::{Subject, Timestamp};
+use althing_hosting::SentStatement;
+use althing_hosting::internal::ConfirmedStop;
+use althing_views::evidence::EvidenceSummary;
+use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::switch_off::StoppedUse;
+use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
 use althing_views::wording::completeness::RecordGap;
-use althing_views::wording::names::Names;
-use althing_views::wording::owners;
-use althing_views::wording::words;
 
+/// Something that is wrong, stopped or waiting.
 #[derive(Clone, Copy)]
 pub enum Alert<'a> {
     Unhealthy(&'a Health),
     Blocked(&'a Block),
     DroppedDecision(&'a DroppedDecision),
     PendingStop(&'a PendingStop),
-    LostLease,
+    /// The subjects of the processes.
+    LostLease(&'a [Subject]),
     SilentMachine,
+    StillRunning(&'a ConfirmedStop),
+    Unconfirmed(&'a OverdueStop),
+    /// The address that this installation has announced.
+    ServerDown(&'a str),
+    OriginalNotRetired(&'a Uuid),
+    WebhookFailing(&'a StuckWebhook),
     ExpiringToken(&'a ExpiringToken),
     /// The latest of the failures, and how many there are. A relay that is down fails for every address.
     MailNotSent(&'a MailFailure, usize),
@@ -35,43 +49,64 @@ pub enum Alert<'a> {
     RecordGap(RecordGap),
     RefusedBatches(&'a RefusedBatches),
     NotSwitchedOff(&'a StoppedUse),
+    Conflict(&'a EvidenceSummary),
+    Unauthorized(&'a UnauthorizedUse),
+    Unjudged(&'a UnjudgedCalls),
+    Notice(&'a Notice),
+}
+
+/// An alert in JSON. Other fields of the status have its details.
+#[derive(Serialize)]
+pub(super) struct AlertView {
+    kind: &'static str,
+    sentence: String,
 }
 
 impl Status<'_> {
+    /// Everything that needs this reader's attention. Past decisions, running work and refusals are only information.
     pub fn alerts(&self) -> Vec<Alert<'_>> {
+        let Self { node, own, .. } = self;
         let mut alerts = Vec::new();
+
+        // What this installation allows and denies.
         if self.health.warning().is_some() {
             alerts.push(Alert::Unhealthy(&self.health));
         }
+        alerts.extend(own.unserved_address.as_deref().map(Alert::ServerDown));
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
         alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
 
-        if self.has_lost_lease {
-            alerts.push(Alert::LostLease);
+        // Whether stops take effect.
+        if !own.lost_leases.is_empty() {
+            alerts.push(Alert::LostLease(&own.lost_leases));
         }
-        if self.has_silent_machine {
+        if own.has_silent_machine {
             alerts.push(Alert::SilentMachine);
         }
-        alerts.extend(self.expiring_tokens.iter().map(Alert::ExpiringToken));
-        if let Some(latest) = self.mail_failures.iter().max_by_key(|it| it.since) {
-            alerts.push(Alert::MailNotSent(latest, self.mail_failures.len()));
-        }
-
-        let node = &self.node;
+        let running = self.confirmations.iter().filter(|it| it.is_still_running());
+        alerts.extend(running.map(Alert::StillRunning));
+        alerts.extend(self.overdue_stops.iter().map(Alert::Unconfirmed));
         alerts.extend(
-            node.kept_evidence
+            own.unretired_originals
                 .iter()
-                .map(|kept| Alert::KeptEvidence(kept)),
+                .map(Alert::OriginalNotRetired),
         );
+
+        // Whether others can reach the server, and hear from it.
+        alerts.extend(own.expiring_tokens.iter().map(Alert::ExpiringToken));
+        if let Some(latest) = own.mail_failures.iter().max_by_key(|it| it.since) {
+            alerts.push(Alert::MailNotSent(latest, own.mail_failures.len()));
+        }
+        alerts.extend(own.stuck_webhook.iter().map(Alert::WebhookFailing));
+
+        // Statements that are not in the ledger.
+        alerts.extend(node.kept_evidence.iter().map(|it| Alert::KeptEvidence(it)));
         if node.awaits_replicas {
             alerts.push(Alert::AwaitsReplicas);
         }
-        alerts.extend(
-            node.dropped_statements
-                .iter()
-                .map(|dropped| Alert::DroppedStatement(dropped)),
-        );
+        let dropped = node.dropped_statements.iter();
+        alerts.extend(dropped.map(|it| Alert::DroppedStatement(it)));
         for sent in &node.outbox {
             alerts.push(if self.is_keeping() {
                 Alert::Kept(sent, self.health.role())
@@ -79,166 +114,141 @@ impl Status<'_> {
                 Alert::Missing(sent)
             });
         }
-        alerts.extend(self.record_gaps.iter().copied().map(Alert::RecordGap));
-        alerts.extend(self.refused_batches.iter().map(Alert::RefusedBatches));
+
+        // The records.
+        alerts.extend(own.record_gaps.iter().copied().map(Alert::RecordGap));
+        alerts.extend(own.refused_batches.iter().map(Alert::RefusedBatches));
         alerts.extend(self.not_switched_off.iter().map(Alert::NotSwitchedOff));
+        alerts.extend(own.unauthorized.iter().map(Alert::Unauthorized));
+        alerts.extend(own.unjudged.iter().map(Alert::Unjudged));
+
+        // The group's business.
+        alerts.extend(self.conflicts.iter().map(Alert::Conflict));
+        let notices = self.notices.iter().filter(|it| !self.is_moot(it));
+        alerts.extend(notices.map(Alert::Notice));
         alerts
+    }
+
+    pub fn needs_attention(&self) -> bool {
+        !self.alerts().is_empty()
+    }
+
+    /// Whether a notice is about a vote that can't pass, and that nobody has to propose again.
+    fn is_moot(&self, notice: &Notice) -> bool {
+        let Situation { state, names, .. } = self.situation;
+        match (notice.topic, state.proposals.get(notice.proposal_id)) {
+            (Topic::Vote, Some(vote)) => is_outgrown(state, vote),
+            (Topic::ProposeAgain, Some(vote)) => names.is_cancelled(&vote.content.action),
+            _ => false,
+        }
+    }
+
+    pub(super) fn views_of(&self, alerts: &[Alert<'_>]) -> Vec<AlertView> {
+        let Situation { state, names, .. } = self.situation;
+        let views = alerts.iter().map(|alert| AlertView {
+            kind: alert.kind(),
+            sentence: alert.sentence(state, names, self.member),
+        });
+        views.collect()
     }
 }
 
 impl Alert<'_> {
-    pub fn label(self) -> &'static str {
+    /// Its name in JSON.
+    const fn kind(self) -> &'static str {
         match self {
-            Self::Unhealthy(_) | Self::ExpiringToken(_) => "WARNING:",
-            Self::Blocked(_) => "BLOCKED:",
-            Self::DroppedDecision(_) | Self::DroppedStatement(_) => "DROPPED:",
-            Self::PendingStop(stop) if stop.progress.state == StopState::Collecting => {
-                "STOP PROPOSED:"
-            }
-            Self::PendingStop(_) => "STOPPED:",
-            Self::KeptEvidence(_) | Self::Kept(..) => "Kept:",
-            Self::AwaitsReplicas => "WAITING:",
-            Self::LostLease | Self::SilentMachine => "NO CONTACT:",
-            Self::MailNotSent(..) => "MAIL:",
-            Self::Missing(_) => "MISSING:",
-            Self::RecordGap(_) => "RECORDS:",
-            Self::RefusedBatches(_) => "REFUSED:",
-            Self::NotSwitchedOff(_) => "NOT ENFORCED:",
+            Self::Unhealthy(_) => "unhealthy",
+            Self::Blocked(_) => "blocked",
+            Self::DroppedDecision(_) => "dropped_decision",
+            Self::PendingStop(_) => "pending_stop",
+            Self::LostLease(_) => "lost_lease",
+            Self::SilentMachine => "silent_machine",
+            Self::StillRunning(_) => "still_running",
+            Self::Unconfirmed(_) => "unconfirmed_stop",
+            Self::ServerDown(_) => "server_down",
+            Self::OriginalNotRetired(_) => "original_not_retired",
+            Self::WebhookFailing(_) => "webhook_failing",
+            Self::ExpiringToken(_) => "expiring_token",
+            Self::MailNotSent(..) => "mail_failing",
+            Self::KeptEvidence(_) => "kept_evidence",
+            Self::AwaitsReplicas => "awaits_replicas",
+            Self::Missing(_) => "missing_statement",
+            Self::DroppedStatement(_) => "dropped_statement",
+            Self::Kept(..) => "kept_statement",
+            Self::RecordGap(_) => "record_gap",
+            Self::RefusedBatches(_) => "refused_batches",
+            Self::NotSwitchedOff(_) => "not_switched_off",
+            Self::Conflict(_) => "conflict",
+            Self::Unauthorized(_) => "unauthorized_use",
+            Self::Unjudged(_) => "unjudged_calls",
+            Self::Notice(_) => "notice",
         }
     }
 
-    pub fn sentence(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
+    /// Whether the group's status shows it in a list under a heading, rather than as a warning at the top.
+    pub const fn has_section(self) -> bool {
+        matches!(
+            self,
+            Self::StillRunning(_)
+                | Self::Conflict(_)
+                | Self::Unauthorized(_)
+                | Self::Unjudged(_)
+                | Self::Notice(_)
+        )
+    }
+
+    /// Whether it bears on `subject`. `holders` are the subject and the agents whose denial it inherits.
+    pub(super) fn concerns(self, subject: &Subject, holders: &[&Subject]) -> bool {
         match self {
-            Self::Unhealthy(health) => {
-                let warning = health.warning().unwrap_or_default();
-                match health.problem() {
-                    Some(problem) => format!("{warning} What to do: {}.", problem.hint()),
-                    None => warning,
-                }
-            }
-            Self::Blocked(block) => blocked(block, names),
-            Self::LostLease => "a process has gone silent, and may still be running. \
-                `althing leases` names it."
-                .to_owned(),
-            Self::SilentMachine => "another machine of this member has not reported on a stop, \
-                and may still run its subject. `althing leases` names it."
-                .to_owned(),
-            Self::ExpiringToken(token) => token.warning(),
-            Self::DroppedDecision(dropped) => format!(
-                "{} was {}, but a failover dropped that decision. It still applies here: have the group \
-                 decide it again, or run `althing unblock --dropped {}`.",
-                names.identifier(&dropped.target.to_string()),
-                dropped.reason,
-                dropped.proposal.short()
-            ),
-            Self::PendingStop(stop) => {
-                let StopProgress {
-                    kind,
-                    subject,
-                    proposal,
-                    ..
-                } = &stop.progress;
-                format!(
-                    "{kind} of {} ({}). {}",
-                    names.identifier(subject),
-                    proposal.short(),
-                    stop.sentence(names)
-                )
-            }
-            Self::MailNotSent(latest, count) => mail_not_sent(latest, count),
-            Self::KeptEvidence(kept) => {
-                format!("{kept}. It enters the ledger as soon as the rules allow.")
-            }
-            Self::AwaitsReplicas => "a vote has ended, and replicas may hold ballots for it. \
-                `althing serve` collects them; `althing host confirm-time` ends the wait."
-                .to_owned(),
-            Self::Missing(sent) => format!(
-                "{}. The host's ledger does not show it.",
-                statement(sent, state, names, reader)
-            ),
-            Self::DroppedStatement(dropped) => format!("{dropped}."),
-            Self::NotSwitchedOff(stop) => owners::unenforced(names, stop),
-            Self::RecordGap(gap) => gap.sentence(),
-            Self::RefusedBatches(refused) => format!(
-                "the server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
-                 The last error was {}, on {}.",
-                refused.count,
-                if refused.count == 1 {
-                    "batch"
-                } else {
-                    "batches"
-                },
-                refused.last_code,
-                time(refused.last_at)
-            ),
-            Self::Kept(sent, role) => {
-                let condition = match role {
-                    Role::ClusterNode => "the cluster has its quorum",
-                    _ => "the host is reachable",
-                };
-                format!(
-                    "{}. It will be sent when {condition}.",
-                    statement(sent, state, names, reader)
-                )
-            }
+            // Any subject may have been stopped without this installation knowing.
+            Self::Unhealthy(_) | Self::ServerDown(_) | Self::AwaitsReplicas => true,
+
+            Self::Blocked(block) => holders.iter().any(|it| block.subject.as_ref() == Some(*it)),
+            Self::DroppedDecision(stop) => holders.iter().any(|it| stop.target.covers(it)),
+            Self::PendingStop(stop) => holders.iter().any(|it| stop.covers(it)),
+
+            Self::LostLease(subjects) => subjects.contains(subject),
+            Self::StillRunning(stop) => stop.subject.covers(subject),
+            Self::Unconfirmed(overdue) => overdue.stop.subject.covers(subject),
+            Self::NotSwitchedOff(stop) => stop.stopped.subject == *subject,
+            Self::Unauthorized(found) => found.name == subject.as_str(),
+            Self::Unjudged(found) => found.name == subject.as_str(),
+            Self::Notice(notice) => match &notice.subject {
+                Some(about) => about == subject,
+                None => matches!(notice.topic, Topic::Frozen | Topic::FreezeEnding),
+            },
+
+            Self::SilentMachine
+            | Self::OriginalNotRetired(_)
+            | Self::WebhookFailing(_)
+            | Self::ExpiringToken(_)
+            | Self::MailNotSent(..)
+            | Self::KeptEvidence(_)
+            | Self::Missing(_)
+            | Self::DroppedStatement(_)
+            | Self::Kept(..)
+            | Self::RecordGap(_)
+            | Self::RefusedBatches(_)
+            | Self::Conflict(_) => false,
         }
     }
-}
 
-fn mail_not_sent(latest: &MailFailure, count: usize) -> String {
-    let in_all = match count {
-        1 => String::new(),
-        _ => format!(" Mail is waiting for {count} addresses in all."),
-    };
-    format!(
-        "mail to {} has failed since {}: {}.{in_all} The server keeps trying while it runs.",
-        latest.address,
-        time(latest.since),
-        latest.error.trim_end_matches('.')
-    )
-}
-
-fn blocked(block: &Block, names: &Names<'_>) -> String {
-    let mut text = match &block.subject {
-        Some(subject) => names.identifier(subject.as_str()),
-        None => format!("the subject with the SHA-256 {}", block.digest),
-    };
-    if let Some(since) = block.since {
-        text += &format!(", by {} since {}", block.by, time(since));
+    /// A key under which to mail it once to the server's operators. `None` if it may still pass by itself, if it has
+    /// mail of its own as notices do, or if the operator has caused it.
+    pub fn mail_key(self, now: Timestamp) -> Option<String> {
+        let occasion = match self {
+            Self::StillRunning(stop) if has_lasted(stop.decided_at, now) => {
+                stop.proposal.to_string()
+            }
+            Self::Unconfirmed(overdue) => overdue.stop.proposal.to_string(),
+            Self::OriginalNotRetired(id) => id.to_string(),
+            Self::WebhookFailing(StuckWebhook { failure, .. })
+                if !failure.is_retried || has_lasted(failure.since, now) =>
+            {
+                failure.since.to_string()
+            }
+            _ => return None,
+        };
+        Some(format!("{}:{occasion}", self.kind()))
     }
-    if block.reason.is_empty() {
-        return text + ".";
-    }
-    format!("{text}. {}", block.reason)
-}
-
-/// Several members can vote through one server, so a ballot is not always the reader's.
-pub(super) fn statement(
-    sent: &SentStatement,
-    state: &State,
-    names: &Names<'_>,
-    reader: Option<NodeId>,
-) -> String {
-    let what = match &sent.command {
-        Command::Vote(signed) => {
-            let ballot = signed.content();
-            let whose = if reader == Some(ballot.voter) {
-                "your".to_owned()
-            } else {
-                format!("{}'s", names.person(ballot.voter))
-            };
-            format!(
-                "{whose} vote on {}: {}",
-                id_of(&ballot.proposal).short(),
-                ballot.decision
-            )
-        }
-        Command::Propose(signed) => {
-            let proposal = signed.content();
-            let effect = words::drafted(state, names, &proposal.action, &proposal.parameters);
-            format!("the proposal “{effect}”")
-        }
-        _ => "a statement of yours".to_owned(),
-    };
-    format!("{what} (signed on {})", time(sent.sent_at))
 }

@@ -4,27 +4,35 @@
 
 use serde::Serialize;
 
-use super::alerts::statement;
-use super::{ExpiringToken, Inquiry, Status};
+use super::alerts::AlertView;
+use super::sentences::statement;
+use super::{ExpiringToken, Status};
 use crate::mail::MailFailure;
+use crate::situation::Situation;
+use crate::webhook::StuckWebhook;
+use althing::Subject;
 use althing::authorization::{Block, DroppedDecision, Health};
 use althing::records::{Completeness, RefusedBatches};
 use althing_hosting::NodeReport;
 use althing_hosting::internal::{ConfirmedStop, OpenLease};
 use althing_views::View;
 use althing_views::model::notices::Notice;
+use althing_views::model::refusals::Refusal;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::status::{StatusSection, StatusView};
 use althing_views::stops::StopReport;
 use althing_views::uses::UnjudgedCalls;
+use althing_views::wording::refusals;
 
 #[derive(Serialize)]
 pub struct StatusDocument<'a> {
     #[serde(skip)]
-    inquiry: Inquiry<'a>,
+    situation: &'a Situation<'a>,
     #[serde(flatten)]
     view: StatusView,
     needs_attention: bool,
+    attention: Vec<AlertView>,
+    pub refused: Vec<RefusalView>,
     /// Statements that were sent in time and are not recorded.
     missing: Vec<String>,
     /// Statements that are signed, and will be sent as soon as the host answers.
@@ -39,6 +47,7 @@ pub struct StatusDocument<'a> {
     pub leases: Vec<OpenLease>,
     expiring_tokens: &'a [ExpiringToken],
     mail_failures: &'a [MailFailure],
+    webhook_failure: Option<&'a StuckWebhook>,
     notices: Vec<Notice>,
     unjudged: &'a [UnjudgedCalls],
     not_switched_off: &'a [StoppedUse],
@@ -47,29 +56,43 @@ pub struct StatusDocument<'a> {
     refused_batches: Option<&'a RefusedBatches>,
 }
 
+#[derive(Serialize)]
+pub struct RefusalView {
+    #[serde(flatten)]
+    pub refusal: Refusal,
+    pub command: Option<String>,
+}
+
 impl View for StatusDocument<'_> {
     const SCHEMA: &'static str = StatusView::SCHEMA;
 }
 
 impl Status<'_> {
+    /// The released view, with the votes that ended after the entry `since`.
+    pub fn view(&self, since: Option<u64>) -> StatusView {
+        StatusView {
+            evidence: self.conflicts.clone(),
+            unauthorized: self.own.unauthorized.clone(),
+            ..StatusView::with_notices(&self.situation.state, self.member, since, &self.notices)
+        }
+    }
+
+    pub(super) fn refusal_views(&self, only: Option<&Subject>) -> Vec<RefusalView> {
+        let views = self.refusals(only).into_iter().map(|refusal| RefusalView {
+            command: refusals::command(&self.situation.state, &refusal),
+            refusal,
+        });
+        views.collect()
+    }
+
     /// Adds the votes that ended after the entry `since`, and the running work that the reader may see.
     pub fn document(&self, since: Option<u64>, leases: Vec<OpenLease>) -> StatusDocument<'_> {
-        let Inquiry {
-            state,
-            names,
-            member,
-            uses,
-            ..
-        } = self.inquiry;
-        let view = StatusView {
-            evidence: self.conflicts.clone(),
-            unauthorized: self.unauthorized.clone(),
-            ..StatusView::with_notices(state, member, since, &self.notices)
-        };
+        let Situation { state, names, .. } = self.situation;
+        let alerts = self.alerts();
 
         let outbox = self.node.outbox.iter();
         let unrecorded = outbox
-            .map(|sent| statement(sent, state, names, member))
+            .map(|sent| statement(sent, state, names, self.member))
             .collect();
         let (kept, missing) = if self.is_keeping() {
             (unrecorded, Vec::new())
@@ -77,16 +100,18 @@ impl Status<'_> {
             (Vec::new(), unrecorded)
         };
 
-        let mut stops = match uses {
-            Some(Ok(uses)) => StopReport::all(state, uses),
-            _ => Vec::new(),
+        let mut stops = match self.own.records {
+            Some(records) => StopReport::all(state, records),
+            None => Vec::new(),
         };
-        stops.retain(|stop| stop.is_current(self.authorizer));
+        stops.retain(|stop| stop.is_current(self.situation.authorizer));
 
         StatusDocument {
-            inquiry: self.inquiry,
-            view,
-            needs_attention: self.needs_attention(),
+            situation: self.situation,
+            view: self.view(since),
+            needs_attention: !alerts.is_empty(),
+            attention: self.views_of(&alerts),
+            refused: self.refusal_views(None),
             missing,
             kept,
             node: &self.node,
@@ -96,17 +121,18 @@ impl Status<'_> {
             stops,
             confirmations: &self.confirmations,
             leases,
-            expiring_tokens: self.expiring_tokens,
-            mail_failures: &self.mail_failures,
+            expiring_tokens: &self.own.expiring_tokens,
+            mail_failures: &self.own.mail_failures,
+            webhook_failure: self.own.stuck_webhook.as_ref(),
             notices: self
                 .notices
                 .iter()
                 .map(|notice| notice.with_warnings(state, names))
                 .collect(),
-            unjudged: &self.unjudged,
+            unjudged: &self.own.unjudged,
             not_switched_off: &self.not_switched_off,
-            completeness: self.completeness.as_ref(),
-            refused_batches: self.refused_batches.as_ref(),
+            completeness: self.own.completeness.as_ref(),
+            refused_batches: self.own.refused_batches.as_ref(),
         }
     }
 }
@@ -114,7 +140,7 @@ impl Status<'_> {
 impl StatusDocument<'_> {
     /// The notices, findings and decisions under their headings, the most urgent first.
     pub fn sections(&self) -> Vec<StatusSection> {
-        let Inquiry { state, names, .. } = self.inquiry;
+        let Situation { state, names, .. } = self.situation;
         let mut sections = self.view.sections_with(state, names, self.notices.clone());
         sections.extend(UnjudgedCalls::section(self.unjudged));
         sections

@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use althing::Subject;
 use althing::authorization::VoteBrief;
-use althing_hosting::{Node, NodeError, NodeReport, StopProgress};
+use althing_hosting::{Node, NodeReport, StopProgress};
 use althing_views::wording::names::Names;
 use althing_views::wording::reasons;
 
@@ -17,18 +17,22 @@ pub struct PendingStop {
 }
 
 impl PendingStop {
-    pub fn all(node: &Node, report: &NodeReport) -> Result<Vec<Self>, NodeError> {
+    pub fn all(node: &Node, report: &NodeReport) -> Vec<Self> {
         if report.pending_stops.is_empty() {
-            return Ok(Vec::new());
+            return Vec::new();
         }
 
-        // Only this state has the proposals that came from peers while the host was down.
-        let state = node.signing_state(node.ledger().now())?;
+        // Only this state has the proposals that came from peers while the host was down. A stop is listed even
+        // while the ledger can't be read.
+        let state = node.signing_state(node.ledger().now()).ok();
         let stops = report.pending_stops.iter().map(|progress| Self {
             progress: progress.clone(),
-            vote: state.proposals.get(progress.proposal).map(VoteBrief::of),
+            vote: state
+                .as_ref()
+                .and_then(|state| state.proposals.get(progress.proposal))
+                .map(VoteBrief::of),
         });
-        Ok(stops.collect())
+        stops.collect()
     }
 
     pub fn covers(&self, subject: &Subject) -> bool {

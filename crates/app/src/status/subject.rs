@@ -1,24 +1,20 @@
-//! The status of one model or agent.
+//! The status of one model or agent: its standing, and the alerts that bear on it.
 
 use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::{Alert, PendingStop};
-use crate::switch_off::Unenforced;
-use althing::authorization::{Authorizer, Block, DroppedDecision, Health, Standing};
-use althing::records::UseCounts;
+use super::alerts::AlertView;
+use super::{Alert, PendingStop, RefusalView, Status};
+use crate::situation::Situation;
+use althing::authorization::{Block, Health, Standing};
 use althing::{GrantId, GrantKind, GrantTerms, Subject, Timestamp};
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
-use althing_hosting::{Node, NodeError};
+use althing_hosting::internal::ConfirmedStop;
+use althing_views::View;
 use althing_views::model::notices::Notice;
 use althing_views::model::switch_off::StoppedUse;
-use althing_views::model::timeline::Timeline;
-use althing_views::wording::names::Names;
 use althing_views::wording::standing::misfiled_grants;
-use althing_views::{SettledState, View};
 
-/// For the installation's own users, because it has the reasons for blocks.
 #[derive(Serialize)]
 pub struct SubjectStatus<'a> {
     at: Timestamp,
@@ -27,101 +23,81 @@ pub struct SubjectStatus<'a> {
     pub standing: Standing,
     /// The signed terms of each of its grants.
     terms: BTreeMap<GrantId, &'a GrantTerms>,
-    pending_stops: Vec<PendingStop>,
-    /// Its own block, and those of the agents that delegate to it.
-    blocks: Vec<Block>,
     #[serde(skip)]
-    dropped: Vec<DroppedDecision>,
-    health: Health,
+    pub alerts: Vec<Alert<'a>>,
+    needs_attention: bool,
+    attention: Vec<AlertView>,
+    #[serde(flatten)]
+    pub details: AlertDetails<'a>,
+    pub refused: Vec<RefusalView>,
+    health: &'a Health,
     awaits_replicas: bool,
-    not_switched_off: Vec<StoppedUse>,
+    pub notices: Vec<&'a Notice>,
+    pub warnings: Vec<String>,
+}
+
+/// The alerts that have released fields.
+#[derive(Default, Serialize)]
+pub struct AlertDetails<'a> {
+    pending_stops: Vec<&'a PendingStop>,
+    /// Its own block, and those of the agents that delegate to it.
+    blocks: Vec<&'a Block>,
+    not_switched_off: Vec<&'a StoppedUse>,
     /// Its recent stops for which a process is still running, or has lost contact.
     pub unfinished_stops: Vec<ConfirmedStop>,
-    pub notices: Vec<Notice>,
-    pub warnings: Vec<String>,
 }
 
 impl View for SubjectStatus<'_> {
     const SCHEMA: &'static str = "althing.standing/1";
 }
 
-impl<'a> SubjectStatus<'a> {
-    pub fn of(
-        node: &Node,
-        authorizer: &'a Authorizer,
-        names: &Names<'_>,
-        records: Option<&UseCounts>,
-        kind: GrantKind,
-        subject: &Subject,
-    ) -> Result<Self, NodeError> {
-        let state = SettledState::of(authorizer);
+impl Status<'_> {
+    pub fn of_subject(&self, kind: GrantKind, subject: &Subject) -> SubjectStatus<'_> {
+        let Situation {
+            authorizer,
+            state,
+            names,
+            ..
+        } = self.situation;
         let standing = authorizer.standing(kind, subject);
         let grants = standing.grants.iter().map(|grant| &grant.standing);
         let terms = grants
             .clone()
-            .filter_map(|grant| Some((grant.id, &authorizer.state().grants.get(grant.id)?.terms)));
+            .filter_map(|grant| Some((grant.id, &state.grants.get(grant.id)?.terms)));
 
         let denials = grants.flat_map(|grant| &grant.local_denials);
         let holders = Vec::from_iter(denials.map(|cause| &cause.subject).chain([subject]));
-        let mut blocks = authorizer.blocks().to_vec();
-        blocks.retain(|block| {
-            block
-                .subject
-                .as_ref()
-                .is_some_and(|blocked| holders.contains(&blocked))
-        });
-        let report = node.report()?;
-        let mut pending_stops = PendingStop::all(node, &report)?;
-        pending_stops.retain(|stop| holders.iter().any(|holder| stop.covers(holder)));
-        let mut dropped = authorizer.dropped();
-        dropped.retain(|stop| holders.iter().any(|holder| stop.target.covers(holder)));
+        let mut alerts = self.alerts();
+        alerts.retain(|alert| alert.concerns(subject, &holders));
 
-        let timeline = Timeline::for_notices(&state);
-        let mut notices = timeline.notices_from(names, &timeline.of_system(subject));
+        let mut details = AlertDetails::default();
+        for alert in &alerts {
+            match *alert {
+                Alert::PendingStop(stop) => details.pending_stops.push(stop),
+                Alert::Blocked(block) => details.blocks.push(block),
+                Alert::NotSwitchedOff(stop) => details.not_switched_off.push(stop),
+                Alert::StillRunning(stop) => details.unfinished_stops.push(stop.clone()),
+                _ => {}
+            }
+        }
+
+        let mut notices = Vec::from_iter(&self.notices);
         notices.retain(|notice| notice.subject.as_ref() == Some(subject));
 
-        let unenforced = Unenforced {
-            node,
-            authorizer,
-            state: &state,
-            names,
-            records,
-        };
-        let mut not_switched_off = unenforced.current();
-        not_switched_off.retain(|stop| stop.stopped.subject == *subject);
-
-        let mut unfinished_stops = EnforcementPoints::of(node).recent_stops(authorizer);
-        unfinished_stops.retain(|stop| stop.subject.covers(subject) && stop.is_still_running());
-
-        Ok(Self {
+        SubjectStatus {
             at: state.at,
             kind,
             terms: terms.collect(),
-            pending_stops,
-            blocks,
-            dropped,
-            health: authorizer.health(),
-            awaits_replicas: report.awaits_replicas,
-            not_switched_off,
-            unfinished_stops,
+            needs_attention: !alerts.is_empty(),
+            attention: self.views_of(&alerts),
+            alerts,
+            details,
+            refused: self.refusal_views(Some(subject)),
+            health: &self.health,
+            awaits_replicas: self.node.awaits_replicas,
             notices,
-            warnings: misfiled_grants(&state, names, subject),
+            warnings: misfiled_grants(state, names, subject),
             standing,
-        })
-    }
-
-    pub fn alerts(&self) -> Vec<Alert<'_>> {
-        let mut alerts = Vec::new();
-        if self.health.warning().is_some() {
-            alerts.push(Alert::Unhealthy(&self.health));
         }
-        alerts.extend(self.blocks.iter().map(Alert::Blocked));
-        alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
-        alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
-        if self.awaits_replicas {
-            alerts.push(Alert::AwaitsReplicas);
-        }
-        alerts.extend(self.not_switched_off.iter().map(Alert::NotSwitchedOff));
-        alerts
     }
 }

@@ -66,7 +66,7 @@ pub struct ServeArgs {
     /// Mail pending votes, decisions and warnings to this address. Repeatable.
     #[arg(long, value_name = "ADDRESS")]
     mail: Vec<MailAddress>,
-    /// The sender of mail [default: the first --mail address]
+    /// The sender of mail [default: the SMTP user if that is an address, or the first --mail address]
     #[arg(long, value_name = "ADDRESS", requires = "mail")]
     mail_from: Option<MailAddress>,
     /// Send mail through this server: smtps://USER@HOST, or smtp://USER@HOST for STARTTLS
@@ -257,14 +257,25 @@ fn smtp_relay(serve: &ServeArgs) -> Result<Option<SmtpRelay>, CliError> {
         None => std::env::var("ALTHING_SMTP_PASSWORD").unwrap_or_default(),
     };
     let text = Zeroizing::new(text);
-    // A variable that was filled from a file has that file's byte-order mark and line end.
-    let password = text.trim_start_matches('\u{feff}').lines().next();
-
-    SmtpRelay::new(url, password).map(Some).map_err(|problem| {
+    let relay = SmtpRelay::new(url, first_line(&text)).map_err(|problem| {
         CliError::usage("server.smtp", format!("--smtp: {problem}")).hint(
             "name the user in the URL, and give the password with --smtp-password-file or ALTHING_SMTP_PASSWORD",
         )
-    })
+    })?;
+
+    // A pipe can be read only once.
+    Ok(Some(match serve.smtp_password_file.clone() {
+        Some(path) if path.is_file() => relay.with_password_source(move || {
+            let text = Zeroizing::new(crate::statement_file::read_text(&path).ok()?);
+            first_line(&text).map(str::to_owned)
+        }),
+        _ => relay,
+    }))
+}
+
+/// A variable that was filled from a file has that file's byte-order mark and line end.
+fn first_line(text: &str) -> Option<&str> {
+    text.trim_start_matches('\u{feff}').lines().next()
 }
 
 fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliError> {

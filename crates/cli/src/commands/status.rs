@@ -13,20 +13,14 @@ use crate::resolve;
 use crate::session::CliSession;
 use althing::SubjectName;
 use althing::authorization::PinnedHead;
-use althing::ledger::Moment;
-use althing::records::UseCounts;
 use althing::rules::State;
 use althing::values::id::NodeId;
 use althing_app::Access;
-use althing_app::invitations::Invitations;
+use althing_app::situation::Situation;
 use althing_app::status::{Inquiry, Status};
-use althing_app::switch_off::Unenforced;
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, Plans, Replication};
 use althing_server::tokens::TokenFile;
-use althing_views::SettledState;
 use althing_views::layout::{self, escaped};
-use althing_views::moment::MomentViews as _;
-use althing_views::wording::names::Names;
 use althing_views::wording::vocabulary::Vocabulary;
 use group::{SeenHead, StatusReport};
 pub use subject::resolve as resolve_subject;
@@ -56,17 +50,38 @@ pub fn run(
         super::stop::approve_identical_unasked(session)?;
     }
     let authorizer = node.authorizer()?;
-    if let Some(name) = &status.name {
-        return subject::run(name, node, &authorizer, session, output);
+    let mut situation = Situation::now(node, &authorizer);
+    // The sentences in JSON are worded as the server's are.
+    if !output.is_json() {
+        situation = situation.for_terminal();
     }
 
-    let found = Moment::of(authorizer.clone());
-    let member = match &status.member {
-        Some(text) => Some(resolve::member(&found.state, text)?),
-        None => own(&found.state, session)?,
+    let view = authorizer.view();
+    let member = match (&status.name, &status.member) {
+        (Some(_), _) => None,
+        (None, Some(text)) => Some(resolve::member(&view.state, text)?),
+        (None, None) => own(&view.state, session)?,
     };
+    let trouble = session.trouble();
+    let inquiry = Inquiry {
+        vocabulary: match output.is_json() {
+            true => Vocabulary::Ledger,
+            false => Vocabulary::Board(&situation.names),
+        },
+        member,
+        access: Access::Own,
+        expiring_tokens: TokenFile::of_ledger(session.ledger_dir()).expiring(session.now()),
+        state_directory: session.memory().dir(),
+        is_out_of_touch: trouble.is_some() || session.is_offline(),
+    };
+    let name = status.name.as_ref();
+    let status = Status::of(&situation, inquiry)?;
+    if let Some(name) = name {
+        return subject::run(name, &status, session, output);
+    }
+
     // After a failover, the same number may be another entry.
-    let since = session.memory().looked_at(found.state.ledger).map(|seen| {
+    let since = session.memory().looked_at(view.state.ledger).map(|seen| {
         match Replication::of(node).has_entry(seen) {
             Ok(true) => seen.seq,
             _ => Replication::of(node)
@@ -76,35 +91,6 @@ pub fn run(
         }
     });
 
-    let mut uses = UseCounts::default();
-    let uses = uses.update(session.ledger_dir(), found.at).map(|()| uses);
-    let settled = found.settled();
-    let trouble = session.trouble();
-    let names = names(&settled, session, output);
-    let inquiry = Inquiry {
-        state: &settled,
-        names: &names,
-        vocabulary: match output.is_json() {
-            true => Vocabulary::Ledger,
-            false => Vocabulary::Board(&names),
-        },
-        member,
-        access: Access::Own,
-        expiring_tokens: &TokenFile::of_ledger(session.ledger_dir()).expiring(session.now()),
-        uses: Some(uses.as_ref()),
-        state_directory: session.memory().dir(),
-        is_out_of_touch: trouble.is_some() || session.is_offline(),
-    };
-    let status = Status::of(node, &authorizer, inquiry)?;
-    let unenforced = Unenforced {
-        node,
-        authorizer: &authorizer,
-        state: &settled,
-        names: inquiry.names,
-        records: uses.as_ref().ok(),
-    }
-    .decisions(&status.confirmations);
-
     let leases = EnforcementPoints::of(node)
         .leases()
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
@@ -112,9 +98,8 @@ pub fn run(
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
     let checkpoint = status.node.checkpoint.as_ref();
     output.show(&StatusReport {
-        inquiry,
         status: &status,
-        unenforced,
+        unenforced: situation.unenforced_decisions(&status.confirmations),
         has_looked: since.is_some(),
         unsigned_stops: Vec::from_iter(
             member
@@ -122,31 +107,21 @@ pub fn run(
                 .flat_map(|member| Plans::of(node).unsigned_stops(member)),
         ),
         document: status.document(since, leases.unwrap_or_default()),
-        seen: checkpoint.and_then(|signed| SeenHead::of(&found.state, signed)),
+        seen: checkpoint.and_then(|signed| SeenHead::of(&view.state, signed)),
         trouble,
         cluster: cluster.unwrap_or_default(),
     })?;
 
     if !session.is_offline() {
-        let state = &found.state;
+        let state = &view.state;
         session.memory().note_look(&PinnedHead::new(
             state.ledger,
-            found.head,
+            view.head,
             state.term,
-            found.at,
+            authorizer.now(),
         ));
     }
     Ok(ExitReason::Ok)
-}
-
-/// The names for sentences. Those in JSON are worded as the server's are.
-fn names<'a>(state: &'a SettledState<'a>, session: &CliSession, output: &CliOutput) -> Names<'a> {
-    let names = Invitations::new(session.ledger_dir(), state, state.at).names();
-    if output.is_json() {
-        names
-    } else {
-        names.for_terminal()
-    }
 }
 
 /// Blocks hold even while the ledger can't be read, so the operator has to see them.

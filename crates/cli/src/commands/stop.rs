@@ -11,14 +11,11 @@ use crate::session::CliSession;
 use althing::authorization::{Permission, Standings};
 use althing::keys::StoredSecret;
 use althing::ledger::signing::JournaledKey;
-use althing::records::UseCounts;
 use althing::values::label::Prose;
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
-use althing_app::invitations::Invitations;
-use althing_app::switch_off::{Unenforced, keeps_inventory};
+use althing_app::situation::Situation;
 use althing_hosting::internal::{Plans, SyncOptions};
 use althing_hosting::{StopOutcome, StopRequest};
-use althing_views::SettledState;
 use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::wording::owners;
 use althing_views::wording::plan::WordedPlan;
@@ -197,27 +194,15 @@ pub fn run(
 fn unenforced_uses(subject: &Subject, session: &CliSession) -> Result<Vec<String>, CliError> {
     let node = session.unsynced_node()?;
     let authorizer = node.authorizer()?;
-    let state = SettledState::of(&authorizer);
-    if !keeps_inventory(&state) {
-        return Ok(Vec::new());
-    }
+    let situation = Situation::now(node, &authorizer).for_terminal();
 
-    let names = Invitations::new(session.ledger_dir(), &state, state.at)
-        .names()
-        .for_terminal();
-    let mut records = UseCounts::default();
-    let is_read = records.update(session.ledger_dir(), state.at).is_ok();
-    let unenforced = Unenforced {
-        node,
-        authorizer: &authorizer,
-        state: &state,
-        names: &names,
-        records: is_read.then_some(&records),
-    };
-
-    let mut stopped = unenforced.current();
+    let mut stopped = situation.not_switched_off();
     stopped.retain(|stop| stop.stopped.subject == *subject);
-    let warnings = Vec::from_iter(stopped.iter().map(|stop| owners::unenforced(&names, stop)));
+    let warnings = Vec::from_iter(
+        stopped
+            .iter()
+            .map(|stop| owners::unenforced(&situation.names, stop)),
+    );
     Ok(warnings)
 }
 

@@ -19,7 +19,7 @@ use althing::artifact::Artifact;
 use althing::authorization::{Authorizer, Question};
 use althing::ledger::clock::system_time;
 use althing::model_files::ApprovedFiles;
-use althing::records::{EventKind, LogForm, RecordEvent, RecordKind};
+use althing::records::{DeniedRequest, EventKind, LogForm, RecordEvent, RecordKind};
 use althing::rules::grants::CheckReason;
 use althing::{
     Context, DenialLog, Digest, GrantId, GrantKind, Records, Seconds, Subject, Timestamp,
@@ -230,7 +230,12 @@ impl Authority {
             Self::Local {
                 denials, records, ..
             } => match denials.get_or_init(|| DenialLog::start(records.clone()).ok()) {
-                Some(denials) => denials.count(&decision.subject, decision.cause(), decision.at),
+                Some(denials) => denials.count_request(
+                    &decision.subject,
+                    DeniedRequest::new(decision.kind, context),
+                    decision.cause(),
+                    decision.at,
+                ),
                 None => warn("the denial was not recorded", "no thread can be started"),
             },
             Self::Remote(server) => {
@@ -250,6 +255,7 @@ impl Authority {
                 let event = RecordEvent::new(EventKind::Denied, decision.at)
                     .with_count(count)
                     .with_subject(decision.subject.clone())
+                    .with_request(DeniedRequest::new(decision.kind, context))
                     .with_detail(decision.cause());
                 records
                     .append_events(vec![event])

@@ -61,6 +61,9 @@ struct ConfirmationProgress {
     /// After a restore: what the operator said about the installation from which the backup was made.
     #[serde(default)]
     original: Original,
+    /// The installations whose backups this one was restored from, and of which the operator said nothing at the time.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    restored_from: BTreeSet<Uuid>,
     /// The last entry when this installation began to keep leases. It can't confirm earlier stops.
     since: u64,
     is_off: bool,
@@ -537,6 +540,7 @@ impl Node {
                 seed: Uuid::new_v4(),
                 identity: None,
                 original: Original::Unknown,
+                restored_from: BTreeSet::new(),
                 since: self.ledger.view()?.head.seq,
                 is_off: false,
                 member: None,

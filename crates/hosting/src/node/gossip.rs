@@ -566,7 +566,12 @@ impl Node {
             AddressBook::update(self.dir(), |book| book.learn(&signed, &view.state)).ok()?;
         }
 
-        self.peers.has_announced.store(true, SeqCst);
+        if !self.peers.has_announced.swap(true, SeqCst) {
+            // Without this note, the status only fails to report that the server is down.
+            let _ = AddressBook::update(self.dir(), |book| {
+                book.announced_here = Some(url.to_owned());
+            });
+        }
         Some(())
     }
 

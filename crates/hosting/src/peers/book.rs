@@ -28,6 +28,9 @@ pub(crate) struct AddressBook {
     pub(crate) acknowledged: BTreeMap<String, u64>,
     /// On a replica with a token: the address that it follows, and the member who answers there.
     pub(crate) upstream: Option<(String, Signed<Announcement>)>,
+    /// The address that a server in this directory has last announced.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) announced_here: Option<String>,
 }
 
 impl AddressBook {

@@ -50,7 +50,8 @@ fn questions() -> Vec<Endpoint> {
     let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
                   outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean \
         confirmations:array leases:array notices:array unjudged:array not_switched_off:array refused_batches:object? \
-        completeness:object? needs_attention:boolean kept:strings missing:strings stops:array mail_failures:array expiring_tokens:array";
+        completeness:object? needs_attention:boolean kept:strings missing:strings stops:array mail_failures:array expiring_tokens:array \
+        attention:array refused:array webhook_failure:object?";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
             .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")

@@ -8,7 +8,6 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
 use althing_app::invitations::Invitations;
-use althing_app::switch_off::Unenforced;
 use althing_views::model::inventory;
 use althing_views::model::timeline::Timeline;
 use althing_views::moment::MomentViews as _;
@@ -97,21 +96,13 @@ pub(crate) async fn inventory(
 
         let uses = reader.uses().transpose()?;
         if is_by_use {
-            let state = SettledState::of(&authorizer);
-            let names = Names::of(&state);
-            let records = reader.service.uses().ok();
-            let unenforced = Unenforced {
-                node: &reader.service.node,
-                authorizer: &authorizer,
-                state: &state,
-                names: &names,
-                records: records.as_deref(),
-            };
-
+            let situation = reader.service.situation(&authorizer);
+            let state = &situation.state;
+            let names = Names::of(state);
             let mut rows = inventory::by_use(&authorizer, &names, uses.as_deref(), state.at, None);
-            inventory::mark_running(&mut rows, &unenforced.in_force(None), state.at);
+            inventory::mark_running(&mut rows, &situation.unenforced(None), state.at);
             select(&mut rows);
-            return Ok(inventory_csv::csv_by_use(&state, &rows, tells_lapsed));
+            return Ok(inventory_csv::csv_by_use(state, &rows, tells_lapsed));
         }
         let mut systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
         select(&mut systems);

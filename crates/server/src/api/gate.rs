@@ -15,6 +15,7 @@ use crate::auth::access::{self, Client, TokenScope};
 use crate::error::HttpError;
 use crate::http::parameters::Parameters;
 use crate::service::Service;
+use althing::records::DeniedRequest;
 use althing_views::answer::AnswerView;
 
 pub(crate) fn endpoint() -> Endpoint {
@@ -97,9 +98,10 @@ async fn decide(
     }
     // Strangers may ask an open server, but must not add to the member's records.
     if client.is_own {
+        let request = DeniedRequest::new(query.kind, &query.context);
         service
             .denials
-            .count(&query.subject, answer.reason(), answer.at());
+            .count_request(&query.subject, request, answer.reason(), answer.at());
     }
     let view = AnswerView::check(&authorizer, question, &answer);
     Ok(refusal(HttpError::new(

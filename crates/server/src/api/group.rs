@@ -19,8 +19,8 @@ use althing::model_files::{ApprovedFiles, ProposedFiles};
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
 use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
-use althing_app::invitations::Invitations;
-use althing_app::status::{Inquiry, Status};
+use althing_app::situation::Situation;
+use althing_app::status::Status;
 use althing_legacy::with_old_fields;
 use althing_views::authorizations::GrantList;
 use althing_views::evidence::{EvidenceList, EvidenceView};
@@ -216,20 +216,14 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
 
     let reader = asker.clone();
     let view = move || {
-        let state = moment.settled();
-        let uses = reader.service.uses();
-        let inquiry = Inquiry {
-            state: &state,
-            names: &Invitations::new(&reader.service.dir, &state, state.at).names(),
-            vocabulary: Vocabulary::Ledger,
-            member: node.map(|node| member(&state, &node)).transpose()?,
-            access: reader.access(),
-            expiring_tokens: &reader.service.expiring_tokens(),
-            uses: Some(uses.as_deref()),
-            state_directory: reader.service.state_directory.as_deref(),
-            is_out_of_touch: false,
-        };
-        let status = Status::of(&reader.service.node, &authorizer, inquiry)?;
+        let service = &reader.service;
+        let situation =
+            Situation::at(&service.node, &authorizer, &moment).with_cache(&service.record_cache);
+        let member = node
+            .map(|node| member(&situation.state, &node))
+            .transpose()?;
+        let inquiry = service.inquiry(reader.access(), member, Vocabulary::Ledger);
+        let status = Status::of(&situation, inquiry)?;
         Ok(with_old_fields(
             status.document(after, reader.leases()?).to_json(),
         ))

@@ -10,6 +10,7 @@ use crate::tasks::resources::Resources;
 use althing::authorization::{Authorizer, Health};
 use althing::receipts::confirmation::Outcome;
 use althing::values::time::Seconds;
+use althing_app::status::Status;
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
 use althing_views::status::StatusView;
 
@@ -129,6 +130,23 @@ impl Metrics {
         }
         Ok(out)
     }
+}
+
+pub(crate) fn attention(status: &Status<'_>) -> String {
+    let webhook = status.own.stuck_webhook.as_ref();
+    [
+        gauge(
+            "attention_items",
+            "Items on the status's list of what needs attention, open votes included.",
+            status.alerts().len(),
+        ),
+        gauge(
+            "webhook_failing",
+            "1 while the webhook does not accept a post, otherwise 0.",
+            u8::from(webhook.is_some()),
+        ),
+    ]
+    .concat()
 }
 
 /// Everything that waits for somebody, as gauges that people can be warned by.

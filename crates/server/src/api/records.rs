@@ -25,9 +25,8 @@ use althing::records::{
 };
 use althing::storage::files;
 use althing::values::slug::Slug;
-use althing::{GrantKind, SubjectName, Timestamp};
+use althing::{GrantKind, SubjectName};
 use althing_logs::{Format, ImportReport, LogError, Rows, Zone, read_mapping, unicode_text};
-use althing_views::uses::UnjudgedCalls;
 
 /// The route of records.
 pub(crate) const ROUTE: &str = "/v1/records/{what}";
@@ -109,14 +108,6 @@ impl RecordDesk {
         self.records.append_with_then(options, lines, None, answer);
         answered.await.map_err(|_| RecordsError::Closed)?
     }
-}
-
-/// Returns the calls that could not be judged, if they are the client's to know. It waits for the disk.
-pub(crate) fn unjudged(asker: &Asker, at: Timestamp) -> Vec<UnjudgedCalls> {
-    // The status already says so if the records can't be read.
-    let uses = asker.uses().and_then(Result::ok);
-    uses.map(|uses| UnjudgedCalls::all(at, &uses))
-        .unwrap_or_default()
 }
 
 /// Records a log, all or nothing, and answers once it is durable.

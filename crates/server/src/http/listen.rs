@@ -34,6 +34,7 @@ use crate::tasks::webhook;
 use crate::tasks::webhook::Webhook;
 use crate::{MailSettings, ServeError, ServerConfig, ServerOptions, following};
 use althing::storage::{files, shared_volume};
+use althing_hosting::internal::Replication;
 
 /// The most bytes that the head of a request takes.
 const HEAD_BYTES: usize = 32 << 10;
@@ -108,6 +109,11 @@ impl Listener {
         service.certificate.clone_from(&tls);
         let service = Arc::new(service);
         shared_volume::reclaim_files_in(&files::resolve(&service.dir))?;
+        let _served = Replication::of(&service.node)
+            .mark_served()
+            .inspect_err(|error| {
+                tracing::warn!(%error, "the status can't tell that this server is running");
+            });
         let follower = service
             .node
             .follow_with(|trouble| tracing::warn!(trouble, "replication needs attention"));
@@ -123,8 +129,10 @@ impl Listener {
         // The first request need not wait until all records are counted.
         let counting = Arc::clone(&service);
         besides.spawn_blocking(move || drop(counting.uses()));
-        if let Some(webhook) = webhook {
-            besides.spawn(webhook::run(Arc::clone(&service), webhook));
+        match webhook {
+            Some(webhook) => drop(besides.spawn(webhook::run(Arc::clone(&service), webhook))),
+            // The last server's failure is over, since nothing is to be posted.
+            None => webhook::note_outcome(&service.dir, None),
         }
         if let Some(mail) = mail {
             besides.spawn(mail::run(Arc::clone(&service), mail));

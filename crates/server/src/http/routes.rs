@@ -27,9 +27,9 @@ use crate::http::shares::ShareGuard;
 use crate::pages;
 use crate::service::{Asker, Service};
 use crate::tasks::resources::Resources;
-use althing::ledger::Moment;
-use althing_hosting::internal::{ClusterRole, EnforcementPoints, WRITER_BUSY_HEADER};
-use althing_views::moment::MomentViews as _;
+use althing_app::status::Status;
+use althing_hosting::internal::{ClusterRole, WRITER_BUSY_HEADER};
+use althing_views::wording::vocabulary::Vocabulary;
 
 /// Answers that the process runs.
 pub(crate) async fn alive() -> Json<Value> {
@@ -69,16 +69,18 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
     };
     text += &asker.read(resources).await?;
     if let Ok(authorizer) = service.authorizer_or_last().await {
-        let (now, reader) = (Moment::of(authorizer.clone()), asker.clone());
+        let reader = asker.clone();
         let waiting = move || {
-            let status = reader.status(&now.settled(), None, None);
-            let stops = EnforcementPoints::of(&service.node).recent_stops(&authorizer);
+            let situation = service.situation(&authorizer);
+            let inquiry = service.inquiry(reader.access(), None, Vocabulary::Ledger);
+            let status = Status::of(&situation, inquiry)?;
             let cluster = ClusterRole::of(&service.node).cluster_status();
-            Ok(metrics::waiting(&status)
-                + &metrics::unjudged(&crate::api::records::unjudged(&reader, status.at))
-                + &metrics::health(&authorizer, &service.node.report()?)
+            Ok(metrics::attention(&status)
+                + &metrics::waiting(&status.view(Some(u64::MAX)))
+                + &metrics::unjudged(&status.own.unjudged)
+                + &metrics::health(&authorizer, &status.node)
                 + &cluster.map_or_else(String::new, |status| metrics::cluster(status.ok()))
-                + &metrics::stops(&stops, &reader.leases()?))
+                + &metrics::stops(&status.confirmations, &reader.leases()?))
         };
         text += &asker.read(waiting).await?;
     }

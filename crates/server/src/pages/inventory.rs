@@ -1,7 +1,7 @@
 //! The inventory, filtered, sorted and cut into pages.
 
 use super::content::{ROWS, part};
-use super::{Content, PageContent, PageSource, switch_off, system};
+use super::{Content, PageContent, PageSource, system};
 use crate::error::HttpError;
 use crate::http::parameters::Parameters;
 use althing_views::model::inventory::{by_use, mark_running};
@@ -40,11 +40,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         source.state.at,
         None,
     );
-    mark_running(
-        &mut systems,
-        &switch_off::in_force(source, None),
-        source.state.at,
-    );
+    mark_running(&mut systems, &source.unenforced(None), source.state.at);
 
     let all = systems.len();
     let filters = selection.filters(&systems);

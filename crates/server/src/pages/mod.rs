@@ -26,6 +26,7 @@ mod today;
 mod uploads;
 mod voting;
 
+use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
 use axum::Router;
@@ -40,18 +41,15 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::http::routes::gated;
 use crate::service::{Asker, Service};
-use althing::authorization::Authorizer;
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 use althing::{Digest, NodeId, ProposalId};
-use althing_app::invitations::Invitations;
+use althing_app::situation::Situation;
 use althing_app::status::PendingStop;
-use althing_views::SettledState;
 use althing_views::pages::signing::{ServerSigner, Signing};
 use althing_views::pages::{
     self, ICON, LedgerHeading, Markup, NavItem, PageShell, Reader, SERVED_SCRIPT, STYLE,
 };
-use althing_views::wording::names::Names;
 
 pub(crate) use login::LoginCookies;
 
@@ -73,14 +71,20 @@ struct PageSource<'a> {
     asker: &'a Asker,
     files: &'a LedgerFiles,
     view: &'a LedgerView,
-    state: SettledState<'a>,
-    authorizer: &'a Authorizer,
-    names: Names<'a>,
+    situation: Situation<'a>,
     signer: Option<ServerSigner>,
     /// The member that the reader votes as, if the login says so.
     member: Option<NodeId>,
     /// Freezes and revocations with statements that the ledger does not show.
     pending_stops: Vec<PendingStop>,
+}
+
+impl<'a> Deref for PageSource<'a> {
+    type Target = Situation<'a>;
+
+    fn deref(&self) -> &Situation<'a> {
+        &self.situation
+    }
 }
 
 impl PageSource<'_> {
@@ -363,12 +367,10 @@ async fn show(
             asker: &it,
             files: &service.files,
             view,
-            state: SettledState::of(&authorizer),
-            authorizer: &authorizer,
-            names: Invitations::new(&service.dir, authorizer.state(), authorizer.now()).names(),
+            situation: service.situation(&authorizer),
             signer: signer.map(|node| ServerSigner { node, is_reader }),
             member: person.member.or(signer.filter(|_| is_reader)),
-            pending_stops: PendingStop::all(&service.node, &service.node.report()?)?,
+            pending_stops: PendingStop::all(&service.node, &service.node.report()?),
         };
         let content = make(&source, &mut parameters)?;
         parameters.end()?;

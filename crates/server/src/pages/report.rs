@@ -15,7 +15,7 @@ use althing_views::pages::board::report as markup;
 use althing_views::pages::report::{Period, Report};
 
 fn requested<'a>(
-    asker: &Asker,
+    asker: &'a Asker,
     authorizer: &'a Authorizer,
     parameters: &mut Parameters,
 ) -> Result<Report<'a>, HttpError> {

@@ -34,7 +34,7 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
         });
     };
 
-    let by_hand = switch_off::of_vote(source, vote);
+    let by_hand = source.unenforced_by(&[vote], None);
     let confirmed = EnforcementPoints::of(&source.asker.service.node)
         .known_stops(source.authorizer, &[vote.id].into());
 

@@ -13,32 +13,13 @@ use crate::error::HttpError;
 use crate::http::parameters::{Posted, bad};
 use crate::service::Asker;
 use althing::records::{EventKind, RecordEvent};
-use althing::rules::state::ProposalState;
 use althing::storage::LockTimeout;
 use althing::{GrantId, ProposalId, Subject};
-use althing_app::invitations::Invitations;
-use althing_app::switch_off::Unenforced;
+use althing_app::situation::Situation;
 use althing_hosting::internal::ConfirmedStop;
-use althing_views::SettledState;
 use althing_views::model::switch_off::{Ending, StoppedUse};
 use althing_views::pages::board::switch_off::{self as markup, MAX_NOTE_CHARS};
 use althing_views::pages::{LinkStyle, Markup};
-
-/// Every reader learns whether a use was switched off, even one who may not see the other records.
-fn ask<T>(source: &PageSource<'_>, question: impl FnOnce(&Unenforced<'_>) -> T) -> T {
-    let service = &source.asker.service;
-    question(&Unenforced {
-        node: &service.node,
-        authorizer: source.authorizer,
-        state: &source.state,
-        names: &source.names,
-        records: service.uses().ok().as_deref(),
-    })
-}
-
-pub(super) fn in_force(source: &PageSource<'_>, only: Option<&Subject>) -> Vec<StoppedUse> {
-    ask(source, |unenforced| unenforced.in_force(only))
-}
 
 pub(super) fn of_stops(
     source: &PageSource<'_>,
@@ -50,7 +31,7 @@ pub(super) fn of_stops(
             .iter()
             .filter_map(|stop| source.state.proposals.get(stop.proposal)),
     );
-    ask(source, |unenforced| unenforced.of(&votes, Some(only)))
+    source.unenforced_by(&votes, Some(only))
 }
 
 pub(super) fn notices(source: &PageSource<'_>, stops: &[StoppedUse]) -> Markup {
@@ -75,11 +56,6 @@ pub(super) fn mark_untold(source: &PageSource<'_>, stops: &mut [StoppedUse]) {
     }
 }
 
-/// The uses that a vote has stopped, and that nothing is known to enforce.
-pub(super) fn of_vote(source: &PageSource<'_>, vote: &ProposalState) -> Vec<StoppedUse> {
-    ask(source, |unenforced| unenforced.of(&[vote], None))
-}
-
 /// Records, as a follow-up to the decision, that a member or the secretary says a use is off.
 pub(super) async fn record(
     asker: Asker,
@@ -99,8 +75,7 @@ pub(super) async fn record(
     let authorizer = asker.service.authorizer().await?;
     let Asker { service, client } = asker.clone();
     let write = move || {
-        let state = SettledState::of(&authorizer);
-        let names = Invitations::new(&service.dir, &state, state.at).names();
+        let Situation { state, names, .. } = service.situation(&authorizer);
         let stopped = match (state.grants.get(id), state.proposals.get(id)) {
             (Some(grant), _) => StoppedUse::expired(&state, &names, Some(&grant.terms.subject)),
             (None, Some(stop)) => StoppedUse::all(&state, &names, stop, None),

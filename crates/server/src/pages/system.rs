@@ -92,7 +92,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         stop.subject.covers(&subject) && !is_about_another_use(source, stop, chosen.as_ref())
     });
     let by_hand = switch_off::of_stops(source, &stops, &subject);
-    let mut unenforced = switch_off::in_force(source, Some(&subject));
+    let mut unenforced = source.unenforced(Some(&subject));
     mark_running(&mut rows, &unenforced, state.at);
     unenforced.retain(|stop| chosen.as_ref().is_none_or(|own| own.id == stop.stopped.id));
     switch_off::mark_untold(source, &mut unenforced);

@@ -2,32 +2,19 @@
 
 use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, switch_off, system};
 use crate::http::parameters::Parameters;
-use althing_app::status::{Alert, Inquiry, Status};
+use althing_app::situation::Situation;
+use althing_app::status::{Alert, Status};
 use althing_views::pages::agenda::{self, Today};
 use althing_views::pages::{Markup, NavItem, board, links, parts};
 use althing_views::wording::vocabulary::Vocabulary;
 
 pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
-    let PageSource {
-        asker,
-        state,
-        names,
-        ..
-    } = source;
+    let asker = source.asker;
+    let Situation { state, names, .. } = &source.situation;
     let member = source.member.or(source.signer.map(|signer| signer.node));
-    let uses = asker.service.uses();
-    let inquiry = Inquiry {
-        state,
-        names,
-        vocabulary: Vocabulary::Board(names),
-        member,
-        access: asker.access(),
-        expiring_tokens: &asker.service.expiring_tokens(),
-        uses: Some(uses.as_deref()),
-        state_directory: asker.service.state_directory.as_deref(),
-        is_out_of_touch: false,
-    };
-    let status = Status::of(&asker.service.node, source.authorizer, inquiry)?;
+    let inquiry = (asker.service).inquiry(asker.access(), member, Vocabulary::Board(names));
+    let status = Status::of(source, inquiry)?;
+    let refused = status.refusals(None);
 
     let notices = parts::join([
         board::account::old_passkey_notice(asker.client.person.member.is_some()),
@@ -38,7 +25,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     let twin = links::query("/v1/status", member.map(|id| ("node", id.to_string())));
 
     let is_new = state.proposals.iter().next().is_none();
-    if is_new && drafts.is_empty() && !status.needs_attention() {
+    if is_new && drafts.is_empty() && refused.is_empty() && !status.needs_attention() {
         let body = board::first_steps::page(state, names, &members::progress(source), &notices);
         return Ok(PageContent::of(NavItem::Today, twin, body).with_own_title());
     }
@@ -52,8 +39,9 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         timeline: &status.timeline,
         notices: &status.notices,
         conflicts: &status.conflicts,
-        unauthorized: &status.unauthorized,
-        unjudged: &status.unjudged,
+        unauthorized: &status.own.unauthorized,
+        unjudged: &status.own.unjudged,
+        refused: &refused,
         needs_attention: status.needs_attention(),
         local: notices,
         not_switched_off: &not_switched_off,
@@ -69,13 +57,14 @@ fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {
     // The health is a banner on every page, and stops and blocks have lists with links.
     let mut others = status.alerts();
     others.retain(|alert| {
-        !matches!(
-            alert,
-            Alert::Unhealthy(_)
-                | Alert::PendingStop(_)
-                | Alert::Blocked(_)
-                | Alert::NotSwitchedOff(_)
-        )
+        !alert.has_section()
+            && !matches!(
+                alert,
+                Alert::Unhealthy(_)
+                    | Alert::PendingStop(_)
+                    | Alert::Blocked(_)
+                    | Alert::NotSwitchedOff(_)
+            )
     });
     let others = others.into_iter().map(|alert| {
         (

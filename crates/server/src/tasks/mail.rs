@@ -4,6 +4,7 @@
 //! so a retry mails nobody else again.
 
 mod letter;
+mod login;
 mod message;
 mod outbox;
 mod owners;
@@ -27,14 +28,11 @@ use crate::board::drafts::Drafts;
 use crate::error::HttpError;
 use crate::service::Service;
 use crate::tasks::health;
+use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_app::mail::MailLog;
-use althing_app::switch_off::Unenforced;
-use althing_views::evidence::open_conflicts;
-use althing_views::model::timeline::Timeline;
-use althing_views::moment::MomentViews as _;
-use althing_views::status::StatusView;
-use althing_views::uses::UnauthorizedUse;
+use althing_app::situation::Situation;
+use althing_app::status::Status;
 use althing_views::wording::vocabulary::Vocabulary;
 
 pub(crate) use outbox::Outbox;
@@ -151,41 +149,28 @@ impl MailSettings {
         if !health::is_current(&authorizer) {
             return Ok(false);
         }
-        let moment = althing::ledger::Moment::of(authorizer.clone());
-        let state = moment.settled();
-        let invitations = Invitations::new(&service.dir, &state, state.at);
-        let names = invitations.names();
-        let timeline = Timeline::for_notices(&state);
-        let mut notices = timeline.notices(&names);
-        notices.extend(timeline.decision_notices(&names));
+        let situation = service.situation(&authorizer);
+        let Situation { state, names, .. } = &situation;
+        let inquiry = service.inquiry(Access::Own, None, Vocabulary::Board(names));
+        let status = Status::of(&situation, inquiry)?;
 
-        let mut status = StatusView::with_notices(&state, None, Some(u64::MAX), &notices);
-        status.evidence = open_conflicts(&state, &names);
-        let records = service.uses();
-        status.unauthorized = match &records {
-            Ok(uses) => UnauthorizedUse::worded(&state, Vocabulary::Board(&names), uses),
-            Err(error) => vec![UnauthorizedUse::unknown(state.at, error)],
-        };
+        let mut notices = status.notices.clone();
+        notices.extend(status.timeline.decision_notices(names));
 
-        let drafts = Drafts::new(&service.dir, &state, state.at);
+        let drafts = Drafts::new(&service.dir, state, state.at);
         let mut news = News {
-            state: &state,
-            names: &names,
+            state,
+            names,
             url: &service.url,
             notices,
-            findings: status.findings(),
-            unenforced: Unenforced {
-                node: &service.node,
-                authorizer: &authorizer,
-                state: &state,
-                names: &names,
-                records: records.as_deref().ok(),
-            }
-            .current(),
+            findings: status.view(Some(u64::MAX)).findings(),
+            unenforced: status.not_switched_off.clone(),
+            alerts: status.alerts(),
             drafts: or_none(drafts.list()),
         };
-        or_none(drafts.mark_untold(&names, &mut news.unenforced));
+        or_none(drafts.mark_untold(names, &mut news.unenforced));
 
+        let invitations = Invitations::new(&service.dir, state, state.at);
         let served = self.send_to_subscribers(service, scope, &news, &invitations);
         let listed = self.send_to_listed(service, scope, &news, &served);
         or_none(self.send_to_owners(service, &news));
@@ -205,6 +190,7 @@ impl MailSettings {
             member: service.signs_for(news.state),
             gets_everything: true,
             gets_drafts: true,
+            gets_alerts: true,
         };
 
         for address in self.addresses() {
@@ -249,6 +235,7 @@ impl MailSettings {
                 member: is_member.then_some(person),
                 gets_everything: is_listed || !is_member,
                 gets_drafts: is_member,
+                gets_alerts: is_listed,
             };
             served.insert(address.to_lowercase());
 
@@ -286,6 +273,7 @@ impl MailSettings {
             return Ok(());
         }
         let mut mail = Mail::new(letter.subject(group), letter.text());
+        mail.identity = letter.identity(group);
         mail.is_urgent = letter.is_urgent();
         // An owner has no other way to answer a question, and the sender may be an address that nobody reads.
         if letter.is_for_owner
@@ -300,8 +288,10 @@ impl MailSettings {
     }
 
     fn send(&self, service: &Service, to: &str, mail: &Mail) -> Result<(), HttpError> {
-        let sender = service.mail_from.as_ref().or(self.to.first());
-        let from = sender.map_or(to, |MailAddress(address)| address);
+        // Many providers let an account send only under its own address.
+        let account = service.smtp_relay.as_ref().and_then(SmtpRelay::account);
+        let sender = service.mail_from.as_ref().or(account.as_ref());
+        let from = sender.or(self.to.first()).map_or(to, MailAddress::as_str);
         service.outbox.attempt(to, || {
             let message = mail.addressed(from, to)?;
             match &service.smtp_relay {

@@ -10,7 +10,6 @@ use std::time::{Duration, SystemTime};
 use aws_lc_rs::{hmac, rand};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
@@ -24,10 +23,10 @@ use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
 use althing::storage::files;
 use althing::{Digest, Entry, Event, Head, State, Timestamp};
-use althing_app::invitations::Invitations;
+use althing_app::situation::Situation;
+use althing_app::webhook::{WebhookCursor, WebhookFailure};
 use althing_hosting::internal::Replication;
 use althing_hosting::{HostError, HttpReceiver};
-use althing_views::SettledState;
 use althing_views::model::notices::{self, Notice};
 use althing_views::model::timeline::Timeline;
 use althing_views::text::escaped;
@@ -36,12 +35,9 @@ use althing_views::wording::words::moment;
 /// The file with the secret that the receiver knows, too.
 const SECRET: &str = althing::side_files::WEBHOOK_SECRET.name();
 
-/// The file that says up to where entries were taken.
-const TAKEN: &str = althing::side_files::WEBHOOK.name();
-
 const MODE: u32 = 0o600;
 
-/// The most bytes of either file.
+/// The most bytes of the secret's file.
 const MAX_BYTES: u64 = 16 << 20;
 
 /// Time after which the clock alone may have made a new notice.
@@ -53,12 +49,32 @@ const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)]
 /// The longest `Retry-After` that is honoured.
 const LONGEST_RETRY: Duration = Duration::from_secs(24 * 3_600);
 
+const NOT_TAKEN: &str = "webhook.not-taken";
+
 /// Why delivery stopped.
 enum Failure {
     /// The receiver answered 410: it wants nothing more.
     Gone,
     /// Try again, but not before this time has passed.
     Retry(HttpError, Duration),
+    /// A notice was not delivered. A receiver may always refuse one kind of notice, so entries must not wait for it.
+    Notice(HttpError),
+}
+
+impl Failure {
+    /// `None` unless the receiver is at fault. The status has other alerts for a ledger that can't be read.
+    fn of_receiver(&self) -> Option<WebhookFailure> {
+        let error = match self {
+            Self::Gone => "the receiver answered 410",
+            Self::Retry(error, _) | Self::Notice(error) if error.code == NOT_TAKEN => &error.detail,
+            Self::Retry(..) | Self::Notice(_) => return None,
+        };
+        Some(WebhookFailure {
+            since: system_time(),
+            error: error.to_owned(),
+            is_retried: !matches!(self, Self::Gone),
+        })
+    }
 }
 
 impl<E: Into<HttpError>> From<E> for Failure {
@@ -74,22 +90,6 @@ pub(crate) struct Webhook {
     dir: PathBuf,
     /// A receiver that has not asked for notices may rely on every request having an entry.
     gets_notices: bool,
-}
-
-/// The last entry that a receiver has taken.
-#[derive(Serialize, Deserialize)]
-struct TakenEntries {
-    url: String,
-    entry: u64,
-    /// The host's term when it was delivered. Absent in files from earlier releases.
-    term: Option<u64>,
-    /// The entry's hash. Absent in files from earlier releases.
-    hash: Option<Digest>,
-    /// True once a history was replaced within a term.
-    #[serde(default)]
-    was_rewound: bool,
-    /// The keys of the current notices that it has taken. Absent in files from earlier releases.
-    notices: Option<BTreeSet<String>>,
 }
 
 impl Webhook {
@@ -110,28 +110,36 @@ impl Webhook {
         })
     }
 
-    /// Tells everything that is recorded and was not taken. A new receiver begins with what comes.
+    /// Tells everything that is recorded and was not taken. The first receiver begins with what comes.
     fn tell_all(&self, service: &Service) -> Result<(), Failure> {
         let view = service
             .ledger
             .view()
             .map_err(|error| HttpError::from(&*error))?;
-        let path = self.dir.join(TAKEN);
         let url = self.receiver.url();
-        let known = files::read_if_there(&path, MAX_BYTES)?;
-        let known = known.and_then(|text| serde_json::from_str::<TakenEntries>(&text).ok());
-        let known = known.filter(|it| it.url == url);
-
-        let mut taken = known.unwrap_or_else(|| TakenEntries {
+        let mut taken = WebhookCursor::read(&self.dir)?.unwrap_or_else(|| WebhookCursor {
             url: url.to_owned(),
             entry: view.head.seq,
             term: None,
             hash: Some(view.head.hash),
             was_rewound: false,
             notices: None,
+            failure: None,
         });
-        let put_down =
-            |taken: &TakenEntries| files::replace(&path, MODE, json!(taken).to_string().as_bytes());
+        let put_down = |taken: &WebhookCursor| taken.write(&self.dir);
+
+        // An address usually changes because the old one has stopped working, so the new one gets what that missed.
+        if taken.url != url {
+            let waiting = view.head.seq.saturating_sub(taken.entry);
+            tracing::info!(
+                waiting,
+                "the webhook has a new address, which gets the waiting entries"
+            );
+            url.clone_into(&mut taken.url);
+            taken.failure = None;
+            put_down(&taken)?;
+        }
+
         let (seq, shared) = (
             taken.entry,
             Replication::of(&service.node).last_shared_entry(),
@@ -175,11 +183,7 @@ impl Webhook {
             put_down(&taken)?;
         }
         match told {
-            // A receiver may refuse one kind of notice for ever. Entries must not wait for it.
-            Err(Failure::Retry(HttpError { code, detail, .. }, Duration::ZERO)) => {
-                tracing::warn!(code, detail, "a notice was not delivered to the webhook");
-                Ok(())
-            }
+            Err(Failure::Retry(error, Duration::ZERO)) => Err(Failure::Notice(error)),
             told => told,
         }
     }
@@ -196,10 +200,9 @@ impl Webhook {
         if authorizer.view().head != head || !health::is_current(&authorizer) {
             return Ok(());
         }
-        let state = &SettledState::of(&authorizer);
+        let Situation { state, names, .. } = &service.situation(&authorizer);
         let now = state.at;
-        let names = Invitations::new(&service.dir, state, now).names();
-        let notices = Timeline::for_notices(state).notices(&names);
+        let notices = Timeline::for_notices(state).notices(names);
         let notices = Vec::from_iter(&notices);
         let known = notices::known(state, &notices, taken.as_ref());
         let taken = taken.get_or_insert_with(|| known.clone());
@@ -209,7 +212,7 @@ impl Webhook {
                 state.ledger,
                 Digest::of(notice.key.as_bytes())
             );
-            let worded = notice.with_warnings(state, &names);
+            let worded = notice.with_warnings(state, names);
             self.tell(&id, &notice_payload(service, state, &worded, now))?;
             taken.insert(notice.key.clone());
         }
@@ -237,7 +240,7 @@ impl Webhook {
         };
         let wait = wait.and_then(|header| retry_after(&header, SystemTime::now()));
         Err(Failure::Retry(
-            HttpError::busy("webhook.not-taken", problem),
+            HttpError::busy(NOT_TAKEN, problem),
             wait.unwrap_or_default(),
         ))
     }
@@ -346,6 +349,12 @@ fn secret(dir: &Path) -> io::Result<Vec<u8>> {
     BASE64.decode(text).map_err(|_| expected())
 }
 
+pub(crate) fn note_outcome(dir: &Path, failure: Option<WebhookFailure>) {
+    if let Err(error) = WebhookCursor::note_outcome(dir, failure) {
+        tracing::warn!(%error, "the status can't say whether the webhook has failed");
+    }
+}
+
 /// Tells the receiver what is new, as long as the service runs.
 pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
     let webhook = Arc::new(webhook);
@@ -356,10 +365,21 @@ pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
         news.borrow_and_update();
         let told = spawn_blocking({
             let (webhook, service) = (Arc::clone(&webhook), Arc::clone(&service));
-            move || webhook.tell_all(&service)
+            move || {
+                let told = webhook.tell_all(&service);
+                match told.as_ref().map_err(Failure::of_receiver) {
+                    Ok(()) => note_outcome(&service.dir, None),
+                    Err(Some(failure)) => note_outcome(&service.dir, Some(failure)),
+                    Err(None) => {}
+                }
+                told
+            }
         });
         match told.await {
-            Ok(Ok(())) => {
+            Ok(told @ (Ok(()) | Err(Failure::Notice(_)))) => {
+                if let Err(Failure::Notice(HttpError { code, detail, .. })) = told {
+                    tracing::warn!(code, detail, "a notice was not delivered to the webhook");
+                }
                 pause = first;
                 if let Ok(Err(_)) = timeout(LOOKS_AGAIN, news.changed()).await {
                     return;

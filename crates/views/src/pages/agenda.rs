@@ -10,6 +10,7 @@ use crate::SettledState;
 use crate::evidence::EvidenceSummary;
 use crate::model::inventory::MAY_BE_RUNNING;
 use crate::model::notices::{Notice, Topic};
+use crate::model::refusals::Refusal;
 use crate::model::switch_off::{Ending, StoppedUse};
 use crate::model::timeline::Timeline;
 use crate::pages::{LinkStyle, effect, links, parts, uses};
@@ -39,6 +40,7 @@ pub struct Today<'a> {
     pub conflicts: &'a [EvidenceSummary],
     pub unauthorized: &'a [UnauthorizedUse],
     pub unjudged: &'a [UnjudgedCalls],
+    pub refused: &'a [Refusal],
     pub needs_attention: bool,
     /// What only this server knows, such as pending stops.
     pub local: Markup,
@@ -101,6 +103,7 @@ impl Today<'_> {
                 aside aria-label="The last 30 days" {
                     (self.unauthorized())
                     (self.unjudged())
+                    (super::today::refused(self.state, self.refused))
                     (self.decided())
                     p.foot {
                         a.link href="/calendar.ics" { "Calendar" }

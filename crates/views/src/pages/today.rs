@@ -4,9 +4,11 @@ use maud::{Markup, html};
 
 use super::links::{LinkStyle, NavItem};
 use super::{parts, uses};
+use crate::model::refusals::Refusal;
 use crate::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusSubject, StatusView};
 use crate::text::{distance, escaped};
-use althing::Timestamp;
+use crate::wording::{refusals, words};
+use althing::{State, Timestamp};
 
 /// The number of things of one sort that are shown; all of them have pages of their own.
 const MOST: usize = 20;
@@ -27,6 +29,27 @@ pub fn page_with(status: &StatusView, sections: &[StatusSection], links: LinkSty
             h3.label { (section.title) @if [StatusSection::UNAUTHORIZED, StatusSection::DECIDED].contains(&section.title) { " (last 30 days)" } }
             @if section.title == StatusSection::UNAUTHORIZED { (uses::denied(status.at, &status.unauthorized)) }
             (list(section, status.at, links))
+        }
+    }
+}
+
+/// What this installation has refused lately.
+pub(super) fn refused(state: &State, all: &[Refusal]) -> Markup {
+    html! {
+        @if !all.is_empty() {
+            h3.label { (refusals::heading()) }
+            ul.cards #refused {
+                @for refusal in all {
+                    li {
+                        p { strong { (refusals::request(state, refusal)) } }
+                        small {
+                            (refusals::how_often(refusal)) ", last on " (parts::utc(refusal.last_at)) ". "
+                            (refusals::remarks(state, refusal, words::moment).join(" "))
+                        }
+                        @if let Some(command) = refusals::command(state, refusal) { p { code { (command) } } }
+                    }
+                }
+            }
         }
     }
 }

@@ -68,6 +68,7 @@ pub(super) fn today(group: &TestGroup) -> String {
         conflicts: &[],
         unauthorized: &[],
         unjudged: &[],
+        refused: &[],
         needs_attention: !notices.is_empty(),
         local: maud::html! {},
         not_switched_off: &[],

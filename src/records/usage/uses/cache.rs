@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::{DailyUses, Details, Reasons, RefusedBatches, SetAside, UseCounts, UsedName};
 use crate::records::store::completeness::Omissions;
 use crate::records::store::disk;
+use crate::records::usage::refusals::Refusals;
 use crate::records::{Enforcement, RecordEvent, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
 use crate::storage::LedgerFiles;
@@ -37,6 +38,7 @@ struct Saved {
     connected: BTreeSet<Subject>,
     refused_batches: BTreeMap<Timestamp, RefusedBatches>,
     omissions: Omissions,
+    refusals: Refusals,
 }
 
 pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Option<UseCounts> {
@@ -66,6 +68,7 @@ pub(super) fn load(log: &LedgerFiles, first: u64, first_day: Timestamp) -> Optio
         connected: saved.connected,
         refused_batches: saved.refused_batches,
         omissions: saved.omissions,
+        refusals: saved.refusals,
         next: saved.last + 1,
         saved: saved.last + 1,
     })
@@ -87,6 +90,7 @@ pub(super) fn save(
         connected,
         refused_batches,
         omissions,
+        refusals,
         next,
         ..
     } = counts.clone();
@@ -112,6 +116,7 @@ pub(super) fn save(
         connected,
         refused_batches,
         omissions,
+        refusals,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }

@@ -11,7 +11,8 @@ use althing::ProposalId;
 use althing::keys::MlDsaVerifier;
 use althing::rules::State;
 use althing::values::time::Timestamp;
-use althing_app::status::{Inquiry, Status, StatusDocument};
+use althing_app::situation::Situation;
+use althing_app::status::{Status, StatusDocument};
 use althing_hosting::NodeReport;
 use althing_hosting::internal::ClusterStatus;
 use althing_views::View;
@@ -35,8 +36,6 @@ const EXPIRING: &str = Topic::Expiring.heading();
 /// The status, and what this command has learned by asking the host or the cluster.
 #[derive(Serialize)]
 pub(super) struct StatusReport<'a> {
-    #[serde(skip)]
-    pub(super) inquiry: Inquiry<'a>,
     #[serde(skip)]
     pub(super) status: &'a Status<'a>,
     /// The recent stops that apply to a use which nothing is known to enforce.
@@ -63,19 +62,16 @@ impl CommandReport for StatusReport<'_> {
     const SCHEMA: &'static str = <StatusView as View>::SCHEMA;
 
     fn text(&self) -> String {
-        let Inquiry {
-            state,
-            names,
-            member,
-            ..
-        } = self.inquiry;
+        let Situation { state, names, .. } = self.status.situation;
+        let member = self.status.member;
         let warnings = self.warnings();
 
         let mut text = Text::new();
-        for alert in self.status.alerts() {
-            text.append(items::alert(alert, state, names, member));
+        let alerts = self.status.alerts();
+        for alert in alerts.iter().filter(|alert| !alert.has_section()) {
+            text.append(items::alert(*alert, state, names, member));
         }
-        if !self.status.needs_attention() {
+        if alerts.is_empty() {
             let is_calm =
                 warnings.is_empty() && self.trouble.is_none() && !self.has_doubtful_stop();
             text.line(if is_calm {
@@ -93,9 +89,11 @@ impl CommandReport for StatusReport<'_> {
         text.gap()
             .append(running_here(&self.document.leases, SHOWN_ITEMS, None));
         text.gap().append(self.enforcement());
+        text.gap()
+            .append(items::refused(state, &self.document.refused));
 
         text.gap().append(warnings);
-        if let Some(account) = &self.status.completeness {
+        if let Some(account) = &self.status.own.completeness {
             text.line(dim(&completeness::summary(account)));
         }
         if let Some(seen) = &self.seen {
@@ -116,12 +114,8 @@ impl StatusReport<'_> {
     }
 
     fn section(&self, section: &StatusSection, stops: &mut Stops<'_>) -> Text {
-        let Inquiry {
-            state,
-            names,
-            member,
-            ..
-        } = self.inquiry;
+        let Situation { state, names, .. } = self.status.situation;
+        let member = self.status.member;
         let (title, most, lister) = match section.title {
             StatusSection::DECIDED if self.has_looked => (
                 "Since you last looked",
@@ -165,7 +159,7 @@ impl StatusReport<'_> {
     }
 
     fn expiring(&self, shown: &[StatusItem]) -> Text {
-        let Inquiry { state, names, .. } = self.inquiry;
+        let Situation { state, names, .. } = self.status.situation;
         let mut table = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
         let mut first = None;
         for item in shown {
@@ -219,7 +213,7 @@ impl StatusReport<'_> {
     }
 
     fn decisions(&self, shown: &[StatusItem]) -> Text {
-        let state = self.inquiry.state;
+        let state = &self.status.situation.state;
         let mut table = Table::new([Column::fixed(""), Column::fixed(""), Column::wrapped("")]);
         for item in shown {
             if let (Some(vote), Some((outcome, _))) = (items::proposal_of(state, item), item.time) {
@@ -248,7 +242,7 @@ impl StatusReport<'_> {
             let is_uneventful =
                 stop.denied == 0 && stop.unstopped == 0 && stop.declared_at.is_none();
             if !(is_uneventful && is_confirmed(stop)) {
-                let name = layout::name(self.inquiry.state, &stop.subject);
+                let name = layout::name(&self.status.situation.state, &stop.subject);
                 lines.line(format!("{name}: {stop}"));
             }
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use althing::authorization::{Block, VoteBrief};
 use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, ProposalId, State, Timestamp};
-use althing_app::status::{Alert, PendingStop};
+use althing_app::status::{Alert, PendingStop, RefusalView};
 use althing_hosting::internal::ConfirmedStop;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped};
@@ -15,6 +15,7 @@ use althing_views::status::{StatusItem, StatusSubject};
 use althing_views::terminal::{Detail, quotes};
 use althing_views::wording::members::confirmations_beside;
 use althing_views::wording::names::Names;
+use althing_views::wording::refusals;
 use althing_views::wording::words::capitalized;
 
 /// The most items that are printed under one heading.
@@ -139,6 +140,38 @@ fn pending(stop: &PendingStop, names: &Names<'_>) -> String {
         stop.progress.proposal.short(),
         stop.outlook(names)
     )
+}
+
+/// What was refused lately, under a heading.
+pub(super) fn refused(state: &State, all: &[RefusalView]) -> Text {
+    const SHOWN: usize = 5;
+
+    let mut list = Text::new();
+    for RefusalView { refusal, command } in all.iter().take(SHOWN) {
+        list.line(format!(
+            "{}: {}, last on {}",
+            refusals::request(state, refusal),
+            refusals::how_often(refusal),
+            layout::time(refusal.last_at)
+        ));
+        let mut advice = Text::new();
+        for remark in refusals::remarks(state, refusal, layout::time) {
+            advice.line(remark);
+        }
+        if let Some(command) = command {
+            advice.verbatim(command);
+        }
+        list.indented(advice);
+    }
+    if all.len() > SHOWN {
+        list.line("and more; --json lists the most frequent");
+    }
+
+    let mut text = Text::new();
+    if !list.is_empty() {
+        text.heading(&refusals::heading()).indented(list);
+    }
+    text
 }
 
 /// What the members have confirmed of the recent stops. Each stop is shown once: with its freeze, or in a list.

@@ -12,11 +12,10 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::authorization::{Authorizer, GrantOutlook, NextChange, Permission, VoteBrief};
-use althing::records::UseCounts;
+use althing::authorization::{GrantOutlook, NextChange, Permission, VoteBrief};
 use althing::{Grant, GrantKind, State, Subject, SubjectName};
-use althing_app::status::SubjectStatus;
-use althing_hosting::Node;
+use althing_app::situation::Situation;
+use althing_app::status::{Alert, Status, SubjectStatus};
 use althing_hosting::internal::{EnforcementPoints, OpenLease};
 use althing_views::layout::{self, Column, Table, Text, bold, dim, escaped, plural};
 use althing_views::model::inventory::system_kind;
@@ -31,21 +30,15 @@ const SHOWN_ENDED: usize = 3;
 
 pub(super) fn run(
     name: &SubjectName,
-    node: &Node,
-    authorizer: &Authorizer,
+    status: &Status<'_>,
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let state = SettledState::of(authorizer);
-    let names = super::names(&state, session, output);
-    let (kind, subject) = resolve(name, &state)?;
+    let Situation {
+        node, state, names, ..
+    } = status.situation;
+    let (kind, subject) = resolve(name, state)?;
 
-    // `althing status` reports records that can't be read.
-    let mut records = UseCounts::default();
-    let is_read = records.update(session.ledger_dir(), state.at).is_ok();
-    let records = is_read.then_some(&records);
-
-    let status = SubjectStatus::of(node, authorizer, &names, records, kind, &subject)?;
     let mut leases = EnforcementPoints::of(node)
         .leases()
         .inspect_err(|error| session.warn(&escaped(&error.to_string())))
@@ -53,9 +46,9 @@ pub(super) fn run(
     leases.retain(|lease| lease.subject == subject);
     output.show(&SubjectReport {
         leases,
-        status,
-        state: &state,
-        names: &names,
+        status: status.of_subject(kind, &subject),
+        state,
+        names,
     })?;
     Ok(ExitReason::Ok)
 }
@@ -106,8 +99,14 @@ impl CommandReport for SubjectReport<'_> {
         let mut text = Text::of(bold(&self.headline()));
 
         text.gap();
-        for alert in status.alerts() {
-            text.append(items::alert(alert, state, names, None));
+        for alert in &status.alerts {
+            // The lists below have these.
+            if !matches!(
+                alert,
+                Alert::Notice(_) | Alert::StillRunning(_) | Alert::LostLease(_)
+            ) {
+                text.append(items::alert(*alert, state, names, None));
+            }
         }
         for warning in &status.warnings {
             text.warning(escaped(warning));
@@ -145,8 +144,9 @@ impl CommandReport for SubjectReport<'_> {
         }
 
         let unenforced = BTreeSet::new();
-        let stops = Stops::new(state, names, &status.unfinished_stops, &unenforced);
+        let stops = Stops::new(state, names, &status.details.unfinished_stops, &unenforced);
         text.gap().append(stops.rest());
+        text.gap().append(items::refused(state, &status.refused));
         text.to_string()
     }
 }

@@ -45,6 +45,10 @@ enum Tls {
 struct Seen {
     logins: usize,
     refused: BTreeSet<String>,
+    senders: BTreeSet<String>,
+    /// Whether a message is answered with a temporary failure after it has arrived.
+    defers: bool,
+    message_ids: Vec<String>,
     /// The recipient and the text of each message.
     messages: Vec<(String, String)>,
 }
@@ -104,7 +108,7 @@ impl Relay {
             let mut line = String::new();
             stream.read_line(&mut line)?;
             let line = line.trim_end();
-            let quoting_refusal = format!("535 refused: {line}");
+            let quoting_refusal = format!("535 5.7.8 bad login: {line}");
             let reply = match line.split(' ').next().unwrap() {
                 "EHLO" if offers_tls => "250-mock\r\n250-AUTH PLAIN\r\n250 STARTTLS",
                 "EHLO" => "250-mock\r\n250 AUTH PLAIN",
@@ -116,7 +120,11 @@ impl Relay {
                         false => quoting_refusal.as_str(),
                     }
                 }
-                "MAIL" => "250 ok",
+                "MAIL" => {
+                    let sender = line.split(['<', '>']).nth(1).unwrap().to_owned();
+                    self.seen.lock().unwrap().senders.insert(sender);
+                    "250 ok"
+                }
                 "RCPT" => {
                     recipient = line.split(['<', '>']).nth(1).unwrap().to_owned();
                     if recipient == STALLED {
@@ -133,14 +141,21 @@ impl Relay {
                 "DATA" => {
                     stream.get_mut().write_all(b"354 go ahead\r\n")?;
                     let lines = (&mut stream).lines().map_while(Result::ok);
-                    let body: String = lines
-                        .take_while(|line| line != ".")
-                        .skip_while(|line| !line.is_empty())
-                        .collect();
-                    let text = String::from_utf8(BASE64.decode(body).unwrap()).unwrap();
-                    let message = (recipient.clone(), text);
-                    self.seen.lock().unwrap().messages.push(message);
-                    "250 queued"
+                    let lines = Vec::from_iter(lines.take_while(|line| line != "."));
+                    let (head, body) =
+                        lines.split_at(lines.iter().position(String::is_empty).unwrap());
+                    let text = String::from_utf8(BASE64.decode(body.concat()).unwrap()).unwrap();
+                    let head = head.concat();
+                    let id = head.split_once("Message-ID:").unwrap().1.split('>').next();
+
+                    let mut seen = self.seen.lock().unwrap();
+                    seen.messages.push((recipient.clone(), text));
+                    seen.message_ids.push(id.unwrap().to_owned());
+                    if seen.defers {
+                        "451 try again"
+                    } else {
+                        "250 queued"
+                    }
                 }
                 _ => return Err(io::ErrorKind::ConnectionAborted.into()),
             };
@@ -202,8 +217,117 @@ fn mail_is_sent_over_tls_with_a_password_as_people_save_it() {
 
         let _server = serve(&place, &relay.with_login(), "tls-renewed-ca");
         relay.await_mail(BOARD, "triage");
-        assert_eq!(relay.seen.lock().unwrap().logins, 1);
+        let seen = relay.seen.lock().unwrap();
+        assert_eq!(seen.logins, 1);
+        assert_eq!(Vec::from_iter(&seen.senders), ["althing@clinic.example"]);
     }
+}
+
+#[test]
+fn a_refused_login_pauses_every_address_until_the_password_file_changes() {
+    let (place, relay) = (recent_group(), Relay::start(Tls::Implicit));
+    place.file("password", "hunter2");
+    propose(&place, "triage");
+    let options = format!(
+        "{} --mail {OPS} --mail c@x --mail-from d@x",
+        relay.with_login()
+    );
+    let _server = serve(&place, &options, "tls-renewed-ca");
+
+    wait_until("all addresses wait", || failures(&place).len() == 3);
+    assert_eq!(relay.seen.lock().unwrap().logins, 1);
+    for failure in failures(&place) {
+        let error = failure["error"].as_str().unwrap();
+        assert!(
+            error.ends_with("(535): 5.7.8 bad login: AUTH PLAIN [hidden]"),
+            "{error}"
+        );
+    }
+
+    place.file("password", PASSWORD);
+    wait_until("the failures clear", || failures(&place).is_empty());
+    assert_eq!(relay.count(OPS, "triage"), 1);
+    assert_eq!(Vec::from_iter(&relay.seen.lock().unwrap().senders), ["d@x"]);
+}
+
+#[test]
+fn a_retry_keeps_its_message_id_also_after_a_restart_and_other_news_gets_another() {
+    let (place, relay) = (recent_group(), Relay::start(Tls::Absent));
+    relay.seen.lock().unwrap().defers = true;
+    propose(&place, "triage");
+    let options = format!("--mail {BOARD} {}", relay.options(""));
+    let server = Server::start(&place, &options);
+    wait_until("the failure shows", || !failures(&place).is_empty());
+    drop(server);
+
+    relay.seen.lock().unwrap().defers = false;
+    let _server = Server::start(&place, &options);
+    wait_until("the failure clears", || failures(&place).is_empty());
+    propose(&place, "scribe");
+    relay.await_mail(BOARD, "scribe");
+
+    let ids = relay.seen.lock().unwrap().message_ids.clone();
+    let (other, attempts) = ids.split_last().unwrap();
+    assert!(
+        attempts.len() > 1 && attempts.iter().all(|id| *id == ids[0]),
+        "{ids:?}"
+    );
+    assert_ne!(*other, ids[0]);
+}
+
+#[test]
+fn a_webhook_that_gives_up_is_reported_and_a_new_address_gets_its_backlog() {
+    let (place, relay) = (recent_group(), Relay::start(Tls::Absent));
+    let token = token(&place, "--scope read");
+    let serve = |receiver: &TcpListener| {
+        let webhook = format!("--webhook http://{}/secret", receiver.local_addr().unwrap());
+        Server::start(
+            &place,
+            &format!("{webhook} --mail {OPS} {}", relay.options("")),
+        )
+    };
+    let answer = |receiver: &TcpListener, status: u16| {
+        let mut stream = BufReader::new(receiver.accept().unwrap().0);
+        let lines = (&mut stream).lines().map(Result::unwrap);
+        let head = Vec::from_iter(lines.take_while(|line| !line.is_empty()));
+        let length = head
+            .iter()
+            .find_map(|it| it.strip_prefix("content-length: "));
+        let mut body = vec![0; length.unwrap().parse().unwrap()];
+        stream.read_exact(&mut body).unwrap();
+        let response =
+            format!("HTTP/1.1 {status} X\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
+        stream.get_mut().write_all(response.as_bytes()).unwrap();
+        serde_json::from_slice::<Value>(&body).unwrap()["data"]["entry"]["seq"].clone()
+    };
+    let failure = || run_now(&place, "status --json").json()["webhook_failure"].clone();
+    let metrics = |server: &Server| server.request_text("GET /metrics", &token, "").1;
+
+    let [old, new] = [(); 2].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let server = serve(&old);
+    wait_until("the webhook starts", || {
+        place.path("althing-ledger/webhook.json").exists()
+    });
+    propose(&place, "triage");
+    let missed = answer(&old, 403);
+    wait_until("the failure shows", || !failure().is_null());
+    let first = failure();
+    assert_eq!(first["error"], "127.0.0.1 answered 403");
+    assert_eq!(first["waiting_entries"], 1);
+    assert!(metrics(&server).contains("\nalthing_webhook_failing 1\n"));
+
+    answer(&old, 410);
+    wait_until("the webhook gives up", || failure()["is_retried"] == false);
+    assert_eq!(failure()["since"], first["since"]);
+    propose(&place, "scribe");
+    relay.await_mail(OPS, "answered 410");
+    drop(server);
+
+    let server = serve(&new);
+    assert_eq!(answer(&new, 200), missed);
+    answer(&new, 200);
+    wait_until("the failure clears", || failure().is_null());
+    assert!(metrics(&server).contains("\nalthing_webhook_failing 0\n"));
 }
 
 #[test]

@@ -1,12 +1,14 @@
 //! Routine operations: tokens, backups, containers, mounted keys, certificates and witnesses.
 
 mod agreement;
+mod attention;
 mod backups;
 mod containers;
 mod embedding;
 mod kept_ballots;
 mod keys;
 mod mail;
+mod refusals;
 mod restores;
 mod service;
 mod signers;
@@ -141,7 +143,7 @@ impl Server {
     pub fn request_text(&self, request: &str, token: &str, body: &str) -> (u16, String) {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         let request = format!(
-            "{request} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\n\
+            "{request} HTTP/1.1\r\nhost: localhost\r\nauthorization: Bearer {token}\r\nx-althing-token: {token}\r\n\
              content-type: application/json\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
             body.len()
         );

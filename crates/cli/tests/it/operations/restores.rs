@@ -8,6 +8,7 @@ use std::thread;
 
 use serde_json::Value;
 
+use super::attention::kinds;
 use super::containers::apply_fs_group;
 use super::{
     KEYS, Server, await_check, contents, decide, lasting_address, propose, recent_group,
@@ -308,6 +309,18 @@ fn the_original_can_be_retired_with_the_first_command_after_a_restore() {
     let original = report["original_id"].as_str().unwrap();
     let leases = json(&restored, &format!("leases --clear {original}"));
     assert_eq!(leases["cleared"], 1);
+
+    // Until then, the status asks for it.
+    let second = Place::empty();
+    json(&second, &format!("restore {}", archive.display()));
+    let is_listed = || kinds(&json(&second, "status")).contains("original_not_retired");
+    assert!(is_listed());
+    let text = run_now(&second, "status").stdout;
+    let command = text
+        .lines()
+        .find_map(|line| line.split_once("althing leases --clear "));
+    json(&second, &format!("leases --clear {}", command.unwrap().1));
+    assert!(!is_listed());
 }
 
 /// A host without replicas that has signed a revocation, and a backup and a copy of its directory from before that.

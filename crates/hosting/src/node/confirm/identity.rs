@@ -75,6 +75,13 @@ pub fn set_original(dir: &Path, original: Original) -> io::Result<Option<Uuid>> 
         return Ok(None);
     };
     progress.original = original;
+    if let Some(Identity { id, .. }) = progress.identity {
+        if original == Original::Unknown {
+            progress.restored_from.insert(id);
+        } else {
+            progress.restored_from.remove(&id);
+        }
+    }
     CONFIRMING.store(dir, &progress)?;
     Ok(progress
         .key

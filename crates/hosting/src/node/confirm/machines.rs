@@ -143,6 +143,16 @@ impl EnforcementPoints<'_> {
         Ok(machines)
     }
 
+    /// The installations that this one was restored from, and that still have to report on every stop.
+    pub fn unretired_originals(&self) -> Result<Vec<Uuid>, NodeError> {
+        let originals = self.node.progress()?.restored_from;
+        if originals.is_empty() {
+            return Ok(Vec::new());
+        }
+        let machines = self.other_machines()?.into_iter().map(|machine| machine.id);
+        Ok(machines.filter(|id| originals.contains(id)).collect())
+    }
+
     /// Declares that another of the member's machines is gone, together with everything that it ran.
     pub fn retire(&self, machine: Uuid) -> Result<(), NodeError> {
         let authorizer = self.node.ledger.authorizer()?;

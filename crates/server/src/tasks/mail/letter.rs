@@ -6,6 +6,7 @@ use crate::PublicUrl;
 use crate::board::drafts::Draft;
 use crate::pages::drafts;
 use althing::{NodeId, ProposalKind};
+use althing_app::status::Alert;
 use althing_views::SettledState;
 use althing_views::feeds;
 use althing_views::model::notices::{NEWS, Notice, Topic, known, unsent};
@@ -17,7 +18,7 @@ use althing_views::text::{escaped, escaped_lines};
 use althing_views::wording::mail_subjects;
 use althing_views::wording::names::Names;
 use althing_views::wording::owners::{self, OwnerNews};
-use althing_views::wording::words::{day, moment, shortened};
+use althing_views::wording::words::{capitalized, day, moment, shortened};
 
 /// The items under one heading. *Today* leads to the rest.
 const MOST: usize = 20;
@@ -35,6 +36,7 @@ pub(super) struct News<'a> {
     pub(super) findings: Vec<StatusSection>,
     pub(super) drafts: Vec<Draft>,
     pub(super) unenforced: Vec<StoppedUse>,
+    pub(super) alerts: Vec<Alert<'a>>,
 }
 
 #[derive(Clone, Copy)]
@@ -44,12 +46,16 @@ pub(super) struct Recipient {
     /// Whether the recipient follows the whole group, rather than only what concerns the member.
     pub(super) gets_everything: bool,
     pub(super) gets_drafts: bool,
+    /// Whether the recipient looks after the server.
+    pub(super) gets_alerts: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Letter {
     /// The keys of everything that the recipient knows once this is sent.
     pub(super) keys: BTreeSet<String>,
+    /// The keys of what the recipient knew before.
+    sent: BTreeSet<String>,
     pub(super) is_for_owner: bool,
     sections: Vec<(&'static str, Vec<String>)>,
     /// Each item's system and news.
@@ -74,6 +80,7 @@ impl Letter {
     pub(super) fn to_owner(news: Vec<OwnerNews>, sent: &BTreeSet<String>) -> Self {
         let mut letter = Self {
             is_for_owner: true,
+            sent: sent.clone(),
             ..Self::default()
         };
         for item in news {
@@ -121,6 +128,13 @@ impl Letter {
         }
     }
 
+    /// The same for a retry, also after a restart. It changes once the letter has more to say, because mailboxes drop
+    /// a message whose id they have seen.
+    pub(super) fn identity(&self, group: &str) -> String {
+        let new = Vec::from_iter(self.keys.difference(&self.sent));
+        format!("{} {new:?}", self.subject(group))
+    }
+
     pub(super) fn text(&self) -> String {
         let mut text = String::new();
         for (heading, items) in &self.sections {
@@ -154,6 +168,7 @@ impl News<'_> {
         );
         let mut letter = Letter {
             keys: known(self.state, &notices, sent),
+            sent: sent.cloned().unwrap_or_default(),
             ..Letter::default()
         };
         let mut shown = BTreeSet::new();
@@ -193,6 +208,9 @@ impl News<'_> {
             }
             letter.keys.insert(key);
         }
+        if recipient.gets_alerts {
+            self.add_alerts(&mut letter);
+        }
         for draft in self.drafts.iter().filter(|_| recipient.gets_drafts) {
             // A team's corrections cause no more mail, and each has another page.
             let (id, path) = match &draft.applicant {
@@ -226,6 +244,26 @@ impl News<'_> {
             }
         }
         letter
+    }
+
+    fn add_alerts(&self, letter: &mut Letter) {
+        for alert in &self.alerts {
+            let Some(key) = alert.mail_key(self.state.at) else {
+                continue;
+            };
+            if !letter.sent.contains(&key) {
+                let sentence = alert.sentence(self.state, self.names, None);
+                let label = capitalized(&alert.label().to_lowercase());
+                let text = format!("{label} {sentence}");
+                let link = self.link("", "/");
+                letter.add(
+                    "Needs attention",
+                    text.clone(),
+                    escaped(&text) + "\n" + &link,
+                );
+            }
+            letter.keys.insert(key);
+        }
     }
 
     /// The words for the subject line, if a notice can't wait.

@@ -8,6 +8,7 @@ use lettre::message::header::{ContentTransferEncoding, ContentType, HeaderName, 
 use lettre::{Address, Message};
 use uuid::Uuid;
 
+use althing::Digest;
 use althing_views::text::escaped;
 
 const URGENT: [(&str, &str); 3] = [
@@ -17,6 +18,8 @@ const URGENT: [(&str, &str); 3] = [
 ];
 
 pub(super) struct Mail {
+    /// Decides the Message-ID, by which a mailbox recognizes a message that has arrived although the attempt failed.
+    pub(super) identity: String,
     pub(super) subject: String,
     pub(super) text: String,
     /// A warning that arrives late still says when it was true.
@@ -28,6 +31,7 @@ pub(super) struct Mail {
 impl Mail {
     pub(super) fn new(subject: String, text: String) -> Self {
         Self {
+            identity: Uuid::new_v4().to_string(),
             subject,
             text,
             written_at: SystemTime::now(),
@@ -38,7 +42,8 @@ impl Mail {
 
     pub(super) fn addressed(&self, from: &str, to: &str) -> io::Result<Message> {
         let from = address(from)?;
-        let id = format!("<{}@{}>", Uuid::new_v4(), from.domain());
+        let digest = Digest::of(format!("{from} {to} {}", self.identity).as_bytes());
+        let id = format!("<{:.32}@{}>", digest.to_string(), from.domain());
         // Mail programs would decode a name that looks like an encoded word (RFC 2047).
         let subject = escaped(&self.subject).replace("=?", "= ?");
 

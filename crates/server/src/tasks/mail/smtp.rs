@@ -3,8 +3,8 @@
 use std::error::Error as _;
 use std::net::IpAddr;
 use std::sync::mpsc;
-use std::time::Duration;
-use std::{fmt, io, thread};
+use std::time::{Duration, Instant};
+use std::{io, thread};
 
 use lettre::Message;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
@@ -16,8 +16,9 @@ use lettre::transport::smtp::{Error, SUBMISSION_PORT, SUBMISSIONS_PORT};
 use percent_encoding::percent_decode_str;
 use tokio_rustls::rustls::{self, RootCertStore};
 use url::Url;
-use zeroize::Zeroizing;
 
+use super::MailAddress;
+use super::login::{Login, LoginError};
 use althing_hosting::internal::trusted_authorities;
 
 /// The number of timeouts that a whole conversation may take.
@@ -38,20 +39,6 @@ enum Encryption {
     StartTls,
     /// Only on this machine and without a login. A local Postfix rarely has a certificate that can be verified.
     None,
-}
-
-#[derive(Clone)]
-struct Login {
-    user: String,
-    password: Zeroizing<String>,
-}
-
-impl fmt::Debug for Login {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Login")
-            .field("user", &self.user)
-            .finish_non_exhaustive()
-    }
 }
 
 impl SmtpRelay {
@@ -81,10 +68,7 @@ impl SmtpRelay {
             ("", None) => None,
             ("", Some(_)) => return Err("there is a password, but the URL names no user"),
             (_, None | Some("")) => return Err("the URL names a user, but there is no password"),
-            (user, Some(password)) => Some(Login {
-                user: user.to_owned(),
-                password: Zeroizing::new(password.to_owned()),
-            }),
+            (user, Some(password)) => Some(Login::new(user, password)),
         };
 
         let is_local = host.eq_ignore_ascii_case("localhost")
@@ -101,6 +85,24 @@ impl SmtpRelay {
             encryption,
             login,
         })
+    }
+
+    /// Asks `source` for the password before each login, so that it can change while the server runs.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_password_source(
+        self,
+        source: impl Fn() -> Option<String> + Send + 'static,
+    ) -> Self {
+        if let Some(login) = &self.login {
+            login.set_source(Box::new(source));
+        }
+        self
+    }
+
+    /// The user, if that is a mail address.
+    pub(super) fn account(&self) -> Option<MailAddress> {
+        self.login.as_ref()?.user.parse().ok()
     }
 
     /// `timeout` applies to each step of the conversation.
@@ -122,6 +124,10 @@ impl SmtpRelay {
     }
 
     fn converse(&self, message: &Message, timeout: Duration) -> io::Result<()> {
+        if let Some(login) = &self.login {
+            login.ensure_due(Instant::now())?;
+        }
+
         let failed = |error| explain(&error, timeout);
         // A container's host name means nothing outside it, and some relays refuse a client that calls itself localhost.
         let sender = message.envelope().from();
@@ -144,13 +150,17 @@ impl SmtpRelay {
             connection.starttls(&self.tls()?, &name).map_err(failed)?;
         }
 
-        if let Some(Login { user, password }) = &self.login {
-            let credentials = Credentials::new(user.clone(), password.as_str().to_owned());
-            let outcome = connection.auth(DEFAULT_MECHANISMS, &credentials);
-            outcome.map_err(|error| match error.status() {
-                // The reply's text is left out, because a server may quote the command, password and all.
-                Some(code) => io::Error::other(format!("the login as {user} was refused ({code})")),
-                None => failed(error),
+        if let Some(login) = &self.login {
+            login.attempt(Instant::now(), |password| {
+                let credentials = Credentials::new(login.user.clone(), password.to_owned());
+                let outcome = connection.auth(DEFAULT_MECHANISMS, &credentials);
+                outcome.map(drop).map_err(|error| match error.status() {
+                    Some(code) => LoginError::Refused {
+                        code: code.to_string(),
+                        reason: error.source().map(ToString::to_string).unwrap_or_default(),
+                    },
+                    None => LoginError::Failed(failed(error).to_string()),
+                })
             })?;
         }
 

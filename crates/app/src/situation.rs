@@ -1,0 +1,107 @@
+//! What an installation knows at one instant: the group's state, its names, the records and the health.
+//!
+//! A command, a request or a round of mail loads one [`Situation`], and asks it everything. The list of what needs
+//! attention comes from it (`status`), and so do the stops that nothing enforces (`switch_off`).
+
+use std::cell::OnceCell;
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::invitations::Invitations;
+use althing::authorization::Authorizer;
+use althing::ledger::Moment;
+use althing::records::UseCounts;
+use althing::{State, Timestamp};
+use althing_hosting::Node;
+use althing_hosting::internal::ledger_dir;
+use althing_views::SettledState;
+use althing_views::moment::MomentViews as _;
+use althing_views::wording::names::Names;
+
+pub struct Situation<'a> {
+    pub node: &'a Node,
+    /// Has the installation's health, blocks and pending stops, which are always those of the present.
+    pub authorizer: &'a Authorizer,
+    /// The group, now or in the past.
+    pub state: SettledState<'a>,
+    pub names: Names<'a>,
+    cache: Option<&'a RecordCache>,
+    /// Read when they are first needed, since most pages do without them.
+    records: OnceCell<io::Result<Arc<UseCounts>>>,
+}
+
+impl<'a> Situation<'a> {
+    pub fn now(node: &'a Node, authorizer: &'a Authorizer) -> Self {
+        let state = SettledState::of(authorizer);
+        Self::new(node, authorizer, state, authorizer.state())
+    }
+
+    pub fn at(node: &'a Node, authorizer: &'a Authorizer, moment: &'a Moment) -> Self {
+        Self::new(node, authorizer, moment.settled(), &moment.current)
+    }
+
+    /// `current` is what `state` derefs to. The names borrow it directly, so that both can be fields.
+    fn new(
+        node: &'a Node,
+        authorizer: &'a Authorizer,
+        state: SettledState<'a>,
+        current: &'a State,
+    ) -> Self {
+        Self {
+            node,
+            authorizer,
+            names: Invitations::new(ledger_dir(node), current, state.at).names(),
+            state,
+            cache: None,
+            records: OnceCell::new(),
+        }
+    }
+
+    /// Uses the names that people type.
+    #[must_use]
+    pub fn for_terminal(mut self) -> Self {
+        self.names = self.names.for_terminal();
+        self
+    }
+
+    /// Reads only the records that `cache` has not counted yet.
+    #[must_use]
+    pub const fn with_cache(mut self, cache: &'a RecordCache) -> Self {
+        self.cache = Some(cache);
+        self
+    }
+
+    /// Treats the records as unreadable, because they have failed verification.
+    #[must_use]
+    pub fn with_damaged_records(mut self) -> Self {
+        self.records = OnceCell::from(Err(io::ErrorKind::InvalidData.into()));
+        self
+    }
+
+    pub fn dir(&self) -> &'a Path {
+        ledger_dir(self.node)
+    }
+
+    /// The installation's records, the same for every reader. This waits for the disk.
+    pub fn records(&self) -> Result<&UseCounts, &io::Error> {
+        let read = || {
+            let empty = RecordCache::default();
+            let cache = self.cache.unwrap_or(&empty);
+            cache.updated(self.dir(), self.authorizer.now())
+        };
+        self.records.get_or_init(read).as_deref()
+    }
+}
+
+/// The counts of the records, which a server keeps between requests.
+#[derive(Default)]
+pub struct RecordCache(Mutex<Arc<UseCounts>>);
+
+impl RecordCache {
+    pub fn updated(&self, dir: &Path, now: Timestamp) -> io::Result<Arc<UseCounts>> {
+        let mut counts = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        Arc::make_mut(&mut counts).update(dir, now)?;
+        Ok(Arc::clone(&counts))
+    }
+}

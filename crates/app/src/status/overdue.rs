@@ -1,0 +1,49 @@
+//! Stops that a member's server should have confirmed by now.
+
+use crate::situation::Situation;
+use althing::receipts::confirmation::Outcome;
+use althing::rules::grants::CheckReason;
+use althing::{NodeId, Timestamp};
+use althing_hosting::internal::{ConfirmedStop, Replication};
+
+/// A server confirms within seconds. This leaves time for a restart.
+const TIME_TO_CONFIRM_MICROS: u64 = 5 * 60 * 1_000_000;
+
+/// Whether something that began at `since` has outlasted an ordinary restart.
+pub(super) fn has_lasted(since: Timestamp, now: Timestamp) -> bool {
+    now.as_micros().saturating_sub(since.as_micros()) >= TIME_TO_CONFIRM_MICROS
+}
+
+pub struct OverdueStop {
+    pub stop: ConfirmedStop,
+    /// Only members with a server. The others confirm whenever they next run a command, which may be weeks away.
+    pub members: Vec<NodeId>,
+}
+
+impl OverdueStop {
+    pub(super) fn among(stops: &[ConfirmedStop], situation: &Situation<'_>) -> Vec<Self> {
+        let state = situation.authorizer.state();
+        let now = situation.authorizer.now();
+        let servers = Replication::of(situation.node).members_with_servers(state);
+
+        let mut overdue = Vec::new();
+        for stop in stops {
+            let mut freezes = state.grants.freezes(now);
+            let is_over = stop.recorded
+                && stop.cause == CheckReason::Frozen
+                && !freezes.any(|(_, freeze)| freeze.by == stop.proposal);
+            if is_over || !has_lasted(stop.decided_at, now) {
+                continue;
+            }
+
+            let silent = stop.members.with(Outcome::Unconfirmed);
+            let members = silent.filter_map(|it| Some(state.members.named(&it.member)?.0));
+            let members = Vec::from_iter(members.filter(|member| servers.contains(member)));
+            if !members.is_empty() {
+                let stop = stop.clone();
+                overdue.push(Self { stop, members });
+            }
+        }
+        overdue
+    }
+}

@@ -1,0 +1,240 @@
+//! The words for each alert.
+
+use super::{Alert, OverdueStop};
+use crate::mail::MailFailure;
+use crate::webhook::StuckWebhook;
+use althing::authorization::{Block, Role};
+use althing::rules::statements::id_of;
+use althing::{Command, NodeId, State};
+use althing_hosting::{SentStatement, StopProgress, StopState};
+use althing_views::layout::{shell_word, time};
+use althing_views::uses::plural_uses;
+use althing_views::wording::names::Names;
+use althing_views::wording::{members, owners, words};
+
+impl Alert<'_> {
+    pub fn label(self) -> &'static str {
+        match self {
+            Self::Unhealthy(_) | Self::ExpiringToken(_) => "WARNING:",
+            Self::Blocked(_) => "BLOCKED:",
+            Self::DroppedDecision(_) | Self::DroppedStatement(_) => "DROPPED:",
+            Self::PendingStop(stop) if stop.progress.state == StopState::Collecting => {
+                "STOP PROPOSED:"
+            }
+            Self::PendingStop(_) => "STOPPED:",
+            Self::KeptEvidence(_) | Self::Kept(..) => "Kept:",
+            Self::AwaitsReplicas => "WAITING:",
+            Self::LostLease(_) | Self::SilentMachine => "NO CONTACT:",
+            Self::StillRunning(_) => "NOT STOPPED:",
+            Self::Unconfirmed(_) => "NOT CONFIRMED:",
+            Self::ServerDown(_) => "SERVER DOWN:",
+            Self::OriginalNotRetired(_) => "RESTORED:",
+            Self::WebhookFailing(_) => "WEBHOOK:",
+            Self::Notice(_) => "NOTICE:",
+            Self::Conflict(_) => "CONFLICT:",
+            Self::Unauthorized(_) => "NOT ALLOWED:",
+            Self::Unjudged(_) => "NOT JUDGED:",
+            Self::MailNotSent(..) => "MAIL:",
+            Self::Missing(_) => "MISSING:",
+            Self::RecordGap(_) => "RECORDS:",
+            Self::RefusedBatches(_) => "REFUSED:",
+            Self::NotSwitchedOff(_) => "NOT ENFORCED:",
+        }
+    }
+
+    pub fn sentence(self, state: &State, names: &Names<'_>, reader: Option<NodeId>) -> String {
+        match self {
+            Self::Unhealthy(health) => {
+                let warning = health.warning().unwrap_or_default();
+                match health.problem() {
+                    Some(problem) => format!("{warning} What to do: {}.", problem.hint()),
+                    None => warning,
+                }
+            }
+            Self::Blocked(block) => blocked(block, names),
+            Self::LostLease(_) => "a process has gone silent, and may still be running. \
+                `althing leases` names it."
+                .to_owned(),
+            Self::SilentMachine => "another machine of this member has not reported on a stop, \
+                and may still run its subject. `althing leases` names it."
+                .to_owned(),
+            Self::StillRunning(stop) => format!(
+                "{} was {} on {}: {}.",
+                names.target(&stop.subject),
+                stop.cause,
+                time(stop.decided_at),
+                members::confirmations(names, &stop.members)
+            ),
+            Self::Unconfirmed(overdue) => unconfirmed(overdue, names),
+            Self::ServerDown(url) => format!(
+                "the group expects this installation at {url}, but no server runs here, so a stop may not arrive. \
+                 Start its service, or run `althing serve --url {}` with its other options. If it is no longer \
+                 needed, run `althing host withdraw-address`.",
+                shell_word(url)
+            ),
+            Self::OriginalNotRetired(id) => format!(
+                "the installation that the backup came from has not been retired, so this member can't confirm a \
+                 stop without it. Once it is gone, with everything that it ran: althing leases --clear {id:.8}",
+                id = id.to_string()
+            ),
+            Self::WebhookFailing(webhook) => webhook_failing(webhook),
+            Self::Notice(notice) => format!("{}.", notice.headline.trim_end_matches('.')),
+            Self::Conflict(found) => found.sentence.clone(),
+            Self::Unauthorized(found) => found.sentence.clone(),
+            Self::Unjudged(found) => format!(
+                "{} of {} could not be judged.",
+                plural_uses(found.kind, found.calls),
+                names.identifier(&found.name)
+            ),
+            Self::ExpiringToken(token) => token.warning(),
+            Self::DroppedDecision(dropped) => format!(
+                "{} was {}, but a failover dropped that decision. It still applies here: have the group \
+                 decide it again, or run `althing unblock --dropped {}`.",
+                names.identifier(&dropped.target.to_string()),
+                dropped.reason,
+                dropped.proposal.short()
+            ),
+            Self::PendingStop(stop) => {
+                let StopProgress {
+                    kind,
+                    subject,
+                    proposal,
+                    ..
+                } = &stop.progress;
+                format!(
+                    "{kind} of {} ({}). {}",
+                    names.identifier(subject),
+                    proposal.short(),
+                    stop.sentence(names)
+                )
+            }
+            Self::MailNotSent(latest, count) => mail_not_sent(latest, count),
+            Self::KeptEvidence(kept) => {
+                format!("{kept}. It enters the ledger as soon as the rules allow.")
+            }
+            Self::AwaitsReplicas => "a vote has ended, and replicas may hold ballots for it. \
+                `althing serve` collects them; `althing host confirm-time` ends the wait."
+                .to_owned(),
+            Self::Missing(sent) => format!(
+                "{}. The host's ledger does not show it.",
+                statement(sent, state, names, reader)
+            ),
+            Self::DroppedStatement(dropped) => format!("{dropped}."),
+            Self::NotSwitchedOff(stop) => owners::unenforced(names, stop),
+            Self::RecordGap(gap) => gap.sentence(),
+            Self::RefusedBatches(refused) => format!(
+                "the server refused {} {} of spans in the last 30 days, so calls may be missing from the records. \
+                 The last error was {}, on {}.",
+                refused.count,
+                if refused.count == 1 {
+                    "batch"
+                } else {
+                    "batches"
+                },
+                refused.last_code,
+                time(refused.last_at)
+            ),
+            Self::Kept(sent, role) => {
+                let condition = match role {
+                    Role::ClusterNode => "the cluster has its quorum",
+                    _ => "the host is reachable",
+                };
+                format!(
+                    "{}. It will be sent when {condition}.",
+                    statement(sent, state, names, reader)
+                )
+            }
+        }
+    }
+}
+
+fn unconfirmed(overdue: &OverdueStop, names: &Names<'_>) -> String {
+    let OverdueStop { stop, members } = overdue;
+    let members = members.iter().map(|member| names.person(*member));
+    format!(
+        "{} was {} on {}, but may still be running at {}. Ask them to check that their server is up, and to run \
+         `althing leases` there.",
+        names.target(&stop.subject),
+        stop.cause,
+        time(stop.decided_at),
+        words::joined(members, "and").unwrap_or_default()
+    )
+}
+
+fn webhook_failing(webhook: &StuckWebhook) -> String {
+    let failure = &webhook.failure;
+    let waiting = match webhook.waiting_entries {
+        0 => "A notice is waiting".to_owned(),
+        1 => "1 entry is waiting".to_owned(),
+        count => format!("{count} entries are waiting"),
+    };
+    let outlook = if failure.is_retried {
+        "the server keeps trying while it runs"
+    } else {
+        "the server tries again only after a restart"
+    };
+    format!(
+        "posts have failed since {}: {}. {waiting}, and {outlook}. To post to another address, restart it with \
+         `althing serve --webhook URL`.",
+        time(failure.since),
+        failure.error.trim_end_matches('.')
+    )
+}
+
+fn mail_not_sent(latest: &MailFailure, count: usize) -> String {
+    let in_all = match count {
+        1 => String::new(),
+        _ => format!(" Mail is waiting for {count} addresses in all."),
+    };
+    format!(
+        "mail to {} has failed since {}: {}.{in_all} The server keeps trying while it runs.",
+        latest.address,
+        time(latest.since),
+        latest.error.trim_end_matches('.')
+    )
+}
+
+fn blocked(block: &Block, names: &Names<'_>) -> String {
+    let mut text = match &block.subject {
+        Some(subject) => names.identifier(subject.as_str()),
+        None => format!("the subject with the SHA-256 {}", block.digest),
+    };
+    if let Some(since) = block.since {
+        text += &format!(", by {} since {}", block.by, time(since));
+    }
+    if block.reason.is_empty() {
+        return text + ".";
+    }
+    format!("{text}. {}", block.reason)
+}
+
+/// Several members can vote through one server, so a ballot is not always the reader's.
+pub(super) fn statement(
+    sent: &SentStatement,
+    state: &State,
+    names: &Names<'_>,
+    reader: Option<NodeId>,
+) -> String {
+    let what = match &sent.command {
+        Command::Vote(signed) => {
+            let ballot = signed.content();
+            let whose = if reader == Some(ballot.voter) {
+                "your".to_owned()
+            } else {
+                format!("{}'s", names.person(ballot.voter))
+            };
+            format!(
+                "{whose} vote on {}: {}",
+                id_of(&ballot.proposal).short(),
+                ballot.decision
+            )
+        }
+        Command::Propose(signed) => {
+            let proposal = signed.content();
+            let effect = words::drafted(state, names, &proposal.action, &proposal.parameters);
+            format!("the proposal “{effect}”")
+        }
+        _ => "a statement of yours".to_owned(),
+    };
+    format!("{what} (signed on {})", time(sent.sent_at))
+}

@@ -1,0 +1,87 @@
+//! How far the webhook has come, and why it is stuck, kept in `LEDGER/webhook.json`.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::path::Path;
+
+use serde::{Deserialize, Serialize};
+
+use althing::side_files::WEBHOOK;
+use althing::{Digest, Timestamp};
+
+/// What the receiver has accepted.
+#[derive(Serialize, Deserialize)]
+pub struct WebhookCursor {
+    /// Releases start over if this is not their address. Its path may be a secret.
+    pub url: String,
+    /// The last entry.
+    pub entry: u64,
+    /// The host's term when it was delivered. Absent in files from earlier releases.
+    pub term: Option<u64>,
+    /// The entry's hash. Absent in files from earlier releases.
+    pub hash: Option<Digest>,
+    /// True once a history was replaced within a term.
+    #[serde(default)]
+    pub was_rewound: bool,
+    /// The keys of the current notices. Absent in files from earlier releases.
+    pub notices: Option<BTreeSet<String>>,
+    /// `althing status` runs in another process, so it learns of a failure from the file.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub failure: Option<WebhookFailure>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct WebhookFailure {
+    /// The first of the failed attempts.
+    pub since: Timestamp,
+    /// Why the last attempt failed.
+    pub error: String,
+    /// False if the receiver has asked for no more posts.
+    pub is_retried: bool,
+}
+
+impl WebhookCursor {
+    /// A damaged file counts as none.
+    pub fn read(dir: &Path) -> io::Result<Option<Self>> {
+        let text = WEBHOOK.read(dir)?;
+        Ok(text.and_then(|text| serde_json::from_str(&text).ok()))
+    }
+
+    pub fn write(&self, dir: &Path) -> io::Result<()> {
+        WEBHOOK.store(dir, self)
+    }
+
+    /// Stores the outcome of the latest attempt. A failure that goes on keeps its start.
+    pub fn note_outcome(dir: &Path, mut failure: Option<WebhookFailure>) -> io::Result<()> {
+        let Some(mut cursor) = Self::read(dir)? else {
+            return Ok(());
+        };
+        if let (Some(new), Some(earlier)) = (&mut failure, &cursor.failure) {
+            new.since = earlier.since;
+        }
+        if cursor.failure == failure {
+            return Ok(());
+        }
+        cursor.failure = failure;
+        cursor.write(dir)
+    }
+}
+
+/// A failure, as the status reports it.
+#[derive(Debug, Clone, Serialize)]
+pub struct StuckWebhook {
+    #[serde(flatten)]
+    pub failure: WebhookFailure,
+    pub waiting_entries: u64,
+}
+
+impl StuckWebhook {
+    /// `head` is the number of the ledger's last entry. The server logs a file that can't be read.
+    pub fn find(dir: &Path, head: u64) -> Option<Self> {
+        let cursor = WebhookCursor::read(dir).ok()??;
+        Some(Self {
+            failure: cursor.failure?,
+            waiting_entries: head.saturating_sub(cursor.entry),
+        })
+    }
+}

@@ -1,0 +1,51 @@
+//! Which members have a server, and whether this installation's own is running.
+
+use std::collections::BTreeSet;
+use std::fs::File;
+use std::io;
+
+use super::parts::Replication;
+use crate::store::place::Lock;
+use althing::side_files::SERVER_LOCK;
+use althing::storage::files;
+use althing::{NodeId, State};
+
+impl Replication<'_> {
+    /// Shows other processes that a server runs in this directory, until the result is dropped.
+    pub fn mark_served(&self) -> io::Result<File> {
+        let lock = files::open_lock(&SERVER_LOCK.path(self.node.dir()), 0o600)?;
+        lock.lock_shared()?;
+        Ok(lock)
+    }
+
+    /// The address that this installation has announced, if that is still its member's address and no server runs here.
+    ///
+    /// It asks a lock and not the address, which may be reachable only from outside.
+    #[must_use]
+    pub fn unserved_address(&self, state: &State) -> Option<String> {
+        let node = self.node;
+        if node.server.is_some() {
+            return None;
+        }
+        let book = node.stored_book();
+        let url = book.announced_here.as_deref()?;
+        let latest = book.address_of(node.own_member(state)?)?;
+        if latest.content().address() != Some(url) {
+            return None;
+        }
+
+        let is_free = matches!(Lock::attempt(node.dir(), SERVER_LOCK), Ok(Some(_)));
+        is_free.then(|| url.to_owned())
+    }
+
+    /// The current members that are known to have a server.
+    #[must_use]
+    pub fn members_with_servers(&self, state: &State) -> BTreeSet<NodeId> {
+        let book = self.node.stored_book();
+        let mut members = BTreeSet::from_iter(book.servers(state).map(|(member, _)| member));
+        if state.host.url.is_some() || self.node.followed_url().is_some() {
+            members.insert(state.host.node);
+        }
+        members
+    }
+}

@@ -1,0 +1,196 @@
+//! What this installation has refused lately and would still refuse, and what would allow it.
+
+use std::cmp::Reverse;
+
+use serde::Serialize;
+
+use super::subjects::system_kind;
+use crate::input;
+use althing::authorization::{Authorizer, Question, Standing};
+use althing::records::{DeniedAttempts, UseCounts};
+use althing::rules::grants::CheckReason;
+use althing::{Context, Digest, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
+
+/// The most refusals that are listed.
+const MOST: usize = 20;
+
+#[derive(Debug, Clone, Serialize)]
+pub struct Refusal {
+    pub subject: Subject,
+    pub kind: GrantKind,
+    /// `None` if the records don't have it.
+    pub context: Option<Context>,
+    pub count: u64,
+    pub last_at: Timestamp,
+    /// The revocation that ended its grant.
+    pub revoked_by: Option<ProposalId>,
+    #[serde(skip)]
+    pub remedy: Remedy,
+    /// The keys that a live grant limits and the caller left out, if nothing else is outside that grant.
+    #[serde(skip)]
+    pub unstated: Vec<String>,
+}
+
+/// What would allow a request, or why no new grant would.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Remedy {
+    /// A grant with these `KEY=VALUE` limits.
+    Propose(Vec<String>),
+    /// This open vote.
+    Vote(ProposalId),
+    Blocked,
+    Frozen,
+    /// A stop that the ledger does not show denies it.
+    Stopped,
+    NotYetValid,
+    /// The context was not recorded or can't be written as a scope, or the installation can't answer checks.
+    Unknown,
+}
+
+impl Refusal {
+    /// The most frequent first; or `only` those of one subject.
+    pub fn all(authorizer: &Authorizer, records: &UseCounts, only: Option<&Subject>) -> Vec<Self> {
+        let now = authorizer.now();
+        let mut recent = Vec::from_iter(records.denied_attempts());
+        recent.retain(|attempts| {
+            attempts.count(now) > 0 && only.is_none_or(|only| attempts.subject == *only)
+        });
+        recent.sort_by_key(|attempts| Reverse((attempts.count(now), attempts.last_at)));
+
+        let refusals = recent.into_iter().filter_map(|it| Self::of(authorizer, it));
+        refusals.take(MOST).collect()
+    }
+
+    /// `None` if the request is allowed by now.
+    fn of(authorizer: &Authorizer, attempts: &DeniedAttempts) -> Option<Self> {
+        let state = authorizer.state();
+        let subject = &attempts.subject;
+        let request = attempts.request.as_ref();
+        let kind = request.map_or_else(|| likely_kind(state, subject), |it| system_kind(it.kind));
+        let context = request.map(|it| it.context.clone());
+
+        let asked = context.clone().unwrap_or_default();
+        let mut question = Question::new(kind, subject, &asked);
+        if kind == GrantKind::Agent {
+            question = question.with_delegations();
+        }
+        let answer = authorizer.authorize(question).ok();
+        if answer.as_ref().is_some_and(|answer| answer.is_allowed()) {
+            return None;
+        }
+
+        let standing = authorizer.standing(kind, subject);
+        let remedy = match (obstacle(authorizer, &standing), answer) {
+            (Some(obstacle), _) => obstacle,
+            (None, None) => Remedy::Unknown,
+            (None, Some(answer)) if answer.reason() == CheckReason::NotYetValid.name() => {
+                Remedy::NotYetValid
+            }
+            // An unlimited grant would allow it, but is no advice for a subject that the group has limited.
+            _ if context.is_none() && !standing.grants.is_empty() => Remedy::Unknown,
+            _ => new_grant(state, &standing, &asked),
+        };
+
+        Some(Self {
+            subject: subject.clone(),
+            kind,
+            count: attempts.count(authorizer.now()),
+            last_at: attempts.last_at,
+            revoked_by: revocation(state, &standing, &asked),
+            unstated: context
+                .as_ref()
+                .and_then(|context| unstated_keys(state, &standing, context))
+                .unwrap_or_default(),
+            context,
+            remedy,
+        })
+    }
+}
+
+fn likely_kind(state: &State, subject: &Subject) -> GrantKind {
+    let has_grant = |kind| !state.grants.of(kind, subject).is_empty();
+    if has_grant(GrantKind::Agent)
+        || has_grant(GrantKind::Delegation)
+        || subject.as_str().starts_with("urn:agent:")
+    {
+        GrantKind::Agent
+    } else {
+        GrantKind::Model
+    }
+}
+
+/// What would deny a new grant too.
+fn obstacle(authorizer: &Authorizer, standing: &Standing) -> Option<Remedy> {
+    let digest = Digest::of(standing.subject.as_str().as_bytes());
+    if authorizer.blocks().iter().any(|it| it.digest == digest) {
+        Some(Remedy::Blocked)
+    } else if !standing.freezes.is_empty() {
+        Some(Remedy::Frozen)
+    } else if !standing.unrecorded_stops.is_empty() {
+        Some(Remedy::Stopped)
+    } else {
+        None
+    }
+}
+
+fn new_grant(state: &State, standing: &Standing, context: &Context) -> Remedy {
+    let open = state.proposals.open().find(|vote| {
+        let granted = vote.content.action.grants();
+        granted.is_some_and(|(_, it)| it.subject == standing.subject && it.scope.admits(context))
+    });
+    match open {
+        Some(vote) => Remedy::Vote(vote.id),
+        None => limits_for(state, standing, context).map_or(Remedy::Unknown, Remedy::Propose),
+    }
+}
+
+/// The narrowest limits that admit `context`, as `--scope` takes them.
+fn limits_for(state: &State, standing: &Standing, context: &Context) -> Option<Vec<String>> {
+    let mut scope = Scope::unrestricted();
+    let mut limits = Vec::new();
+    for key in context.keys() {
+        // These only describe the files whose digest is under `artifact`.
+        if matches!(key.as_str(), "artifact.layout" | "artifact.with-cache") {
+            continue;
+        }
+        let value = context.get(key)?;
+
+        // Where the group has set a maximum, a grant for one exact amount would be of no use.
+        let mut maximums = live_scopes(state, standing).flat_map(Scope::obligations);
+        let maximum = maximums.find(|(limit, _)| limit.covers(key) && value.parse::<u64>().is_ok());
+        let key = maximum.map_or(key, |(limit, _)| limit).as_str();
+
+        // `--scope` reads `a=1, b=2` as two limits, so a caller could smuggle one in.
+        let limit = format!("{key}={value}");
+        if input::pairs(&limit).ok()? != [(key.to_owned(), value)] {
+            return None;
+        }
+        scope.allow(key, value).ok()?;
+        limits.push(limit);
+    }
+    scope.admits(context).then_some(limits)
+}
+
+fn live_scopes<'a>(state: &'a State, standing: &Standing) -> impl Iterator<Item = &'a Scope> {
+    let live = standing.grants.iter().filter(|it| !it.standing.has_ended());
+    live.filter_map(|it| Some(&state.grants.get(it.standing.id)?.terms.scope))
+}
+
+fn unstated_keys(state: &State, standing: &Standing, context: &Context) -> Option<Vec<String>> {
+    live_scopes(state, standing).find_map(|scope| {
+        let outside = Vec::from_iter(scope.keys_outside(context));
+        let are_unstated = outside.iter().all(|key| context.about(key).is_none());
+        are_unstated.then(|| outside.iter().map(ToString::to_string).collect())
+    })
+}
+
+/// The revocation of the latest grant that covered the request or, if no grant is left, of any grant.
+fn revocation(state: &State, standing: &Standing, context: &Context) -> Option<ProposalId> {
+    let has_live_grant = live_scopes(state, standing).next().is_some();
+    standing.grants.iter().rev().find_map(|outlook| {
+        let grant = state.grants.get(outlook.standing.id)?;
+        let decision = state.proposals.get(outlook.standing.ended_by?)?;
+        let is_relevant = !has_live_grant || grant.terms.scope.admits(context);
+        (is_relevant && decision.content.action.revokes().is_some()).then_some(decision.id)
+    })
+}

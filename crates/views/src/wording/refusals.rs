@@ -1,0 +1,85 @@
+//! Sentences and commands about what was refused lately. Callers have chosen the names and contexts.
+
+use crate::layout::{self, shell_word};
+use crate::model::refusals::{Refusal, Remedy};
+use althing::records::DeniedAttempts;
+use althing::{GrantKind, State, Timestamp};
+
+pub fn heading() -> String {
+    format!("Refused in the last {} days", DeniedAttempts::DAYS)
+}
+
+/// `fraud, environment=prod`.
+pub fn request(state: &State, refusal: &Refusal) -> String {
+    let name = layout::name(state, &refusal.subject);
+    match refusal.context.as_ref().filter(|it| !it.is_empty()) {
+        Some(context) => format!("{name}, {}", layout::context(context)),
+        None => name,
+    }
+}
+
+pub fn how_often(refusal: &Refusal) -> String {
+    match refusal.count {
+        1 => "1 time".to_owned(),
+        count => format!("{count} times"),
+    }
+}
+
+/// Why it is refused, where that is more than a missing grant. `time` writes times as the interface does.
+pub fn remarks(state: &State, refusal: &Refusal, time: fn(Timestamp) -> String) -> Vec<String> {
+    let mut remarks = Vec::new();
+    let revocation = refusal.revoked_by.and_then(|id| state.proposals.get(id));
+    if let Some(end) = revocation.and_then(|vote| vote.ended.as_ref()) {
+        remarks.push(format!("The group revoked it on {}.", time(end.at)));
+    }
+    if !refusal.unstated.is_empty() {
+        let keys = refusal.unstated.join(", ");
+        remarks.push(format!(
+            "A grant may cover it already, but the caller did not state: {keys}."
+        ));
+    }
+
+    let obstacle = match refusal.remedy {
+        Remedy::Blocked => "It is blocked here, so a new grant would not help.",
+        Remedy::Frozen => "It is frozen, so a new grant would not help.",
+        Remedy::Stopped => "A stop that is not in the ledger denies it here.",
+        Remedy::NotYetValid => "Its grant has not started yet.",
+        Remedy::Vote(_) => "An open vote would allow it.",
+        Remedy::Propose(_) | Remedy::Unknown => return remarks,
+    };
+    remarks.push(obstacle.to_owned());
+    remarks
+}
+
+/// The command that proposes to allow it, or shows the vote that would. It is safe to paste into a POSIX shell.
+pub fn command(state: &State, refusal: &Refusal) -> Option<String> {
+    let limits = match &refusal.remedy {
+        Remedy::Propose(limits) => limits,
+        Remedy::Vote(id) => {
+            return Some(format!("althing proposal show {}", layout::id(state, *id)));
+        }
+        _ => return None,
+    };
+
+    let kind = match refusal.kind {
+        GrantKind::Model => "authorize-model",
+        GrantKind::Agent | GrantKind::Delegation => "authorize-agent",
+    };
+    // A short name would be read as a name of this kind, which a caller's `urn:agent:` model is not.
+    let is_misfiled = refusal.subject.as_str().starts_with(match refusal.kind {
+        GrantKind::Model => "urn:agent:",
+        GrantKind::Agent | GrantKind::Delegation => "urn:model:",
+    });
+    if is_misfiled {
+        return None;
+    }
+
+    let name = layout::argument(state, &refusal.subject);
+    let mut command = format!("althing propose {kind} {name}");
+    for limit in limits {
+        // A separate word that starts with a dash would be read as an option.
+        let separator = if limit.starts_with('-') { '=' } else { ' ' };
+        command += &format!(" --scope{separator}{}", shell_word(limit));
+    }
+    Some(command + " --title TEXT")
+}

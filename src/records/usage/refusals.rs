@@ -1,0 +1,139 @@
+//! The requests that were denied lately, summed by subject and context.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use super::event::RecordEvent;
+use super::uses::day_before;
+use crate::rules::kind::GrantKind;
+use crate::values::id::Subject;
+use crate::values::scope::Context;
+use crate::values::time::Timestamp;
+
+/// The most requests that are counted, since callers choose the names and contexts.
+const MOST_REQUESTS: usize = 200;
+
+/// What a denied caller asked for, besides the subject.
+#[doc(hidden)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DeniedRequest {
+    pub kind: GrantKind,
+    pub context: Context,
+}
+
+impl DeniedRequest {
+    const MAX_BYTES: usize = 1_024;
+
+    /// `None` if the context is too long to keep. A part of it would describe another request.
+    #[must_use]
+    pub fn new(kind: GrantKind, context: &Context) -> Option<Self> {
+        let lengths = context
+            .keys()
+            .map(|key| key.as_str().len() + context.get(key).map_or(0, str::len));
+        (lengths.sum::<usize>() <= Self::MAX_BYTES).then(|| Self {
+            kind,
+            context: context.clone(),
+        })
+    }
+}
+
+/// The denials of one request.
+#[doc(hidden)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct DeniedAttempts {
+    pub subject: Subject,
+    /// `None` if the records have only the subject.
+    pub request: Option<DeniedRequest>,
+    pub last_at: Timestamp,
+    by_day: BTreeMap<Timestamp, u64>,
+}
+
+impl DeniedAttempts {
+    /// The number of days that count, today included.
+    pub const DAYS: u32 = 7;
+
+    /// The number of denials in the [`DAYS`](Self::DAYS) up to `at`.
+    #[must_use]
+    pub fn count(&self, at: Timestamp) -> u64 {
+        let days = self.by_day.range(first_day(at)..=at);
+        days.map(|(_, count)| *count).fold(0, u64::saturating_add)
+    }
+}
+
+fn first_day(at: Timestamp) -> Timestamp {
+    day_before(at, DeniedAttempts::DAYS - 1)
+}
+
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub(super) struct Refusals(pub(super) Vec<DeniedAttempts>);
+
+impl Refusals {
+    pub(super) fn add(&mut self, event: &RecordEvent) {
+        let Some(subject) = event.subject() else {
+            return;
+        };
+        let at = event.at();
+        let day = day_before(at, 0);
+        let request = event.request();
+
+        let mut known = self.0.iter_mut();
+        if let Some(known) = known.find(|it| it.subject == *subject && it.request == request) {
+            let count = known.by_day.entry(day).or_default();
+            *count = count.saturating_add(event.count());
+            known.last_at = known.last_at.max(at);
+            known.by_day = known.by_day.split_off(&first_day(known.last_at));
+            return;
+        }
+
+        // The rarest request gives way, so that invented names can't push out what a real service keeps asking for.
+        if self.0.len() >= MOST_REQUESTS
+            && let Some((rarest, _)) =
+                (self.0.iter().enumerate()).min_by_key(|(_, it)| (it.count(at), it.last_at))
+        {
+            self.0.swap_remove(rarest);
+        }
+        self.0.push(DeniedAttempts {
+            subject: subject.clone(),
+            request,
+            last_at: at,
+            by_day: BTreeMap::from([(day, event.count())]),
+        });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::records::EventKind;
+
+    fn day(number: u64) -> Timestamp {
+        Timestamp::from_micros((20_000 + number) * 86_400_000_000).unwrap()
+    }
+
+    fn denial(name: &str, at: Timestamp, count: u64) -> RecordEvent {
+        RecordEvent::new(EventKind::Denied, at)
+            .with_subject(format!("urn:model:{name}").parse().unwrap())
+            .with_count(count)
+    }
+
+    #[test]
+    fn invented_names_are_bounded_and_push_out_only_what_is_rare_or_old() {
+        let mut refusals = Refusals::default();
+        refusals.add(&denial("old", day(0), 1_000));
+        refusals.add(&denial("real", day(3), 10));
+        refusals.add(&denial("real", day(9), 2));
+        refusals.add(&denial("real", day(10), 3));
+        for number in 0..3 * MOST_REQUESTS {
+            refusals.add(&denial(&format!("invented-{number}"), day(10), 1));
+        }
+
+        let count = |name: &str| {
+            let mut all = refusals.0.iter();
+            let found = all.find(|it| it.subject.as_str().ends_with(name));
+            found.map(|it| it.count(day(10)))
+        };
+        assert_eq!(refusals.0.len(), MOST_REQUESTS);
+        assert_eq!([count("real"), count("old")], [Some(5), None]);
+    }
+}
