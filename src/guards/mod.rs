@@ -15,7 +15,7 @@ use crate::rules::action::Action;
 use crate::rules::kind::Decision;
 use crate::rules::state::ProposalState;
 use crate::rules::statements::hash_of;
-use crate::rules::{Command, State};
+use crate::rules::{Command, Refusal, State};
 use crate::values::time::Timestamp;
 
 pub use hosting::has_own_server;
@@ -108,6 +108,15 @@ impl Hazard {
         hosting::keep_host(state, action)?;
         replacements::keep_replaced(state, action, parameters)?;
         replacements::avoid_rival(state, action, parameters)
+    }
+
+    /// A refusal by the rules, with advice that depends on more than the refusal itself.
+    pub(crate) fn with_hint(refusal: &Refusal, hint: &'static str) -> Self {
+        Self {
+            code: refusal.code(),
+            message: refusal.to_string(),
+            hint,
+        }
     }
 
     pub(crate) const fn contested(message: String, hint: &'static str) -> Self {

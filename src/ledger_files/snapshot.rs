@@ -39,7 +39,7 @@ pub use lost::reading_pages;
 pub(super) use pages::{PageFile, Rebuild, measure};
 
 /// Raise the number when anything in the state or its encoding changes between two releases.
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "/1");
+const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), "/2");
 
 /// Enough for a ledger of some hundred million entries.
 const MAX_MANIFEST_BYTES: u64 = 256 << 20;

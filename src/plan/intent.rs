@@ -93,7 +93,10 @@ impl Intent {
         Wish::Withdraw(proposal).into()
     }
 
-    /// Signs nothing that the member has said already, so that a request is safe to retry.
+    /// Signs nothing that has been said already, so that a request is safe to retry.
+    ///
+    /// A proposal then joins an identical open vote, and is not made again while an identical one that has passed is in
+    /// force.
     #[must_use]
     pub const fn unless_repeated(mut self) -> Self {
         self.skips_repeat = true;

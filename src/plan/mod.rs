@@ -7,12 +7,15 @@
 mod changes;
 #[doc(hidden)]
 pub mod crossing;
+#[doc(hidden)]
+pub mod dormant;
 mod intent;
 #[doc(hidden)]
 pub mod outgrown;
 mod past;
 mod planner;
 mod prospect;
+mod wider;
 
 use std::sync::{Arc, Mutex};
 
@@ -38,6 +41,13 @@ pub use past::past_of;
 #[doc(hidden)]
 pub use planner::{PlanError, Planner, StopCounter, add_kept};
 pub use prospect::Prospect;
+pub use wider::WiderVote;
+#[doc(hidden)]
+pub use wider::wider_votes;
+
+/// The parameter with the time that a renewal adds to the old end. Its terms have only the new end.
+#[doc(hidden)]
+pub const ADDED_TERM: &str = "term_seconds";
 
 /// What a member would sign, and what follows from it.
 #[derive(Debug, Clone, Serialize)]
@@ -171,6 +181,10 @@ pub enum Caution {
     DatedAhead,
     /// What the change of members means for a cluster.
     Cluster(ClusterRisk),
+    /// This identical proposal has passed and is still in force, so the plan signs nothing.
+    AlreadyPassed(ProposalId),
+    /// Another open vote on the subject would allow more.
+    Wider(WiderVote),
 }
 
 impl PlanStep {

@@ -4,6 +4,7 @@
 //! imagined proposals leave it.
 
 mod extras;
+mod repeats;
 mod steps;
 
 use super::{Caution, Intent, Plan, Prospect, Wish};
@@ -68,6 +69,8 @@ pub struct Planner<'a> {
     /// Everything that is signed, recorded or not. It is never settled, because a complete stop is final even if the
     /// rules would let its vote lapse.
     signed: State,
+    /// The proposals that exist only in this planner.
+    imagined: Vec<ProposalId>,
     stops: &'a dyn StopCounter,
     local: Option<&'a Authorizer>,
 }
@@ -117,6 +120,7 @@ impl<'a> Planner<'a> {
             now,
             ledger,
             signed,
+            imagined: Vec::new(),
             stops,
             local,
         }
@@ -213,32 +217,51 @@ impl<'a> Planner<'a> {
         draft: &ProposalDraft,
         approval: Option<&Prose>,
     ) -> Result<ProposalId, PlanError> {
-        let identical = self
+        // A file has to hold the statement that was asked for.
+        if plan.intent.skips_repeat && !plan.intent.is_for_file {
+            if let Some(id) = self.passed_repeat(draft) {
+                plan.cautions.push(Caution::AlreadyPassed(id));
+                plan.steps.push(self.step_on(id)?);
+                return Ok(id);
+            }
+            if let Some(id) = self.open_repeat(draft, approval.is_some()) {
+                plan.cautions.push(Caution::Repeat(id));
+                return self.join(plan, id, approval);
+            }
+        }
+
+        let rival = self
             .signed
             .proposals
             .open()
-            .filter(|vote| vote.content.action == draft.action);
-        let open = Vec::from_iter(identical.filter(|vote| self.is_open(vote.id)));
-        let own = open
-            .iter()
-            .find(|vote| vote.content.proposer == self.member && draft.is_said_by(&vote.content));
+            .find(|vote| vote.content.action == draft.action && self.is_open(vote.id));
         plan.cautions
-            .extend(own.or(open.first()).map(|vote| Caution::Repeat(vote.id)));
-
-        // A retry of a kept proposal has to report again that the host lacks it.
-        if let Some(id) = own.map(|vote| vote.id)
-            && plan.intent.skips_repeat
-            && self.state_for(&draft.action).proposals.get(id).is_some()
-        {
-            if let Some(reason) = approval {
-                return self.vote(plan, id, Decision::Approve, reason);
-            }
-            plan.steps.push(self.step_on(id)?);
-            return Ok(id);
-        }
+            .extend(rival.map(|vote| Caution::Repeat(vote.id)));
 
         let (id, step) = self.proposal_step(draft, approval, plan.intent.is_for_file)?;
         plan.steps.push(step);
+        Ok(id)
+    }
+
+    /// Takes an open vote for the member's own proposal.
+    fn join(
+        &mut self,
+        plan: &mut Plan,
+        id: ProposalId,
+        approval: Option<&Prose>,
+    ) -> Result<ProposalId, PlanError> {
+        // A kept ballot may be about to replace the recorded one.
+        let has_approved = [self.find(id)?.0, &self.signed].iter().all(|state| {
+            let vote = state.proposals.get(id);
+            vote.is_some_and(|vote| state.has_approved(vote, self.member))
+        });
+        // A repeat without a reason must not erase the one that the member gave before.
+        if let Some(reason) = approval
+            && !(has_approved && reason.as_str().is_empty())
+        {
+            return self.vote(plan, id, Decision::Approve, reason);
+        }
+        plan.steps.push(self.step_on(id)?);
         Ok(id)
     }
 

@@ -9,7 +9,8 @@ use crate::Access;
 use althing::authorization::{Authorizer, Block, Installation};
 use althing::records::{EventKind, RecordEvent, RecordsError};
 use althing::storage::LockTimeout;
-use althing::{Subject, Timestamp};
+use althing::{GrantKind, State, Subject, Timestamp};
+use althing_views::layout;
 
 /// An operator's request to set or remove a block.
 pub struct BlockOrder<'a> {
@@ -26,6 +27,7 @@ pub struct BlockChange {
     pub blocked: bool,
     pub changed: bool,
     pub recorded: bool,
+    pub warnings: Vec<String>,
     /// Why a change that is in force is not in the records.
     #[serde(skip)]
     pub record_error: Option<RecordsError>,
@@ -33,6 +35,22 @@ pub struct BlockChange {
 
 impl BlockChange {
     pub const SCHEMA: &'static str = "althing.block/1";
+
+    /// Warns of a block that stops nothing, because its name is unknown. It stays in force, since it may be meant.
+    pub fn check_name(&mut self, state: &State) {
+        let mut kinds = GrantKind::ALL.iter();
+        if !self.blocked || kinds.any(|kind| !state.grants.of(*kind, &self.subject).is_empty()) {
+            return;
+        }
+        let mut warning = format!(
+            "{} has never had a grant",
+            layout::name(state, &self.subject)
+        );
+        if let Some(near) = althing::names::suggestion(state, &self.subject) {
+            warning += &format!("; did you mean {}?", layout::name(state, near));
+        }
+        self.warnings.push(warning);
+    }
 }
 
 impl BlockOrder<'_> {
@@ -64,6 +82,7 @@ impl BlockOrder<'_> {
             blocked: self.blocked,
             changed,
             recorded: changed && record_error.is_none(),
+            warnings: Vec::new(),
             record_error,
         })
     }

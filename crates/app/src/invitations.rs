@@ -10,16 +10,12 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::side_file::SideFile;
-use althing::guards::Hazard;
 use althing::ledger::signing::ClaimedKey;
-use althing::plan::Plan;
 use althing::plan::outgrown::offered_key;
 use althing::rules::statements::MemberKeys;
 use althing::values::label::Name;
 use althing::values::slug::Slug;
-use althing::{
-    Action, Command, Decision, Digest, MlDsaVerifier, NodeId, ProposalId, State, Timestamp,
-};
+use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, State, Timestamp};
 use althing_views::forms::ProposalForm;
 use althing_views::wording::names::{Names, PersonName};
 
@@ -155,7 +151,7 @@ impl Invitation {
 #[derive(Default, Serialize, Deserialize)]
 struct Content {
     invitations: Vec<Invitation>,
-    /// The keys of cancelled invitations. Only its proposer can withdraw a vote to admit one.
+    /// The keys of cancelled invitations. `Node` refuses to propose or approve them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     cancelled_keys: BTreeSet<Digest>,
 }
@@ -260,40 +256,6 @@ impl<'a> Invitations<'a> {
                     .id,
             )
         }))
-    }
-
-    /// As [`Hazard::check`], and refuses to propose or approve a key whose invitation was cancelled.
-    pub fn check(&self, command: &Command) -> Result<(), Hazard> {
-        Hazard::check(self.state, command)?;
-        match command {
-            Command::Propose(signed) => self.check_key(&signed.content().action),
-            Command::Vote(signed) if signed.content().decision == Decision::Approve => {
-                let vote = self.state.proposals.named(&signed.content().proposal);
-                vote.map_or(Ok(()), |vote| self.check_key(&vote.content.action))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Refuses a plan that proposes or approves a key whose invitation was cancelled.
-    pub fn check_plan(&self, plan: &Plan) -> Result<(), Hazard> {
-        let mut supported = plan
-            .steps
-            .iter()
-            .filter(|step| step.vote.is_none() || step.decision() == Some(Decision::Approve));
-        supported.try_for_each(|step| self.check_key(&step.action))
-    }
-
-    /// Refuses an action that admits a key whose invitation was cancelled.
-    pub fn check_key(&self, action: &Action) -> Result<(), Hazard> {
-        let is_cancelled = offered_key(action).is_some_and(|key| {
-            let cancelled = self.content().unwrap_or_default().cancelled_keys;
-            cancelled.contains(&key.fingerprint()) && !self.state.members.knows_key(key)
-        });
-        if is_cancelled {
-            return Err(Hazard::cancelled_invitation());
-        }
-        Ok(())
     }
 
     /// As [`invite`](Self::invite), without a display name.

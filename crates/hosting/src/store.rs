@@ -5,6 +5,7 @@
 
 pub(crate) mod confirmations;
 pub(crate) mod installation;
+pub(crate) mod invitations;
 pub(crate) mod kept_checkpoints;
 pub(crate) mod leases;
 pub(crate) mod listed_replicas;

@@ -50,7 +50,7 @@ impl GrantView {
         ListedGrant::of(state, &state.standings(), id, grant).grant
     }
 
-    /// How long this grant lasts from its start, to the minute.
+    /// How long this grant lasts from its start, as a renewal proposes it.
     #[doc(hidden)]
     #[must_use]
     pub fn term(&self) -> Option<Seconds> {

@@ -21,6 +21,7 @@ use crate::model::timeline::{Event, EventKind, Timeline, system_of};
 use crate::wording::names::Names;
 use crate::wording::words::{self};
 use althing::authorization::Standings;
+use althing::plan::dormant::is_dormant;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
@@ -82,7 +83,9 @@ impl Timeline<'_> {
 fn successors(state: &State) -> BTreeMap<GrantId, ProposalId> {
     let mut successors = BTreeMap::new();
     for vote in state.proposals.open() {
-        if let Some((_, terms)) = vote.content.action.grants() {
+        if let Some((_, terms)) = vote.content.action.grants()
+            && !is_dormant(state, vote)
+        {
             for replaced in &terms.replaces {
                 successors.entry(*replaced).or_insert(vote.id);
             }

@@ -1,5 +1,7 @@
 //! Proposals: what each would do, who voted how, what it lacks, and why it ended.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 use serde_json::{Map, Value};
 
@@ -7,7 +9,7 @@ use super::SettledState;
 use super::nodes::NodeName;
 use super::text::failure;
 use crate::model::outcome::Outcome;
-use crate::model::voters::{counts, is_awaited};
+use crate::model::voters::{Count, awaited, counts};
 use crate::wording::progress::rules_of;
 use althing::rules::event::Consensus;
 use althing::rules::policy::Rule;
@@ -35,7 +37,8 @@ pub struct ProposalSummary {
     pub status: ProposalStatus,
     /// The proposing member.
     pub proposer: NodeName,
-    /// The approving weight. For a decided proposal, all weights are as counted at the decision.
+    /// The approving weight. For a decided proposal, all weights are as counted at the decision. For one that was
+    /// withdrawn or superseded, they are those of its opening.
     pub approve_weight: u64,
     /// The rejecting weight.
     pub reject_weight: u64,
@@ -53,18 +56,8 @@ impl ProposalSummary {
     /// The summary of one proposal.
     #[must_use]
     pub fn of(state: &SettledState<'_>, proposal: &ProposalState) -> Self {
-        Self::counted(state, proposal, &state.tally(proposal))
-    }
-
-    fn counted(state: &SettledState<'_>, proposal: &ProposalState, now: &Tally) -> Self {
         let content = &proposal.content;
-        let decision = proposal
-            .ended
-            .as_ref()
-            .and_then(|ended| ended.decision.as_ref());
-        let weights = decision.map(|it| (it.approve, it.reject, it.total));
-        let (approve_weight, reject_weight, total_weight) =
-            weights.unwrap_or((now.approve, now.reject, now.total));
+        let count = Count::of(state, proposal);
         Self {
             proposal_id: proposal.id,
             preview: state.preview_of(proposal),
@@ -73,9 +66,9 @@ impl ProposalSummary {
             subject: content.action.subject(),
             status: proposal.status,
             proposer: NodeName::of(state, content.proposer),
-            approve_weight,
-            reject_weight,
-            total_weight,
+            approve_weight: count.approve,
+            reject_weight: count.reject,
+            total_weight: count.total,
             opened_at: proposal.opened_at,
             deadline: proposal.deadline,
             ended_at: proposal.ended.as_ref().map(|it| it.at),
@@ -178,11 +171,13 @@ impl ProposalView {
             ProposalStatus::Open => state.shortfalls(proposal, OtherVotes::AsCast),
             _ => Vec::new(),
         };
+        let awaited = BTreeSet::from_iter(awaited(state, proposal));
         let votes = proposal.electorate.iter();
-        let votes = votes.map(|(node, it)| member_vote(state, proposal, &tally, (*node, it)));
+        let votes =
+            votes.map(|(node, it)| member_vote(state, proposal, &tally, &awaited, *node, it));
         let ended = proposal.ended.as_ref();
         Self {
-            summary: ProposalSummary::counted(state, proposal, &tally),
+            summary: ProposalSummary::of(state, proposal),
             description: content.description.to_string(),
             action: content.action.clone(),
             parameters: content.parameters.clone(),
@@ -214,7 +209,9 @@ fn member_vote(
     state: &SettledState<'_>,
     proposal: &ProposalState,
     tally: &Tally,
-    (node, elector): (NodeId, &Elector),
+    awaited: &BTreeSet<NodeId>,
+    node: NodeId,
+    elector: &Elector,
 ) -> MemberVote {
     let vote = elector.vote.as_ref().or(elector.late_vote.as_ref());
     let ballot = vote.map(|vote| vote.ballot.content());
@@ -238,7 +235,7 @@ fn member_vote(
             None if is_lost(vote) => Some(OTHER_KEYS),
             None => Some(RESTING),
         }),
-        is_awaited: is_awaited(state, proposal, tally, node, elector),
+        is_awaited: awaited.contains(&node),
     }
 }
 

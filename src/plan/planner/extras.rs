@@ -1,7 +1,7 @@
 //! What a member also signs or is told, so that its votes don't work against each other.
 
 use super::Planner;
-use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, outgrown};
+use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, outgrown, wider_votes};
 use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::Decision;
 use crate::rules::state::ProposalState;
@@ -32,6 +32,7 @@ impl Planner<'_> {
             };
             self.name_successor(plan, &vote);
             self.name_open_stops(plan, &vote);
+            self.name_wider_votes(plan, &vote);
             if !self.signed.has_approved(&vote, self.member) {
                 continue;
             }
@@ -187,6 +188,20 @@ impl Planner<'_> {
             });
         plan.cautions
             .extend(stops.map(|stop| Caution::OpenStop(stop.id)));
+    }
+
+    /// Someone who supports a grant should know that another vote would allow more.
+    fn name_wider_votes(&self, plan: &mut Plan, vote: &ProposalState) {
+        let mut decisions = plan.steps.iter().filter_map(|step| step.decision());
+        if decisions.any(|decision| decision != Decision::Approve) {
+            return;
+        }
+        let action = &vote.content.action;
+        for wider in wider_votes(&self.signed, action, Some(self.member), self.now) {
+            if self.is_open(wider.proposal) && !self.imagined.contains(&wider.proposal) {
+                plan.cautions.push(Caution::Wider(wider));
+            }
+        }
     }
 
     fn name_successor(&self, plan: &mut Plan, vote: &ProposalState) {

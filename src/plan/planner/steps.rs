@@ -4,7 +4,9 @@ use super::{PlanError, Planner, apply, imagined};
 use crate::authorization::{Authorizer, VoteBrief};
 use crate::guards::{Hazard, match_urn};
 use crate::ledger::signing::ProposalDraft;
+use crate::plan::dormant::is_dormant;
 use crate::plan::prospect::check_approval;
+use crate::plan::wider::is_disowned;
 use crate::plan::{Consequences, PlanStep, Prospect, StatementDraft, crossing, past_of};
 use crate::rules::event::Event;
 use crate::rules::kind::Decision;
@@ -53,6 +55,7 @@ impl Planner<'_> {
         }
         guarded?;
         match_urn(&draft.action)?;
+        self.imagined.push(id);
         if self.signed.proposals.get(id).is_none() {
             self.signed.apply(
                 self.now.max(self.signed.now),
@@ -191,7 +194,10 @@ impl Planner<'_> {
         })?);
 
         if !is_for_file {
-            apply(&mut self.signed, &command, self.now)?;
+            match apply(&mut self.signed, &command, self.now) {
+                Err(Refusal::OthersVoted) => return Err(self.too_late_to_withdraw(id)?.into()),
+                outcome => outcome?,
+            }
             if self.ledger.proposals.get(id).is_some() {
                 apply(&mut self.ledger, &command, self.now)?;
             }
@@ -205,6 +211,20 @@ impl Planner<'_> {
             past: Vec::new(),
             ..step
         })
+    }
+
+    /// The rules' refusal, with the advice that is left for this member.
+    fn too_late_to_withdraw(&self, id: ProposalId) -> Result<Hazard, Refusal> {
+        let (state, vote) = self.find(id)?;
+        let refusal = Refusal::OthersVoted;
+        let hint = if !is_disowned(vote) {
+            refusal.hint().unwrap_or_default()
+        } else if is_dormant(state, vote) {
+            "you have rejected it, so it waits for nobody and ends at its deadline; nothing more is needed"
+        } else {
+            "you have rejected it, but it can still pass; ask those who approve it to reject it too"
+        };
+        Ok(Hazard::with_hint(&refusal, hint))
     }
 
     fn prospect(&self, id: ProposalId) -> Result<Prospect, Refusal> {

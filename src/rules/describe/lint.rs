@@ -1,7 +1,7 @@
 //! Warnings about a group's weights and policy. They are shown before founding, before decisions that change either,
 //! and on request.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use uuid::Uuid;
 
@@ -13,6 +13,7 @@ use crate::rules::members::Member;
 use crate::rules::state::State;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::scope::{ScopeDimension, ScopeKey};
+use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
 
 /// A risk in a group's weights or policy. It displays as a sentence (CON-26).
@@ -82,11 +83,51 @@ impl State {
             .collect()
     }
 
-    /// Returns the [remarks](Self::remarks) as sentences, followed by the vetoes that roles give.
+    /// Returns the [remarks](Self::remarks) as sentences, followed by the vetoes that roles give and the ballots that
+    /// count for several roles.
     #[must_use]
     pub fn lint(&self) -> Vec<String> {
         let remarks = self.remarks().into_iter().map(|remark| remark.to_string());
-        remarks.chain(self.role_vetoes()).collect()
+        remarks
+            .chain(self.role_vetoes())
+            .chain(self.combined_roles())
+            .collect()
+    }
+
+    /// The members who hold several of the roles that one grant can need.
+    fn combined_roles(&self) -> BTreeSet<String> {
+        let requirements = &self.policy.requirements;
+        let mut found = BTreeSet::new();
+        for requirement in requirements.iter().filter(|it| !it.roles.is_empty()) {
+            let together = requirements.iter().filter(|other| {
+                !other.kinds.is_disjoint(&requirement.kinds)
+                    && other.scope.overlaps(&requirement.scope)
+            });
+            let roles = together.flat_map(|it| it.roles.keys()).collect();
+            found.extend(self.holders_of_several(&roles));
+        }
+        found
+    }
+
+    /// A policy that asks for a doctor and a lawyer reads as if it took two people, but each role is counted by itself.
+    fn holders_of_several(&self, required: &BTreeSet<&Slug>) -> Vec<String> {
+        let mut holders: BTreeMap<Vec<&str>, Vec<&str>> = BTreeMap::new();
+        for (_, member) in self.members.iter() {
+            let held = member.roles.iter().filter(|role| required.contains(role));
+            let held = Vec::from_iter(held.map(Slug::as_str));
+            if held.len() > 1 {
+                holders.entry(held).or_default().push(member.name.as_str());
+            }
+        }
+
+        let sentences = holders.into_iter().map(|(roles, names)| {
+            format!(
+                "One ballot from {} counts for each of the required roles {}. To require different people, give each member only one of them.",
+                names.join(" or "),
+                roles.join(" and ")
+            )
+        });
+        sentences.collect()
     }
 
     /// If a requirement needs every holder of a role, each of them has a veto, whatever its weight.
@@ -140,8 +181,8 @@ impl State {
         new.map(|it| format!("If this passes: {it}")).collect()
     }
 
-    /// Warns of roles that too few members have, unknown scope values, limits that Althing does not count, and an
-    /// expiry at midnight.
+    /// Warns of roles that too few members have or that one member combines, unknown scope values, limits that Althing
+    /// does not count, and an expiry at midnight.
     fn grant_warnings(&self, action: &Action, terms: &GrantTerms) -> Vec<String> {
         let rules = self.constitution.rules(&self.policy, action);
         let asked: BTreeSet<_> = rules
@@ -154,10 +195,12 @@ impl State {
         });
 
         let stopped = stopped.map(|it| it.to_string());
+        let roles = rules.iter().flat_map(|rule| rule.roles.keys()).collect();
         let uncounted = terms.scope.obligations().map(|(key, _)| {
             format!("Althing does not count or add up {key}. It only checks a number that the caller states in one request; the application must enforce totals and rates.")
         });
         stopped
+            .chain(self.holders_of_several(&roles))
             .chain(self.unknown_values(terms))
             .chain(uncounted)
             .chain(terms.expires_at.and_then(midnight_expiry))

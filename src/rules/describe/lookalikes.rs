@@ -1,8 +1,9 @@
-//! Warns of scope values that look alike but do not match, such as `prod` and ` Prod `.
+//! Warns of scope values that look alike but do not match, such as `prod` and ` Prod `, or `read_*` and `read_file`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::lint::stopped_by;
 use crate::rules::action::Action;
 use crate::rules::paging::paged::{PageReader, PageWriter};
 use crate::rules::paging::shared_map::SharedMap;
@@ -64,11 +65,13 @@ fn fold(value: &str) -> String {
 }
 
 impl Policy {
-    /// Returns a warning for each scope value that has surrounding spaces, or that differs from
+    /// Returns a warning for each scope value that has a `*` or surrounding spaces, or that differs from
     /// another in this policy only by case or spaces.
     #[must_use]
     pub fn spelling_warnings(&self) -> Vec<String> {
-        warnings(&scopes(self), &[], &Spellings::default())
+        let mut found = pattern_warnings(&scopes(self));
+        found.extend(warnings(&scopes(self), &[], &Spellings::default()));
+        found
     }
 }
 
@@ -77,18 +80,42 @@ impl State {
     /// values are also compared with the current policy and the grants that are not revoked.
     #[must_use]
     pub fn spelling_warnings(&self, action: &Action) -> Vec<String> {
+        let mut found = Vec::from_iter(name_pattern(action));
         let proposed = match (action, action.grants()) {
             (Action::UpdatePolicy { policy }, _) => scopes(policy),
             (_, Some((_, terms))) if !terms.scope.is_unrestricted() => vec![&terms.scope],
-            _ => return Vec::new(),
+            _ => return found,
         };
+
         let required = scopes(&self.policy);
-        let mut found = warnings(&proposed, &required, &self.grants.spellings);
+        found.extend(pattern_warnings(&proposed));
+        found.extend(warnings(&proposed, &required, &self.grants.spellings));
         if action.grants().is_some() {
             found.extend(list_warnings(&proposed, &required));
         }
         found
     }
+}
+
+fn name_pattern(action: &Action) -> Option<String> {
+    let granted = action.grants().map(|(_, terms)| &terms.subject);
+    let subject = granted.or(stopped_by(action))?;
+    subject.as_str().contains('*').then(|| {
+        "The * in this name is not a wildcard, so it matches no other name. Make one proposal for each model or agent."
+            .to_owned()
+    })
+}
+
+fn pattern_warnings(proposed: &[&Scope]) -> Vec<String> {
+    let mut found = Vec::new();
+    for (key, value) in values(proposed) {
+        if value.contains('*') {
+            found.push(format!(
+                "The * in the {key} {value:?} is not a wildcard, so it matches no other value. List each {key}, or leave {key} out to cover all."
+            ));
+        }
+    }
+    found
 }
 
 /// A value may contain a comma, so `prod, test` is one value and escapes every requirement for `prod`.

@@ -268,25 +268,18 @@ pub fn block(
 ) -> Result<ExitReason, CliError> {
     let operator = Operator::new(session, args.reason.as_deref())?;
     let subject = operator.resolve(&args.subject)?;
-    let change = operator.set_block(&subject, true)?;
+    let mut change = operator.set_block(&subject, true)?;
     if std::env::var_os("ALTHING_URL").is_some_and(|url| !url.is_empty()) {
         session.warn(
             "programs that use ALTHING_URL obey that server's blocks; if it serves another directory, \
              run this command there or use POST /v1/blocks",
         );
     }
-    if let Ok(LedgerView { state, .. }) = operator.view()
-        && GrantKind::ALL
-            .iter()
-            .all(|kind| state.grants.of(*kind, &subject).is_empty())
-    {
-        let near = althing::names::suggestion(&state, &subject)
-            .map(|near| format!("; did you mean {}?", layout::name(&state, near)));
-        session.warn(&format!(
-            "{} has never had a grant{}",
-            args.subject,
-            near.unwrap_or_default()
-        ));
+    if let Ok(view) = operator.view() {
+        change.check_name(&view.state);
+    }
+    for warning in &change.warnings {
+        session.warn(warning);
     }
     output.report(&BlockReport::new(change, &args.subject));
     Ok(ExitReason::Ok)

@@ -49,6 +49,21 @@ pub fn text(state: &State, vote: &ProposalState, view: &ProposalView, recorded: 
     }
 }
 
+/// Where the vote stands that a proposal has repeated.
+pub fn repeated(state: &State, vote: &ProposalState) -> Text {
+    let id = layout::id(state, vote.id);
+    if let Some(end) = &vote.ended {
+        let outcome = Outcome::of(vote).name();
+        let at = layout::time(end.at);
+        return Text::of(format!("Nothing was signed. Vote {id} {outcome} on {at}."));
+    }
+    let needs = progress::needs(state, &Names::of(state).for_terminal(), vote);
+    Text::of(format!(
+        "Nothing was signed. Vote {id} is still open. {}",
+        escaped(&needs)
+    ))
+}
+
 fn open(state: &State, vote: &ProposalState, is_new: bool) -> Text {
     let names = Names::of(state).for_terminal();
     let needs = escaped(&progress::needs(state, &names, vote));

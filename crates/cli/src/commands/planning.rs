@@ -48,9 +48,7 @@ impl CommandReport for ShownPlan {
 impl ShownPlan {
     fn of(plan: &Plan, session: &CliSession, needs: Needs) -> Result<Self, CliError> {
         let state = present_state(session)?;
-        let invitations = Invitations::new(session.ledger_dir(), &state, plan.at);
-        invitations.check_plan(plan)?;
-        let names = invitations.names();
+        let names = Invitations::new(session.ledger_dir(), &state, plan.at).names();
         Ok(Self {
             plan: WordedPlan::of(plan, &state, &names),
             text: terminal::plan(plan, &state, &names.for_terminal(), needs),
@@ -109,7 +107,7 @@ pub fn dry_run(
     Ok(ExitReason::Ok)
 }
 
-/// Shows the plan for an intent, and returns it once the member has agreed to what it does now.
+/// Shows the plan for an intent, and returns it once the member has agreed to it.
 pub fn agree(
     key: &JournaledKey,
     intent: &Intent,
@@ -117,32 +115,34 @@ pub fn agree(
 ) -> Result<WordedPlan, CliError> {
     let node = session.node()?;
     let asks = session.may_ask() && session.has_shown();
-    loop {
-        let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
-        let mut shown = ShownPlan::of(&plan, session, Needs::LeftToResult)?;
-        let signs_something = plan.all_steps().any(|step| step.draft.is_some());
-        if !session.has_shown() || !signs_something {
-            for warning in shown.plan.warnings.iter().chain(&shown.plan.hints) {
-                session.warn(&escaped(warning));
-            }
-            return Ok(shown.plan);
+    let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
+    let shown = ShownPlan::of(&plan, session, Needs::LeftToResult)?;
+    let signs_something = plan.all_steps().any(|step| step.draft.is_some());
+    if !session.has_shown() || !signs_something {
+        for warning in shown.plan.warnings.iter().chain(&shown.plan.hints) {
+            session.warn(&escaped(warning));
         }
+        return Ok(shown.plan);
+    }
 
-        let gap = if asks { "\n" } else { "" };
-        session.confirm(&format!("{}{gap}", shown.text))?;
-        if !asks {
-            return Ok(shown.plan);
-        }
-        // Others may have voted while the member was reading. A stop does not wait to find out.
-        if !intent.is_stop() {
-            session.sync_again()?;
-        }
-        match Plans::of(node).renew(key, &plan) {
-            Err(error) if error.code() == "plan.changed" => session.warn(&error.to_string()),
-            current => {
-                shown.plan.plan = current?;
-                return Ok(shown.plan);
-            }
+    let gap = if asks { "\n" } else { "" };
+    session.confirm(&format!("{}{gap}", shown.text))?;
+    // Others may have voted while the member was reading. A stop does not wait to find out.
+    if asks && !intent.is_stop() {
+        session.sync_again()?;
+    }
+    Ok(shown.plan)
+}
+
+/// Starts over whenever the plan has changed between preparing and signing it.
+fn until_unchanged<T>(
+    session: &CliSession,
+    mut attempt: impl FnMut() -> Result<T, CliError>,
+) -> Result<T, CliError> {
+    loop {
+        match attempt() {
+            Err(error) if error.code == "plan.changed" => session.warn(&error.message),
+            outcome => return outcome,
         }
     }
 }
@@ -162,23 +162,31 @@ pub fn sign(
 
     let mut intent = intent(&state)?;
     intent.is_for_file = signing.out.is_some();
-    let agreed = agree(&key, &intent, session)?;
     if let Some(path) = &signing.out {
-        if let Some(statement) = Plans::of(node).sign(&mut key, &agreed.plan)?.first() {
+        let plan = until_unchanged(session, || {
+            let agreed = agree(&key, &intent, session)?;
+            Ok(Plans::of(node).renew(&key, &agreed.plan)?)
+        })?;
+        if let Some(statement) = Plans::of(node).sign(&mut key, &plan)?.first() {
             statement_file::write(path, statement, output)?;
         }
         return Ok(ExitReason::Ok);
     }
 
-    let committed = recorded(session.commit(&mut key, &agreed.plan)?, session)?;
-    let ballot = committed
-        .statements
-        .iter()
-        .find(|command| matches!(command, Command::Vote(_)));
-    if let Some(statement) = ballot.or(committed.statements.first()) {
-        let report = StatementReport::of(&session.view()?.state, statement, &committed.entries)?;
-        output.report(&report.with_plan(agreed, committed.also_signed));
-    }
+    let (agreed, committed) = until_unchanged(session, || {
+        let agreed = agree(&key, &intent, session)?;
+        let committed = session.commit(&mut key, &agreed.plan)?;
+        Ok((agreed, recorded(committed, session)?))
+    })?;
+
+    let state = session.view()?.state;
+    let mut statements = committed.statements.iter();
+    let ballot = statements.find(|command| matches!(command, Command::Vote(_)));
+    let report = match ballot.or(committed.statements.first()) {
+        Some(statement) => StatementReport::of(&state, statement, &committed.entries)?,
+        None => StatementReport::repeated(&state.settled(agreed.plan.at), &agreed.plan),
+    };
+    output.report(&report.with_plan(agreed, committed.also_signed));
     Ok(ExitReason::Ok)
 }
 
@@ -189,8 +197,10 @@ pub fn sign_unasked(
     session: &CliSession,
 ) -> Result<Committed, CliError> {
     let node = session.node()?;
-    let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
-    recorded(session.commit(key, &plan)?, session)
+    until_unchanged(session, || {
+        let plan = node.prepare(Plans::of(node).member_of(key)?, intent)?;
+        recorded(session.commit(key, &plan)?, session)
+    })
 }
 
 /// Statements that are only kept for the host fail the command, so that a script does not take them for decided.

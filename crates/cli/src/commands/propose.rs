@@ -139,6 +139,17 @@ pub struct Proposed<T: Args> {
     signing: PlanArgs,
 }
 
+impl<T: Args> Proposed<T> {
+    fn draft(&self, action: Action, parameters: Map<String, Value>) -> ProposalDraft {
+        ProposalDraft {
+            action,
+            title: self.title.clone(),
+            description: self.description.clone(),
+            parameters,
+        }
+    }
+}
+
 /// Runs `althing propose`.
 pub fn run(
     propose: &ProposeCommand,
@@ -160,12 +171,7 @@ pub fn run(
         Kind::RevokeDelegation(args) => {
             desk.revoke(args, GrantKind::Delegation, Action::RevokeDelegation)
         }
-        Kind::Renew(args) => {
-            let case = (&args.title, &args.description);
-            desk.sign(case, args.approve, &args.signing, |state| {
-                Ok((args.action(state)?, Map::new()))
-            })
-        }
+        Kind::Renew(args) => desk.sign(args.approve, &args.signing, |state| args.draft(state)),
         Kind::EmergencyFreeze(args) => desk.propose(args, FreezeArgs::action),
         Kind::LiftFreeze(args) => desk.propose(args, LiftArgs::action),
         Kind::AddNode(it) => desk.propose(it, |it, state| it.action(state, session)),
@@ -201,11 +207,10 @@ impl Desk<'_> {
         action: impl Fn(&State, &[Artifact]) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
         let artifacts = grant.artifacts()?;
-        let case = (&proposed.title, &proposed.description);
-        self.sign(case, proposed.approve, &proposed.signing, |state| {
+        self.sign(proposed.approve, &proposed.signing, |state| {
             let action = action(state, &artifacts)?;
             let parameters = grant.parameters(&action, &artifacts, self.session);
-            Ok((action, parameters))
+            Ok(proposed.draft(action, parameters))
         })
     }
 
@@ -223,30 +228,29 @@ impl Desk<'_> {
         proposed: &Proposed<T>,
         action: impl Fn(&T, &State) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        let case = (&proposed.title, &proposed.description);
-        self.sign(case, proposed.approve, &proposed.signing, |state| {
-            Ok((action(&proposed.terms, state)?, Map::new()))
+        self.sign(proposed.approve, &proposed.signing, |state| {
+            Ok(proposed.draft(action(&proposed.terms, state)?, Map::new()))
         })
     }
 
     fn sign(
         &self,
-        (title, description): (&Title, &Prose),
         approve: bool,
         signing: &PlanArgs,
-        content: impl Fn(&State) -> Result<(Action, Map<String, Value>), CliError>,
+        draft: impl Fn(&State) -> Result<ProposalDraft, CliError>,
     ) -> Result<ExitReason, CliError> {
         signing.run(self.session, self.output, |state| {
-            let (action, parameters) = content(state)?;
-            let draft = ProposalDraft {
-                action,
-                title: title.clone(),
-                description: description.clone(),
-                parameters,
-            };
-            Ok(match approve {
+            let draft = draft(state)?;
+            let is_stop = draft.action.is_stop();
+            let intent = match approve {
                 true => Intent::propose_and_approve(draft, Prose::default()),
                 false => Intent::propose(draft),
+            };
+            // An older stop may miss the latest grant, and approving the new one approves its twins anyway.
+            Ok(if is_stop {
+                intent
+            } else {
+                intent.unless_repeated()
             })
         })
     }

@@ -15,7 +15,7 @@ use althing::chain::entry::Entry;
 use althing::guards::Hazard;
 use althing::keys::MlDsaVerifier;
 use althing::ledger::signing::JournaledKey;
-use althing::plan::Purpose;
+use althing::plan::{Plan, Purpose};
 use althing::rules::event::Event;
 use althing::rules::statements::hash_of;
 use althing::rules::{Command, State, decide};
@@ -166,6 +166,29 @@ impl StatementReport {
             also_signed: Vec::new(),
             next_step,
         })
+    }
+
+    /// The report for a proposal that repeats another vote, so that nothing was signed. It has the fields of the first run.
+    pub fn repeated(state: &State, plan: &Plan) -> Self {
+        let state = SettledState::new(state, state.now);
+        let brief = plan.steps.first().and_then(|step| step.vote.as_ref());
+        let vote = brief.and_then(|brief| state.proposals.get(brief.proposal));
+        let cast = vote.and_then(|vote| vote.electorate.get(&plan.member)?.last_vote());
+        let ballot = cast.map(|cast| &cast.ballot);
+        Self {
+            decision: ballot.map(|signed| signed.content().decision),
+            vote_id: ballot.map(|signed| Digest::of(signed.statement.as_str().as_bytes())),
+            recorded: false,
+            entries: Vec::new(),
+            remark: None,
+            proposal: vote.map(|vote| ProposalView::of(&state, vote)),
+            result: vote
+                .map(|vote| super::outcome::repeated(&state, vote))
+                .unwrap_or_default(),
+            plan: None,
+            also_signed: Vec::new(),
+            next_step: vote.and_then(|vote| progress::next_step(&state, &Names::of(&state), vote)),
+        }
     }
 
     /// Adds the plan that the statement came from, and what became of its extras.

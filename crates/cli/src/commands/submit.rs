@@ -11,7 +11,6 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use crate::statement_file;
-use althing_app::invitations::Invitations;
 use althing_views::layout::plural;
 
 /// Arguments of `submit`.
@@ -50,9 +49,6 @@ pub fn run(
     let node = session.writable_node()?;
     let mut results = Vec::new();
     for (index, command) in commands.iter().enumerate() {
-        Invitations::new(session.ledger_dir(), &session.view()?.state, session.now())
-            .check(command)
-            .map_err(|hazard| stopped_behind(hazard.into(), &results))?;
         let submitted = match node.submit(std::slice::from_ref(command)) {
             // What follows a kept statement is kept too.
             Err(kept) if kept.is_kept() => {

@@ -11,7 +11,7 @@ use althing::plan::Plan;
 use althing::records::RecordLog;
 use althing::replay::UncheckedSignatures;
 use althing::{Command, Entry, LedgerError, Timestamp};
-use althing_hosting::internal::{EnforcementPoints, Plans, Replication, SyncOptions};
+use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions};
 use althing_hosting::{Committed, Node, NodeBuilder, NodeError, SyncReport};
 use althing_views::layout::{self, escaped};
 
@@ -230,10 +230,10 @@ impl CliSession {
         submitted.map_err(|error| self.not_recorded(error, commands))
     }
 
-    /// Signs and submits a plan that has just been prepared. If that decides a stop, this installation confirms it.
+    /// Signs and submits a plan that the member has agreed to. If that decides a stop, this installation confirms it.
     pub fn commit(&self, key: &mut JournaledKey, plan: &Plan) -> Result<Committed, CliError> {
         let node = self.node()?;
-        let committed = Plans::of(node).carry_out(key, plan, |_| Ok(()));
+        let committed = node.commit(key, plan);
         self.warn_unpinned(node.pin().err());
         let committed = committed?;
 

@@ -97,7 +97,7 @@ fn every_way_in_which_a_vote_ends(place: &Place) {
 
     let policy = json!([{"kinds": ["authorize-agent"], "name": "doctors", "roles": {"doctor": 1}}]);
     place.file("policy.json", policy.to_string());
-    let older = place.propose("update-policy policy.json");
+    let older = place.propose("update-policy policy.json --description Older");
     place.pass("update-policy policy.json");
 
     let unlucky = place.propose("change-node cid --name zoe");

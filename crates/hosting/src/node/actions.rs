@@ -3,12 +3,15 @@
 //! [`althing::plan`] decides what to sign. This folder gathers its facts, and signs and submits the drafts. The
 //! terminal, the server, passkeys and embedders all come through here, so they have the same safeguards.
 
+mod admissions;
 mod commit;
 mod committed;
 mod dating;
 mod prepare;
 mod stop;
 mod stop_outcome;
+
+use std::io;
 
 use super::{Node, NodeError};
 use crate::lock;
@@ -94,8 +97,20 @@ impl Node {
     /// A plan is refused with `plan.other-group` or `plan.other-member` if it was prepared for someone else, and with
     /// `plan.committed` if it has already opened a vote.
     pub fn commit(&self, key: &mut JournaledKey, plan: &Plan) -> Result<Committed, NodeError> {
-        let plans = Plans::of(self);
+        self.commit_logged(key, plan, |_| Ok(()))
+    }
 
+    /// As [`commit`](Self::commit), for a program that keeps a log of what it signs. `log` sees each statement before it
+    /// leaves this process.
+    ///
+    /// # Errors
+    /// As [`commit`](Self::commit). A statement for which `log` fails is not submitted.
+    pub fn commit_logged(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        mut log: impl FnMut(&Command) -> io::Result<()>,
+    ) -> Result<Committed, NodeError> {
         // Held to the end, so that two threads can't both open the vote.
         let mut opened = lock(&plan.opened);
         if let Some(vote) = *opened {
@@ -109,13 +124,13 @@ impl Node {
             )));
         }
 
-        let current = plans.renew(key, plan)?;
+        let current = Plans::of(self).renew(key, plan)?;
         let mut proposed = None;
-        let committed = plans.carry_out(key, &current, |command| {
+        let committed = self.carry_out(key, &current, &mut |command| {
             if let Command::Propose(signed) = command {
                 proposed = Some(id_of(&hash_of(&signed.statement)));
             }
-            Ok(())
+            log(command)
         });
 
         // A stop joins the vote that is open, so it is safe to repeat.
@@ -174,7 +189,7 @@ impl Node {
         rationale: Prose,
     ) -> Result<Submission, NodeError> {
         let plan = self.prepare_for(key, &Intent::vote(proposal, decision, rationale))?;
-        let committed = Plans::of(self).carry_out(key, &plan, |_| Ok(()))?;
+        let committed = self.carry_out(key, &plan, &mut |_| Ok(()))?;
         Ok(committed.into_submission(proposal))
     }
 

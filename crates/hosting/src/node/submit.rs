@@ -181,13 +181,13 @@ impl Node {
         };
         let queue = queue::load(self.dir());
         let facts = Facts::new(&view.state, self.ledger.now());
-        match commands
-            .iter()
-            .find_map(|command| queue.objection(command, facts))
-        {
-            Some(objection) => Err(objection.into()),
-            None => Ok(()),
+        for command in commands {
+            if let Some(objection) = queue.objection(command, facts) {
+                return Err(objection.into());
+            }
+            self.check_signed_admission(&view.state, command)?;
         }
+        Ok(())
     }
 
     /// Gives a host that has just started a moment to become ready, and returns what happens to `commands` then.

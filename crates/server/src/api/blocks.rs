@@ -23,7 +23,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     let change = |endpoint: Endpoint| {
         endpoint.reads("subject:string reason:string?").gives(
             BlockChange::SCHEMA,
-            "subject:string blocked:boolean changed:boolean recorded:boolean",
+            "subject:string blocked:boolean changed:boolean recorded:boolean warnings:array",
         )
     };
     vec![
@@ -94,7 +94,10 @@ pub(crate) fn change(
         reason,
         at: system_time(),
     };
-    let change = order.carry_out(&service.dir, LockTimeout::default())?;
+    let mut change = order.carry_out(&service.dir, LockTimeout::default())?;
+    if let Some(view) = service.ledger.last_view() {
+        change.check_name(&view.state);
+    }
     tracing::warn!(%subject, blocked, changed = change.changed, by, "an operator set or removed a block");
     Ok(Json(althing_views::json(BlockChange::SCHEMA, &change)))
 }

@@ -19,8 +19,8 @@ use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
 use althing_app::invitations::Invitations;
-use althing_hosting::internal::{ClusterRole, Plans};
-use althing_hosting::{AlsoSigned, NodeError};
+use althing_hosting::AlsoSigned;
+use althing_hosting::internal::ClusterRole;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::ProposalView;
 use althing_views::summary::EventSummary;
@@ -109,14 +109,6 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
     let mut about: Vec<ProposalId> = commands.iter().filter_map(proposal_of).collect();
     about.sort_unstable();
     about.dedup();
-    if let Some(view) = asker.service.ledger.last_view() {
-        let invitations = Invitations::new(&asker.service.dir, &view.state, view.time());
-        let checked = commands
-            .iter()
-            .try_for_each(|command| invitations.check(command));
-        checked
-            .map_err(|refusal| HttpError::conflict(refusal.code, &refusal).hint(refusal.hint))?;
-    }
     let answers = asker.service.submit(commands).await?;
     let taken = answers.iter().filter(|answer| answer.is_ok()).count();
     let mut recorded = Vec::new();
@@ -191,10 +183,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
         let member = key.member(&state)?;
         asker.require_member(member, &state)?;
 
-        let plan = node.prepare(member, &intent.unless_repeated())?;
-        let invitations = Invitations::new(&service.dir, &state, plan.at);
-        invitations.check_plan(&plan).map_err(NodeError::from)?;
-        let committed = Plans::of(node).carry_out(&mut key, &plan, |command| {
+        let log = |command: &Command| {
             let proposal = proposal_of(command);
             signing_log::append(asker, member, proposal, command)?;
             tracing::info!(
@@ -202,16 +191,23 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
                 "signed for the service's member"
             );
             Ok(())
-        });
+        };
+        let intent = intent.unless_repeated();
+        let (plan, committed) = loop {
+            let plan = node.prepare(member, &intent)?;
+            match node.commit_logged(&mut key, &plan, log) {
+                // Another member's statement came in between. Nobody has read this plan, so nobody is asked again.
+                Err(error) if error.code() == "plan.changed" => {}
+                committed => break (plan, committed),
+            }
+        };
 
         let mut committed = committed.map_err(|error| not_recorded(node, error, &[]))?;
         if let Some(error) = committed.kept.take() {
             return Err(not_recorded(node, error, &committed.statements));
         }
-        Ok((
-            WordedPlan::of(&plan, &state, &invitations.names()),
-            committed,
-        ))
+        let names = Invitations::new(&service.dir, &state, plan.at).names();
+        Ok((WordedPlan::of(&plan, &state, &names), committed))
     })?;
 
     let now = Moment::of(service.authorizer_or_last().await?);
@@ -238,7 +234,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
     })
 }
 
-/// Signs a proposal and opens it, unless the same one is open.
+/// Signs a proposal and opens it, unless the same one is open, or has passed and is in force.
 pub(crate) async fn propose(asker: Asker, body: RequestBody) -> Answer {
     Ok(Json(
         sign(&asker, Intent::propose(body.parse()?))

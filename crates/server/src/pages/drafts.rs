@@ -15,8 +15,7 @@ use althing::NodeId;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::outgrown::offered_key;
 use althing_app::import::daily_allowance;
-use althing_app::invitations::Invitations;
-use althing_hosting::internal::ClusterRole;
+use althing_hosting::internal::{ClusterRole, Plans};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::pages::Markup;
@@ -39,7 +38,7 @@ struct Checked {
 
 impl Checked {
     fn of(asker: &Asker, state: &SettledState<'_>, draft: &Draft, member: Option<NodeId>) -> Self {
-        let invitations = Invitations::new(&asker.service.dir, state, state.at);
+        let plans = Plans::of(&asker.service.node);
         let proposals = draft.unsigned(state);
         // Only an import is large enough to use up the signatures that a member needs in an incident.
         let allowance = match proposals.len() {
@@ -55,7 +54,7 @@ impl Checked {
                 )
             } else if checked.ready.len() >= allowance {
                 Some("it must wait for another member, or until midnight UTC, so that the signer keeps signatures for today".to_owned())
-            } else if let Err(hazard) = invitations.check_key(&proposal.action) {
+            } else if let Err(hazard) = plans.check_invitation(state, &proposal.action) {
                 Some(hazard.to_string())
             } else {
                 propose::check(state, &proposal, member).err()

@@ -59,11 +59,11 @@ enum PostedIntent {
 impl PostedIntent {
     fn read(self, state: &State) -> Result<Intent, HttpError> {
         Ok(match self {
-            Self::Propose { draft, approval } => Wish::Propose {
+            Self::Propose { draft, approval } => Intent::from(Wish::Propose {
                 draft: *draft,
                 approval,
-            }
-            .into(),
+            })
+            .unless_repeated(),
             Self::Vote {
                 proposal,
                 decision,
@@ -131,16 +131,16 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
 
         // Taken after planning, so that it has every vote which the plans name.
         let state = plans_for(&reader).known_votes(now)?;
-        let invitations = Invitations::new(&service.dir, &state, now);
-        let names = invitations.names();
+        let names = Invitations::new(&service.dir, &state, now).names();
         let describe = |plan: Result<Plan, NodeError>| {
             let plan = plan?;
-            invitations.check_plan(&plan)?;
+            let worded = WordedPlan::of(&plan, &state, &names);
             let draft = |step| BrowserDraft::of(step, member, &state);
             Ok(json!({
                 "drafts": Vec::from_iter(plan.steps.iter().filter_map(draft)),
                 "extras": Vec::from_iter(plan.extras.iter().filter_map(|extra| draft(&extra.step))),
-                "also_signs": WordedPlan::of(&plan, &state, &names).also_signs,
+                "also_signs": worded.also_signs,
+                "warnings": worded.warnings,
             }))
         };
         let refusal = |error: NodeError| json!({"code": error.code(), "detail": error.to_string(), "hint": error.hint()});
@@ -150,13 +150,45 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
     Ok(Json(found.await?))
 }
 
+/// A refusal, and the way out.
+pub(super) fn with_hint(error: &NodeError) -> String {
+    match error.hint() {
+        Some(hint) => format!("{error}: {hint}."),
+        None => error.to_string(),
+    }
+}
+
 impl PageSource<'_> {
     /// The plan for an intent of the member who is logged in; `None` for other readers.
-    pub(super) fn plan(&self, intent: Intent) -> Option<Result<Plan, NodeError>> {
-        match plans_for(self.asker).prepare_each(self.member?, &[intent]) {
-            Ok(mut plans) => plans.pop(),
-            Err(error) => Some(Err(error)),
+    pub(super) fn plan(&self, intent: &Intent) -> Option<Result<Plan, NodeError>> {
+        Some(plans_for(self.asker).prepare_one(self.member?, intent))
+    }
+
+    /// The plan for the draft in a proposal form. For a reader without a vote, it is that of any member who can propose it.
+    pub(super) fn plan_draft(&self, draft: &ProposalDraft) -> Result<Plan, String> {
+        let proposal = Intent::propose(draft.clone());
+        let attempts = match self.member {
+            // The form's approval is optional, so a refusal of that alone does not refuse the draft.
+            Some(member) => {
+                let approval = Intent::propose_and_approve(draft.clone(), Prose::default());
+                vec![(member, approval), (member, proposal)]
+            }
+            None => Vec::from_iter(
+                self.state
+                    .members
+                    .iter()
+                    .map(|(member, _)| (member, proposal.clone())),
+            ),
+        };
+
+        let mut refusal = "no member can submit a proposal".to_owned();
+        for (member, intent) in attempts {
+            match plans_for(self.asker).prepare_one(member, &intent.unless_repeated()) {
+                Ok(plan) => return Ok(plan),
+                Err(error) => refusal = with_hint(&error),
+            }
         }
+        Err(refusal)
     }
 
     /// What the reader's approval of an open vote would do, or why a guard refuses it.
@@ -165,7 +197,7 @@ impl PageSource<'_> {
         if vote.ended.is_some() || Hazard::check_approval(&self.state, vote).is_err() {
             return IfApproved::default();
         }
-        match self.plan(Intent::vote(vote.id, Decision::Approve, Prose::default())) {
+        match self.plan(&Intent::vote(vote.id, Decision::Approve, Prose::default())) {
             Some(Ok(plan)) => {
                 let plan = WordedPlan::of(&plan, &self.state, &self.names);
                 IfApproved {

@@ -14,7 +14,6 @@ use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
 use althing::plan::outgrown::again;
 use althing::values::label::Title;
-use althing_hosting::internal::ClusterRole;
 use althing_views::SettledState;
 use althing_views::forms::{ProposalForm, invitation};
 use althing_views::model::review::Conclusion;
@@ -90,13 +89,13 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
 }
 
 pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent {
-    let (state, node) = (&source.state, &source.asker.service.node);
-    let warning = (form.draft_at(state, state.at).ok())
-        .and_then(|draft| ClusterRole::of(node).cluster_warning(state, &draft.action));
-    let body = propose::page(
-        &ProposalDesk::with_signing(state, &source.names, form, source.signing())
-            .with_warning(warning),
-    );
+    let body = propose::page(&ProposalDesk::planned(
+        &source.state,
+        &source.names,
+        form,
+        source.signing(),
+        |draft| source.plan_draft(draft),
+    ));
     let title = if form.value("replaces").is_empty() {
         invitation(form.kind)
     } else {

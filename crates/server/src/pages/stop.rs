@@ -94,7 +94,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
     let draft = draft(state, &subject)?;
     let plan = source
-        .plan(intent(state, &subject, Prose::default())?)
+        .plan(&intent(state, &subject, Prose::default())?)
         .and_then(Result::ok);
     let open = match plan.as_ref().and_then(|plan| plan.steps.first()) {
         Some(step) => step

@@ -15,6 +15,7 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
 use althing::chain::line::Line;
+use althing::plan::wider_votes;
 use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
 use althing::{Ballot, Entry, Event, ProposalId};
@@ -111,13 +112,20 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
 fn notices_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
     let notices = notices(source, proposal, false);
 
-    // A list plans only the votes that can cross a revocation, because a plan for each of them takes too long.
+    // A list plans only the votes that can cross a revocation or have a wider rival, because a plan for each of them
+    // takes too long.
     let may_cross = proposal
         .content
         .action
         .subject()
         .is_some_and(|subject| source.state.proposals.has_revocation_proposal(&subject));
-    if may_cross {
+    let wider = wider_votes(
+        &source.state,
+        &proposal.content.action,
+        None,
+        source.state.at,
+    );
+    if may_cross || !wider.is_empty() {
         return parts::join([notices, source.if_approved(proposal).warnings]);
     }
     notices
@@ -252,9 +260,9 @@ pub(super) fn withdrawal(source: &PageSource<'_>, parameters: &mut Parameters) -
     source.require_member()?;
     let proposal = find_proposal(&source.state, &parameters.require::<String>("id")?)?;
     let refusal = source
-        .plan(Intent::withdraw(proposal.id))
+        .plan(&Intent::withdraw(proposal.id))
         .and_then(Result::err)
-        .map(|error| error.to_string());
+        .map(|error| super::planning::with_hint(&error));
 
     let card = Card::of(&source.state, &source.names, proposal);
     let body = markup::withdrawal(&source.signing(), &card, refusal.as_deref());

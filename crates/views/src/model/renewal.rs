@@ -5,14 +5,12 @@ use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::ADDED_TERM;
 use althing::{Action, Grant, GrantId, GrantTerms, Seconds, State, Timestamp};
-
-/// The parameter with the time that a renewal adds. Its terms have only the new end.
-const TERM: &str = "term_seconds";
 
 /// The term that a proposal adds, if it is a renewal that extends an approval.
 pub(crate) fn added_term(parameters: &Map<String, Value>) -> Option<Seconds> {
-    Seconds::deserialize(parameters.get(TERM)?).ok()
+    Seconds::deserialize(parameters.get(ADDED_TERM)?).ok()
 }
 
 /// How long a grant was approved or last renewed for; `None` if it has no end.
@@ -38,7 +36,8 @@ pub fn term(state: &State, mut id: GrantId) -> Option<Seconds> {
     }
 }
 
-/// How long a grant lasts from its start, to the minute.
+/// How long a grant lasts from its start. A term that follows from dates is rounded to whole days, or to minutes if it
+/// is shorter than a day.
 pub(crate) fn own_term(
     terms: &GrantTerms,
     granted_at: Timestamp,
@@ -50,7 +49,12 @@ pub(crate) fn own_term(
     }
     let start = later_start.unwrap_or(granted_at).as_micros();
     let micros = expires_at?.as_micros().saturating_sub(start);
-    Seconds::new((micros / 60_000_000).max(1) * 60)
+    let seconds = micros / 1_000_000;
+    let day = Seconds::DAY.get();
+    if seconds < day {
+        return Seconds::new((seconds / 60).max(1) * 60);
+    }
+    Seconds::new((seconds + day / 2) / day * day)
 }
 
 /// Whether half of a grant's term has passed.
@@ -65,7 +69,7 @@ pub(crate) fn is_half_over(state: &State, id: GrantId, now: Timestamp) -> bool {
 ///
 /// The duration stays as it is if that grant is over, or if the new end would not follow the vote's deadline (CON-24).
 /// `not_before` can't be used instead: the old grant ends at the deciding vote, which would leave a gap.
-pub(crate) fn extend(state: &State, draft: &mut ProposalDraft, now: Timestamp) {
+pub fn extend(state: &State, draft: &mut ProposalDraft, now: Timestamp) {
     let rules = state.constitution.rules(&state.policy, &draft.action);
     let voting = rules.iter().map(|rule| rule.voting).max();
     let deadline = now.saturating_add(voting.unwrap_or(Seconds::ZERO));
@@ -89,7 +93,7 @@ pub(crate) fn extend(state: &State, draft: &mut ProposalDraft, now: Timestamp) {
     if new_end > deadline {
         terms.duration_seconds = None;
         terms.expires_at = Some(new_end);
-        draft.parameters.insert(TERM.to_owned(), json!(term));
+        draft.parameters.insert(ADDED_TERM.to_owned(), json!(term));
     }
 }
 

@@ -1,5 +1,6 @@
 //! Whose votes count, and whom a proposal still waits for.
 
+use althing::plan::dormant::is_dormant;
 use althing::rules::state::{CastVote, Elector, ProposalState};
 use althing::rules::tally::Tally;
 use althing::{Decision, NodeId, State};
@@ -10,14 +11,69 @@ pub(crate) fn counts(tally: &Tally, node: NodeId, vote: &CastVote) -> bool {
     !vote.is_contradicted && (!approves || tally.approving.contains(&node))
 }
 
-/// Whether an open proposal is waiting for a member to vote, or to vote again.
-pub(crate) fn is_awaited(
-    state: &State,
-    proposal: &ProposalState,
-    tally: &Tally,
-    node: NodeId,
-    elector: &Elector,
-) -> bool {
+/// The weights of a vote, as lists and reports show them.
+pub(crate) struct Count {
+    pub(crate) approve: u64,
+    pub(crate) reject: u64,
+    pub(crate) total: u64,
+}
+
+impl Count {
+    /// The count of a vote that has ended is history, so it does not depend on today's members.
+    pub(crate) fn of(state: &State, proposal: &ProposalState) -> Self {
+        let Some(end) = &proposal.ended else {
+            let tally = state.tally(proposal);
+            return Self {
+                approve: tally.approve,
+                reject: tally.reject,
+                total: tally.total,
+            };
+        };
+        match &end.decision {
+            Some(decision) => Self {
+                approve: decision.approve,
+                reject: decision.reject,
+                total: decision.total,
+            },
+            None => Self::at_opening_weights(proposal),
+        }
+    }
+
+    /// The ledger has no count of a vote that was withdrawn or superseded.
+    fn at_opening_weights(proposal: &ProposalState) -> Self {
+        let mut count = Self {
+            approve: 0,
+            reject: 0,
+            total: 0,
+        };
+        for elector in proposal.electorate.values() {
+            let weight = elector.weight.get();
+            count.total += weight;
+            let Some(cast) = &elector.vote else { continue };
+            match cast.ballot.content().decision {
+                _ if cast.is_contradicted => count.reject += weight,
+                Decision::Approve => count.approve += weight,
+                Decision::Reject => count.reject += weight,
+                Decision::Abstain => {}
+            }
+        }
+        count
+    }
+}
+
+/// The members whose votes an open proposal waits for.
+pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
+    if proposal.ended.is_some() || is_dormant(state, proposal) {
+        return Vec::new();
+    }
+    let tally = state.tally(proposal);
+    let electorate = proposal.electorate.iter();
+    let awaited = electorate.filter(|(node, elector)| has_to_vote(state, &tally, **node, elector));
+    awaited.map(|(node, _)| *node).collect()
+}
+
+/// Whether a member has yet to vote, or to vote again.
+fn has_to_vote(state: &State, tally: &Tally, node: NodeId, elector: &Elector) -> bool {
     let Some(member) = state.members.present(node) else {
         return false;
     };
@@ -25,5 +81,5 @@ pub(crate) fn is_awaited(
         let has_other_keys = member.replacements != vote.replacements;
         vote.is_contradicted || has_other_keys && !counts(tally, node, vote)
     };
-    proposal.ended.is_none() && elector.vote.as_ref().is_none_or(is_void)
+    elector.vote.as_ref().is_none_or(is_void)
 }

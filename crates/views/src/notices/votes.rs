@@ -9,6 +9,7 @@ use crate::wording::words::{self, listed};
 use althing::NodeId;
 use althing::authorization::VoteBrief;
 use althing::plan::crossing;
+use althing::plan::dormant::is_dormant;
 use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
@@ -16,7 +17,11 @@ use althing::values::time::Seconds;
 impl Notifier<'_> {
     pub(super) fn open_vote(&self, event: &Event<'_>) -> Vec<Notice> {
         let (state, proposal) = (self.state, event.proposal);
-        if outgrown::can_be_proposed_again(state, proposal) {
+        // Of a dormant vote, only those who still approve it hear anything: the objections.
+        let is_dormant = is_dormant(state, proposal);
+        if outgrown::can_be_proposed_again(state, proposal)
+            || is_dormant && state.tally(proposal).approving.is_empty()
+        {
             return Vec::new();
         }
         let mut vote = Notice::new(Topic::Vote, "until", event, self.proposed(proposal));
@@ -66,8 +71,10 @@ impl Notifier<'_> {
                 ..vote.clone()
             });
         }
-        vote.audience = Some(awaited);
-        notices.push(vote);
+        if !is_dormant {
+            vote.audience = Some(awaited);
+            notices.push(vote);
+        }
         notices
     }
 

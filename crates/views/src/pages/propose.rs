@@ -11,9 +11,11 @@ use crate::model::facts::{SystemFacts, system_name};
 use crate::model::register::earlier_facts;
 use crate::wording::consequences;
 use crate::wording::names::Names;
+use crate::wording::plan::WordedPlan;
 use crate::wording::words;
 use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
+use althing::plan::{Caution, Plan};
 use althing::replay::UncheckedSignatures;
 use althing::rules::decide;
 use althing::rules::preview::Preview;
@@ -85,24 +87,56 @@ impl<'a> ProposalDesk<'a> {
         form: &'a ProposalForm,
         signer: Option<ServerSigner>,
     ) -> Self {
-        Self::with_signing(state, &Names::of(state), form, Signing::new(state, signer))
+        let names = Names::of(state);
+        let signing = Signing::new(state, signer);
+        Self::new(state, &names, form, |draft| {
+            check(state, draft, signing.server_member())?;
+            Ok(CheckedDraft::of(
+                state,
+                draft,
+                describe(state, &names, draft),
+                signing,
+            ))
+        })
     }
 
-    /// As [`of`](Self::of), with the names that an installation knows and its reader's way to sign.
+    /// As [`of`](Self::of), at an installation: `plan` gives the draft's plan, or the reason why it is refused.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_signing(
+    pub fn planned(
         state: &SettledState<'_>,
         names: &Names<'_>,
         form: &'a ProposalForm,
         signing: Signing,
+        plan: impl FnOnce(&ProposalDraft) -> Result<Plan, String>,
+    ) -> Self {
+        Self::new(state, names, form, |draft| {
+            let mut plan = plan(draft)?;
+            // The page links to an identical vote instead.
+            plan.cautions
+                .retain(|caution| !matches!(caution, Caution::Repeat(_)));
+
+            let described = describe_with(state, names, draft, |names| {
+                let mut warnings = WordedPlan::of(&plan, state, names).warnings;
+                warnings.extend(consequences::of_the_past(state, names, &draft.action));
+                warnings
+            });
+            Ok(CheckedDraft::of(state, draft, described, signing))
+        })
+    }
+
+    fn new(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        form: &'a ProposalForm,
+        check: impl FnOnce(&ProposalDraft) -> Result<CheckedDraft, String>,
     ) -> Self {
         let dated = form.dated(state.at);
         let draft = || {
             let draft = dated
                 .draft_at(state, state.at)
                 .map_err(|problem| problem.to_string())?;
-            let mut checked = CheckedDraft::of(state, names, &draft, signing)?;
+            let mut checked = check(&draft)?;
             checked.preview.warnings.extend(form.remarks());
             Ok(checked)
         };
@@ -113,16 +147,6 @@ impl<'a> ProposalDesk<'a> {
             draft: (!form.value("title").is_empty()).then(draft),
             dated,
         }
-    }
-
-    /// Adds a warning that depends on more than the ledger to the preview.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_warning(mut self, warning: Option<String>) -> Self {
-        if let Some(Ok(draft)) = &mut self.draft {
-            draft.preview.warnings.extend(warning);
-        }
-        self
     }
 }
 
@@ -157,6 +181,21 @@ pub fn describe(
     known: &Names<'_>,
     draft: &ProposalDraft,
 ) -> (Preview, Markup) {
+    describe_with(state, known, draft, |names| {
+        let mut warnings = state.preview(&draft.action).warnings;
+        let local = state.denials.as_ref();
+        warnings.extend(consequences::of_draft(state, names, local, draft, state.at));
+        warnings
+    })
+}
+
+/// `warnings` gets the names as they would be with the draft.
+fn describe_with(
+    state: &SettledState<'_>,
+    known: &Names<'_>,
+    draft: &ProposalDraft,
+    warnings: impl FnOnce(&Names<'_>) -> Vec<String>,
+) -> (Preview, Markup) {
     let mut preview = state.preview(&draft.action);
 
     let mut names = Names::of(state).with_people(known.people());
@@ -169,13 +208,7 @@ pub fn describe(
     preview.changes = words::table_rows(&draft.action, preview.changes);
     preview.sentence = words::drafted(state, &names, &draft.action, &draft.parameters);
 
-    preview.warnings.extend(consequences::of_draft(
-        state,
-        &names,
-        state.denials.as_ref(),
-        draft,
-        state.at,
-    ));
+    preview.warnings = warnings(&names);
     let case = html! {
         (decision::fact_changes(&changes.unwrap_or_default()))
         (decision::case(draft.description.as_str(), &draft.parameters, LinkStyle::Anchors))
@@ -187,25 +220,24 @@ pub fn describe(
 impl CheckedDraft {
     fn of(
         state: &SettledState<'_>,
-        names: &Names<'_>,
         draft: &ProposalDraft,
+        described: (Preview, Markup),
         mut signing: Signing,
-    ) -> Result<Self, String> {
-        check(state, draft, signing.server_member())?;
+    ) -> Self {
         signing.propose(draft);
-        let (preview, case) = describe(state, names, draft);
+        let (preview, case) = described;
         let rules = state.constitution.rules(&state.policy, &draft.action);
         let same = state.proposals.open().find(|it| {
             it.content.action == draft.action
                 && system_name(&it.content.parameters) == system_name(&draft.parameters)
         });
-        Ok(Self {
+        Self {
             preview,
             needs: rules.iter().map(ToString::to_string).collect(),
             same: same.map(|it| it.id),
             case,
             signing,
-        })
+        }
     }
 }
 

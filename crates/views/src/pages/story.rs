@@ -13,6 +13,7 @@ use crate::model::outcome::Outcome;
 use crate::model::standing::{KINDS, charted, live_grants};
 use crate::model::system_uses::{Use, was_live};
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
+use crate::model::voters::Count;
 use crate::pages::{LinkStyle, effect, links, parts};
 use crate::text::{distance, escaped, shortened};
 use crate::uses::DayStanding;
@@ -323,13 +324,9 @@ impl<'a> Story<'a> {
             Outcome::Lapsed => "Lapses as it stands".to_owned(),
             _ => "Comes to nothing as it stands".to_owned(),
         };
-        let (approve, reject) = match vote.ended.as_ref().and_then(|end| end.decision.as_ref()) {
-            Some(count) => (count.approve, count.reject),
-            None => {
-                let tally = self.state.tally(vote);
-                (tally.approve, tally.reject)
-            }
-        };
+        let Count {
+            approve, reject, ..
+        } = Count::of(self.state, vote);
         html! {
             li {
                 (effect::verb(shown.verb, Outcome::of(vote)))

@@ -5,11 +5,11 @@ use super::{Detail, changes, effect, effect_of, quotes};
 use crate::layout::{self, Text, bold, dim, escaped, green, red};
 use crate::wording::names::Names;
 use crate::wording::objections::earlier_objections;
-use crate::wording::plan::WordedPlan;
+use crate::wording::plan::{WordedPlan, other_vote};
 use althing::authorization::VoteBrief;
-use althing::plan::{Caution, Plan, PlanStep, Prospect, Purpose, StatementDraft};
+use althing::plan::{Plan, PlanStep, Prospect, Purpose, StatementDraft, Wish};
 use althing::rules::state::ProposalState;
-use althing::{Decision, ProposalId, State};
+use althing::{Decision, State};
 
 /// Whether a plan says how many approvals its vote would still need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +53,9 @@ fn vote_of<'a>(step: &PlanStep, state: &'a State) -> Option<&'a ProposalState> {
 
 fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Text {
     let heading = match (&step.draft, step.decision()) {
+        (None, _) if matches!(plan.intent.wish, Wish::Propose { .. }) => {
+            "This has already been proposed:"
+        }
         (None, _) => "You have already approved this:",
         (Some(StatementDraft::Proposal { .. }), None) => "You propose this:",
         (Some(StatementDraft::Proposal { .. }), Some(_)) => "You propose and approve this:",
@@ -148,16 +151,7 @@ fn tips_the_vote(step: &PlanStep, state: &State) -> bool {
 
 /// The votes that the warnings and the extra signatures name by their ids.
 fn other_votes(plan: &Plan, state: &State, names: &Names<'_>) -> Text {
-    let mut ids: Vec<ProposalId> = Vec::new();
-    for caution in &plan.cautions {
-        if let Caution::Restoring(id)
-        | Caution::OtherGrant(id)
-        | Caution::OpenRevocation(id)
-        | Caution::OpenStop(id) = caution
-        {
-            ids.push(*id);
-        }
-    }
+    let mut ids = Vec::from_iter(plan.cautions.iter().filter_map(other_vote));
     for extra in &plan.extras {
         if let (Purpose::FreezeMeanwhile, Some(vote)) = (extra.purpose, &extra.step.vote) {
             ids.push(vote.proposal);

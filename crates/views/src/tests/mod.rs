@@ -8,6 +8,7 @@ mod effects;
 mod forms;
 mod history;
 mod margins;
+mod mistakes;
 mod pages;
 mod proposals;
 mod shapes;

@@ -18,6 +18,11 @@ fn allows(periods: &[Period], at: Timestamp) -> bool {
     periods.iter().any(|period| period.contains(at))
 }
 
+/// When a grant stops allowing; `None` if it has no end.
+fn last_end(periods: &[Period]) -> Option<Timestamp> {
+    periods.last()?.until
+}
+
 /// Whether a decision takes time away from a grant, rather than adding some.
 pub(super) fn is_loss(change: &GrantChange) -> bool {
     let starts = change.before.iter().map(|period| period.from);
@@ -97,7 +102,11 @@ pub(super) fn summary(
                 .iter()
                 .any(|new| takes_over(new, change, decided_at)) =>
         {
-            format!("the old {noun} is replaced {when}")
+            let term = match last_end(&change.before) {
+                Some(end) => format!("runs until {}", names.moment(end)),
+                None => "has no end date".to_owned(),
+            };
+            format!("the old {noun}, which {term}, is replaced {when}")
         }
         (None, _) => format!("ends {when}"),
         // A terminal shows the freeze's length directly above.
@@ -155,6 +164,12 @@ pub(super) fn warnings(
                 .changes
                 .iter()
                 .filter_map(|old| interruption(names, new, old, found)),
+        );
+        sentences.extend(
+            found
+                .changes
+                .iter()
+                .filter_map(|old| shortening(names, new, old)),
         );
         sentences.extend(overlap(state, names, action, parameters, new, found));
     } else if action.revokes().is_some() {
@@ -274,6 +289,32 @@ fn interruption(
              and in programs that do not state them in their checks."
         )
     })
+}
+
+/// A renewal reads as more time, but its duration counts from the decision, and the old grant ends there.
+fn shortening(names: &Names<'_>, new: &GrantChange, old: &GrantChange) -> Option<String> {
+    let is_renewed = new.terms.replaces.contains(&old.grant?)
+        && new.terms.subject == old.terms.subject
+        && covers(&new.terms.scope, &old.terms.scope);
+    let new_end = last_end(&new.after)?;
+    let old_end = old.before.last()?.until;
+    if !is_renewed || old_end.is_some_and(|old_end| old_end <= new_end) {
+        return None;
+    }
+
+    let today = match old_end {
+        Some(end) => format!("runs until {}", names.moment(end)),
+        None => "has no end date".to_owned(),
+    };
+    let when = match new.terms.duration_seconds {
+        Some(_) => "as early as",
+        None => "on",
+    };
+    Some(format!(
+        "This shortens the {}. Today it {today}, and it would end {when} {}. To keep that time, propose a later end.",
+        names.grant_noun(),
+        names.moment(new_end)
+    ))
 }
 
 /// Grants add up, which surprises anyone who expects a narrower one to overwrite the old.

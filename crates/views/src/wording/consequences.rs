@@ -14,7 +14,7 @@ use crate::model::standing::end_of;
 use crate::text::plural;
 use althing::authorization::{Authorizer, Standings, VoteBrief};
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::{Consequences, past_of};
+use althing::plan::{Consequences, past_of, wider_votes};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, ProposalKind, ProposalStatus, State, Timestamp};
@@ -90,6 +90,9 @@ pub fn of_draft(
     };
     sentences.extend(warnings::of_terms(state, names, &draft.action, now));
     sentences.extend(model_files::doubts(state, &draft.action, &draft.parameters));
+    for wider in wider_votes(state, &draft.action, None, now) {
+        sentences.push(warnings::wider_vote(state, names, &wider));
+    }
     sentences.extend(of_the_past(state, names, &draft.action));
     sentences
 }

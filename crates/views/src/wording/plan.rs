@@ -37,7 +37,7 @@ pub struct WordedPlan {
     pub hints: Vec<String>,
     /// The warnings that name other votes on the same subject. A page has the rest on its card.
     #[serde(skip)]
-    pub other_votes: Vec<String>,
+    pub other_votes: Vec<(ProposalId, String)>,
 }
 
 impl WordedPlan {
@@ -246,17 +246,22 @@ impl WordedPlan {
     }
 
     fn add_caution(&mut self, caution: &Caution, state: &State, names: &Names<'_>) {
-        // A terminal shows these votes with their effects, and quotes their titles on lines of their own.
-        let vote = |id: &ProposalId| match state.proposals.get(*id) {
-            Some(vote) if !names.is_for_terminal() => format!(
-                "{} ({}, by {})",
-                id.short(),
-                in_quotes(vote.content.title.as_str()),
-                names.person(vote.content.proposer)
-            ),
-            _ => id.short(),
-        };
+        let vote = |id: &ProposalId| warnings::other_vote(state, names, *id);
         let warning = match caution {
+            Caution::Repeat(id) if self.plan.steps.iter().any(|step| step.vote.is_some()) => {
+                format!("An identical proposal, {}, is already open, so no second vote is opened.", id.short())
+            }
+            Caution::AlreadyPassed(id) => format!(
+                "An identical proposal, {}, has passed and is in force, so no vote is opened. To vote again, give this one another title.",
+                id.short()
+            ),
+            Caution::Wider(wider) => {
+                if !wider.is_rejected_by_member {
+                    let id = wider.proposal.short();
+                    self.hints.push(format!("If {id} is a mistake: althing vote {id} reject --reason TEXT"));
+                }
+                warnings::wider_vote(state, names, wider)
+            }
             Caution::Repeat(id) => format!("An identical proposal, {}, is already open.", id.short()),
             Caution::RepeatedBallot(_) => "You have already cast this vote.".to_owned(),
             Caution::ProposedAgain(id) => {
@@ -286,16 +291,22 @@ impl WordedPlan {
             Caution::Cluster(risk) => risk.to_string(),
             _ => return,
         };
-        if matches!(
-            caution,
-            Caution::Restoring(_)
-                | Caution::OtherGrant(_)
-                | Caution::OpenRevocation(_)
-                | Caution::OpenStop(_)
-        ) {
-            self.other_votes.push(warning.clone());
+        if let Some(id) = other_vote(caution) {
+            self.other_votes.push((id, warning.clone()));
         }
         self.warnings.push(warning);
+    }
+}
+
+/// The other vote on the same subject that a caution is about.
+pub(crate) const fn other_vote(caution: &Caution) -> Option<ProposalId> {
+    match caution {
+        Caution::Restoring(id)
+        | Caution::OtherGrant(id)
+        | Caution::OpenRevocation(id)
+        | Caution::OpenStop(id) => Some(*id),
+        Caution::Wider(wider) => Some(wider.proposal),
+        _ => None,
     }
 }
 

@@ -6,9 +6,10 @@ use super::margin::{Margin, decisive_weight};
 use super::names::Names;
 use super::words;
 use crate::model::outcome::Outcome;
-use crate::model::voters::is_awaited;
+pub use crate::model::voters::awaited;
 use althing::guards::Hazard;
 use althing::plan::Prospect;
+use althing::plan::dormant::{is_abandoned, is_dormant};
 use althing::rules::action::FreezeTarget;
 use althing::rules::policy::Rule;
 use althing::rules::state::ProposalState;
@@ -73,15 +74,6 @@ pub fn has_enough_approvals(state: &State, proposal: &ProposalState) -> bool {
     shortfalls
         .iter()
         .all(|shortfall| matches!(shortfall, Shortfall::Assent { .. }))
-}
-
-/// The members whose votes an open proposal waits for.
-pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
-    let tally = state.tally(proposal);
-    let electorate = proposal.electorate.iter();
-    let awaited =
-        electorate.filter(|(node, elector)| is_awaited(state, proposal, &tally, **node, elector));
-    awaited.map(|(node, _)| *node).collect()
 }
 
 /// What becomes of an open vote if nobody else votes, and why it is still open if it has enough approvals.
@@ -202,6 +194,10 @@ pub(crate) fn caveat(state: &State, names: &Names<'_>, proposal: &ProposalState)
 
 /// What a vote still needs, or what became of it.
 pub fn needs(state: &State, names: &Names<'_>, vote: &ProposalState) -> String {
+    if is_dormant(state, vote) && is_abandoned(state, vote) {
+        return "Its proposer rejects it, so it waits for nobody and ends at its deadline."
+            .to_owned();
+    }
     prospect(&Prospect::of(state, vote), &Margin::of(state, vote), names)
 }
 

@@ -3,11 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::names::Names;
+use super::reasons::in_quotes;
 use super::words::{self, ARTIFACT};
 use crate::model::review;
 use althing::guards::{has_own_server, is_misfiled};
+use althing::plan::WiderVote;
 use althing::rules::preview::percent;
-use althing::{Action, GrantId, GrantTerms, Policy, ProposalKind, Scope, State, Timestamp};
+use althing::{
+    Action, GrantId, GrantTerms, Policy, ProposalId, ProposalKind, Scope, State, Timestamp,
+};
 
 /// The warnings about an action's own terms.
 pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp) -> Vec<String> {
@@ -33,6 +37,31 @@ pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp
         Action::UpdatePolicy { policy } => evasions(policy),
         _ => Vec::from_iter(replica_warning(state, action)),
     }
+}
+
+/// Names another vote. A terminal shows it with its effect, and quotes its title on a line of its own.
+pub(super) fn other_vote(state: &State, names: &Names<'_>, id: ProposalId) -> String {
+    match state.proposals.get(id) {
+        Some(vote) if !names.is_for_terminal() => format!(
+            "{} ({}, by {})",
+            id.short(),
+            in_quotes(vote.content.title.as_str()),
+            names.person(vote.content.proposer)
+        ),
+        _ => id.short(),
+    }
+}
+
+pub(super) fn wider_vote(state: &State, names: &Names<'_>, wider: &WiderVote) -> String {
+    let outlook = match wider.passes_at {
+        Some(at) => format!(
+            "It passes on {} unless enough members reject it.",
+            names.moment(at)
+        ),
+        None => "It is not going to pass without more approvals.".to_owned(),
+    };
+    let vote = other_vote(state, names, wider.proposal);
+    format!("Vote {vote} would allow more than this, and stays open. {outlook}")
 }
 
 /// A misspelt name would start a separate system.

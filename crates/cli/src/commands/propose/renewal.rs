@@ -9,6 +9,7 @@ use crate::commands::planning::PlanArgs;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::resolve;
+use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::{Action, GrantTerms};
 use althing::rules::grants::CheckReason;
 use althing::values::label::{Prose, Title};
@@ -16,6 +17,7 @@ use althing::values::time::{Seconds, Timestamp};
 use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
 use althing_views::authorizations::GrantView;
 use althing_views::model::renewal;
+use althing_views::terminal::quotes::own_title;
 use althing_views::{SettledState, input, layout};
 
 /// Arguments of `propose renew`.
@@ -26,18 +28,18 @@ pub struct RenewalArgs {
     /// The grant to renew, if the subject has several: its id, or a prefix.
     #[arg(long, value_name = "GRANT")]
     grant: Option<String>,
-    /// How long the new grant lasts after the decision: 12h, 30d. [default: as long as the old one]
+    /// How long the new grant lasts after the decision: 12h, 30d. [default: the old term, added to the old end]
     #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
     duration: Option<Seconds>,
     /// When the new grant ends. A date alone means its start, in UTC.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
-    /// A one-line summary.
-    #[arg(long, default_value = "Renewal")]
-    pub title: Title,
+    /// A one-line summary. [default: "Renewal: " and the old title]
+    #[arg(long)]
+    title: Option<Title>,
     /// The reasons for the proposal.
     #[arg(long, default_value = "", hide_default_value = true)]
-    pub description: Prose,
+    description: Prose,
     /// Approve it at once.
     #[arg(long, conflicts_with = "out")]
     pub approve: bool,
@@ -46,8 +48,26 @@ pub struct RenewalArgs {
 }
 
 impl RenewalArgs {
-    pub fn action(&self, state: &State) -> Result<Action, CliError> {
+    pub fn draft(&self, state: &State) -> Result<ProposalDraft, CliError> {
         let (id, old) = self.old_grant(state)?;
+        let title = match &self.title {
+            Some(title) => title.clone(),
+            None => default_title(state, id, old)?,
+        };
+        let mut draft = ProposalDraft {
+            action: self.action(state, id, old),
+            title,
+            description: self.description.clone(),
+            parameters: serde_json::Map::new(),
+        };
+        // As everywhere else, --duration counts from the decision.
+        if self.duration.is_none() {
+            renewal::extend(state, &mut draft, state.now);
+        }
+        Ok(draft)
+    }
+
+    fn action(&self, state: &State, id: GrantId, old: &Grant) -> Action {
         let lasted = renewal::term(state, id);
         let not_before = old.terms.not_before.filter(|start| *start > state.now);
         let (duration_seconds, expires_at) = match (self.duration, self.expires, not_before) {
@@ -63,14 +83,14 @@ impl RenewalArgs {
             replaces: BTreeSet::from([id]),
             ..old.terms.clone()
         };
-        Ok(match (old.kind, old.parent) {
+        match (old.kind, old.parent) {
             (_, Some(parent)) => Action::Delegation {
                 parent: latest_renewal(state, parent),
                 terms,
             },
             (GrantKind::Model, None) => Action::AuthorizeModel(terms),
             (_, None) => Action::AuthorizeAgent(terms),
-        })
+        }
     }
 
     /// The subject, and the grant if one was named. A subject's name wins over a grant's id.
@@ -121,6 +141,21 @@ impl RenewalArgs {
         };
         Err(CliError::new(ExitReason::Refused, code, message).hint(hint))
     }
+}
+
+/// Keeps the old title, by which lists tell a subject's grants apart.
+fn default_title(state: &State, id: GrantId, old: &Grant) -> Result<Title, CliError> {
+    const PREFIX: &str = "Renewal: ";
+    let content = state.proposals.get(id).map(|vote| &vote.content);
+    let own = content.and_then(|it| own_title(it.action.subject(), it.title.as_str()));
+    // Earlier releases gave every renewal the title "Renewal".
+    if let Some(own) = own.filter(|own| *own != "Renewal")
+        && let Ok(title) = format!("{PREFIX}{}", own.trim_start_matches(PREFIX)).parse()
+    {
+        return Ok(title);
+    }
+    let suggested = format!("Renew {:.240}", old.terms.subject.as_str()).parse::<Title>();
+    suggested.map_err(|error| CliError::usage("usage", error.to_string()))
 }
 
 /// A delegation follows its parent through that agent's own renewals.

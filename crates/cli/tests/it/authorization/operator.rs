@@ -95,6 +95,14 @@ fn blocking_over_http_takes_an_operator_token_even_on_loopback() {
             .stdout
             .contains("token on-call")
     );
+
+    let warnings = |subject: &str| {
+        let body = format!(r#"{{"subject":"{subject}"}}"#);
+        let (_, response) = server.request("POST /v1/blocks", Some(operator.as_str()), &body);
+        serde_json::from_str::<serde_json::Value>(&response).unwrap()["warnings"].to_string()
+    };
+    assert_eq!(warnings("plain"), "[]");
+    assert!(warnings("urn:model:plaim").contains("did you mean plain?"));
 }
 
 #[test]

@@ -2,46 +2,18 @@
 
 use serde_json::{Value, json};
 
-use super::{draft, key};
-use crate::harness::Place;
+use super::key;
+use super::scenarios::{Answer, MEMBER, Request, Site, check};
 use crate::operations::{Server, run_now, token};
-use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
-use althing::ledger::signing::JournaledKey;
+use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::plan::Intent;
-use althing::replay::UncheckedSignatures;
-use althing::testing::{InstalledGroup, TestGroup, actions};
-use althing::{Action, Command, Decision, GrantTerms, ProposalId, Seconds, State, Timestamp};
-use althing_hosting::Node;
+use althing::{Action, Command, Decision, Proposal};
+use althing_hosting::{Node, NodeError};
 
 const PLACES: &str = "--ledger ledger --keys keys";
-const MEMBER: &str = "member-0";
-
-#[derive(Clone, Copy)]
-enum Request {
-    Approve(ProposalId),
-    /// An agent's grant for `urn:model:misfiled`.
-    ProposeMisfiled,
-}
-
-fn misfiled() -> Action {
-    Action::AuthorizeAgent(GrantTerms::unlimited(actions::model("misfiled")))
-}
-
-struct Site {
-    place: Place,
-    installed: InstalledGroup,
-}
 
 impl Site {
-    fn state(&self) -> State {
-        State::clone(
-            &LedgerView::open(self.installed.ledger_dir(), &UncheckedSignatures)
-                .unwrap()
-                .state,
-        )
-    }
-
     fn key(&self) -> JournaledKey {
         key(self.installed.keys(), MEMBER)
     }
@@ -58,104 +30,35 @@ impl Site {
     }
 }
 
-/// Runs every scenario through an interface, which returns the code of a refusal.
-fn check<I: FnMut(&Site, Request) -> Option<String>>(open: impl FnOnce(&Site) -> I) {
-    let mut group = TestGroup::of(&[1; 5]);
-    group.now = Timestamp::from_micros(system_time().as_micros() - 600_000_000).unwrap();
-    // A running model, and a revocation and a later grant of it with these approvals.
-    let mut crossed =
-        |name: &str, revoking: &[usize], approving: &[usize], version: Option<&str>| {
-            group.pass(&[0, 1, 2, 3], actions::authorize(name));
-            let revocation = group.pass(revoking, actions::revoke(name));
-            let mut terms = GrantTerms::unlimited(actions::model(name));
-            terms.duration_seconds = Some(Seconds::days(90));
-            if let Some(version) = version {
-                terms.scope.allow("version", version).unwrap();
-            }
-            (
-                revocation,
-                group.pass(approving, Action::AuthorizeModel(terms)),
-            )
-        };
-    let (revocation, renewal) = crossed("renewed", &[3, 4], &[0, 1, 2], None);
-    let (_, refused) = crossed("refused", &[0], &[1], None);
-    let (_, fix) = crossed("fixed", &[0], &[1], Some("2"));
-    let (beside_fix, kept_fix) = crossed("kept", &[3, 4], &[0], Some("2"));
-    let older_misfiled = group.propose(
-        1,
-        Action::AuthorizeAgent(GrantTerms::unlimited(actions::model("older"))),
-    );
-
-    let place = Place::empty();
-    let site = Site {
-        installed: group.install(place.dir.path()),
-        place,
-    };
-    let mut interface = open(&site);
-    assert_eq!(
-        interface(&site, Request::ProposeMisfiled).as_deref(),
-        Some("grant.wrong-kind")
-    );
-
-    // The vote to approve, the refusal, and then the member's ballot on a second vote.
-    for (approved, refusal, watched, ballot) in [
-        (revocation, None, renewal, Some(Decision::Abstain)),
-        (
-            renewal,
-            Some("grant.contested"),
-            renewal,
-            Some(Decision::Abstain),
-        ),
-        (refused, Some("grant.contested"), refused, None),
-        (fix, None, fix, Some(Decision::Approve)),
-        (beside_fix, None, kept_fix, Some(Decision::Approve)),
-        (
-            older_misfiled,
-            Some("grant.wrong-kind"),
-            older_misfiled,
-            None,
-        ),
-    ] {
-        let code = interface(&site, Request::Approve(site.installed.proposal(approved)));
-        let state = site.state();
-        let vote = state
-            .proposals
-            .get(site.installed.proposal(watched))
-            .unwrap();
-        let cast = vote.electorate[0]
-            .vote
-            .as_ref()
-            .map(|cast| cast.ballot.content().decision);
-        assert_eq!(
-            (code.as_deref(), cast),
-            (refusal, ballot),
-            "{:?}",
-            vote.content.action
-        );
-    }
+/// With the title that the group's other members gave their proposals.
+fn draft(action: &Action) -> ProposalDraft {
+    let proposal = Proposal::builder(action.clone());
+    proposal.title(action.kind().name()).build().unwrap()
 }
 
-fn code(answer: &Value) -> Option<String> {
-    answer["code"].as_str().map(str::to_owned)
+/// `problem` has a `code` and a `hint` if the request was refused.
+fn answer(problem: &Value, plan: &Value) -> Answer {
+    Answer {
+        refusal: problem["code"].as_str().map(str::to_owned),
+        text: format!("{} {}", problem["hint"], plan["warnings"]),
+    }
 }
 
 #[test]
 fn the_command_line_has_the_safeguards() {
     check(|_| {
-        |site: &Site, request| {
+        |site: &Site, request: &Request| {
             let line = match request {
                 Request::Approve(id) => format!("vote {id} approve"),
-                Request::ProposeMisfiled => {
-                    "propose authorize-agent urn:model:misfiled --title Test".to_owned()
+                Request::Withdraw(id) => format!("withdraw {id}"),
+                Request::Propose(action) => {
+                    let (kind, subject) = (action.kind(), action.subject().unwrap());
+                    format!("propose {kind} {subject} --title {kind} --approve")
                 }
             };
-            code(
-                &run_now(
-                    &site.place,
-                    &format!("{line} --as {MEMBER} --json {PLACES}"),
-                )
-                .json()["error"],
-            )
+            let line = format!("{line} --as {MEMBER} --json {PLACES}");
+            let report = run_now(&site.place, &line).json();
+            answer(&report["error"], &report["plan"])
         }
     });
 }
@@ -164,17 +67,31 @@ fn the_command_line_has_the_safeguards() {
 fn a_signing_server_has_the_safeguards() {
     check(|site| {
         let (server, token) = site.serve(&format!("--sign-as {MEMBER}"));
-        move |_: &Site, request| {
-            let (route, body) = match request {
-                Request::Approve(id) => (
-                    format!("POST /v1/proposals/{id}/votes"),
-                    json!({"decision": "approve"}),
-                ),
-                Request::ProposeMisfiled => {
-                    ("POST /v1/proposals".to_owned(), json!(draft(misfiled())))
+
+        let form =
+            "GET /propose?kind=authorize-model&subject=payer&scope=max_amount%3D5&title=Less";
+        let (_, page) = server.request_text(form, &token, "");
+        assert!(page.contains("would allow more than this"), "{page}");
+
+        move |_: &Site, request: &Request| {
+            let post = |route: &str, body: Value| {
+                let route = format!("POST /v1/proposals{route}");
+                server.request(&route, &token, &body.to_string()).1
+            };
+            let approve = |id: &str| post(&format!("/{id}/votes"), json!({"decision": "approve"}));
+            let response = match request {
+                Request::Approve(id) => approve(&id.to_string()),
+                Request::Withdraw(id) => post(&format!("/{id}/withdraw"), json!({})),
+                Request::Propose(action) => {
+                    let response = post("", json!(draft(action)));
+                    let vote = &response["proposals"][0];
+                    if vote["status"] == "open" {
+                        approve(vote["proposal_id"].as_str().unwrap());
+                    }
+                    response
                 }
             };
-            code(&server.request(&route, &token, &body.to_string()).1)
+            answer(&response, &response["plan"])
         }
     });
 }
@@ -184,14 +101,18 @@ fn a_signing_server_has_the_safeguards() {
 fn a_passkey_has_the_safeguards() {
     check(|site| {
         let (server, token) = site.serve("");
-        move |site: &Site, request| {
+        move |site: &Site, request: &Request| {
             let state = site.state();
             let mut key = site.key();
+            let hash = |id| state.proposals.get(id).unwrap().hash;
             let intent = match request {
                 Request::Approve(id) => {
-                    json!({"vote": {"proposal": state.proposals.get(id).unwrap().hash, "decision": "approve", "rationale": ""}})
+                    json!({"vote": {"proposal": hash(*id), "decision": "approve", "rationale": ""}})
                 }
-                Request::ProposeMisfiled => json!({"propose": {"draft": draft(misfiled())}}),
+                Request::Withdraw(id) => json!({"withdraw": {"proposal": hash(*id)}}),
+                Request::Propose(action) => {
+                    json!({"propose": {"draft": draft(action), "approval": ""}})
+                }
             };
             let body = json!({"member": key.member(&state).unwrap(), "intents": [intent]});
             let plan = server.request("POST /plan", &token, &body.to_string()).1["plans"][0].take();
@@ -201,6 +122,7 @@ fn a_passkey_has_the_safeguards() {
                 .filter_map(|list| plan[list].as_array())
                 .flatten()
             {
+                assert_eq!(draft["statement"], "ballot", "{plan}");
                 let vote = state
                     .proposals
                     .named(&draft["hash"].as_str().unwrap().parse().unwrap())
@@ -217,7 +139,7 @@ fn a_passkey_has_the_safeguards() {
                 );
                 assert_eq!(status, 200, "{answer}");
             }
-            code(&plan)
+            answer(&plan, &plan)
         }
     });
 }
@@ -229,15 +151,31 @@ fn a_node_has_the_safeguards() {
             .keys(site.installed.keys().clone())
             .open()
             .unwrap();
-        move |site: &Site, request| {
+        move |site: &Site, request: &Request| {
             let mut key = site.key();
+            let state = site.state();
             let intent = match request {
-                Request::Approve(id) => Intent::vote(id, Decision::Approve, Default::default()),
-                Request::ProposeMisfiled => Intent::propose(draft(misfiled())),
+                Request::Approve(id) => Intent::vote(*id, Decision::Approve, Default::default()),
+                Request::Withdraw(id) => Intent::withdraw(*id),
+                Request::Propose(action) => {
+                    Intent::propose_and_approve(draft(action), Default::default()).unless_repeated()
+                }
             };
-            let plan = node.prepare(key.member(&site.state()).unwrap(), &intent);
-            let committed = plan.and_then(|plan| node.commit(&mut key, &plan));
-            committed.err().map(|error| error.code().to_owned())
+            let mut sign = || -> Result<String, NodeError> {
+                let plan = node.prepare(key.member(&state)?, &intent)?;
+                node.commit(&mut key, &plan)?;
+                Ok(althing_views::plan_text(&plan, &state))
+            };
+            match sign() {
+                Ok(text) => Answer {
+                    refusal: None,
+                    text,
+                },
+                Err(error) => Answer {
+                    refusal: Some(error.code().to_owned()),
+                    text: error.hint().unwrap_or_default().to_owned(),
+                },
+            }
         }
     });
 }

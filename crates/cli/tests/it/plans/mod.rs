@@ -2,6 +2,8 @@
 
 mod interfaces;
 mod properties;
+mod repeats;
+mod scenarios;
 mod terminal;
 mod truths;
 

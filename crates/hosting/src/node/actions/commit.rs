@@ -22,26 +22,6 @@ struct SignedStep {
 }
 
 impl Plans<'_> {
-    /// Commits a plan that has just been prepared. `log` sees each statement before it is submitted.
-    pub fn carry_out(
-        self,
-        key: &mut JournaledKey,
-        plan: &Plan,
-        mut log: impl FnMut(&Command) -> io::Result<()>,
-    ) -> Result<Committed, NodeError> {
-        let Wish::Stop {
-            subject, revokes, ..
-        } = &plan.intent.wish
-        else {
-            return Ok(self.node.submit_plan(key, plan, &mut log)?.0);
-        };
-        let (mut committed, outcome) = self
-            .node
-            .submit_stop(key, plan, subject, *revokes, &mut log)?;
-        committed.stop = Some(outcome);
-        Ok(committed)
-    }
-
     /// Signs the steps of a plan that has just been prepared, and submits nothing.
     pub fn sign(self, key: &mut JournaledKey, plan: &Plan) -> Result<Vec<Command>, NodeError> {
         let mut commands = Vec::new();
@@ -58,6 +38,24 @@ impl Plans<'_> {
 }
 
 impl Node {
+    /// Signs and submits a plan that has just been prepared.
+    pub(super) fn carry_out(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+        log: Log<'_>,
+    ) -> Result<Committed, NodeError> {
+        let Wish::Stop {
+            subject, revokes, ..
+        } = &plan.intent.wish
+        else {
+            return Ok(self.submit_plan(key, plan, log)?.0);
+        };
+        let (mut committed, outcome) = self.submit_stop(key, plan, subject, *revokes, log)?;
+        committed.stop = Some(outcome);
+        Ok(committed)
+    }
+
     /// Submits a plan's steps and then its extras, so that no extra can delay or fail a stop. Also returns the hashes
     /// of the steps' proposals.
     pub(super) fn submit_plan(

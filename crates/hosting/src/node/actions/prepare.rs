@@ -27,7 +27,12 @@ impl Node {
         planner: &mut Planner<'_>,
         intent: &Intent,
     ) -> Result<Plan, NodeError> {
-        let mut plan = planner.plan(intent)?;
+        // A refused intent must not count for the ones that follow it.
+        let mut copy = planner.clone();
+        let mut plan = copy.plan(intent)?;
+        self.check_planned_admissions(copy.signed(), &plan)?;
+        *planner = copy;
+
         if self.local().has(Fault::Unreachable)
             && !intent.is_for_file
             && plan.steps.iter().any(|step| !step.action.is_stop())
@@ -93,6 +98,14 @@ impl Plans<'_> {
                 .map(|intent| node.plan(planner, intent))
                 .collect()
         })
+    }
+
+    /// As [`prepare_each`](Self::prepare_each), for one intent.
+    pub fn prepare_one(self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
+        let node = self.node;
+        self.with_planner(member, node.ledger.now(), |planner| {
+            node.plan(planner, intent)
+        })?
     }
 
     /// The [`signing_state`](Node::signing_state) with the statements that wait for the host. It has every vote that a

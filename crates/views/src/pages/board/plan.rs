@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::pages::parts;
+use crate::pages::{LinkStyle, parts};
 use crate::text::escaped;
 use crate::wording::plan::WordedPlan;
 
@@ -16,7 +16,9 @@ pub fn changes(plan: &WordedPlan) -> Markup {
 pub fn if_approved(plan: &WordedPlan) -> Markup {
     html! {
         @for extra in &plan.also_signs { p.notice.open { strong { "If you approve: " } (escaped(extra)) } }
-        @for vote in &plan.other_votes { p.notice.open { (escaped(vote)) } }
+        @for (id, warning) in &plan.other_votes {
+            p.notice.open { (escaped(warning)) " " a href=(LinkStyle::Paths.proposal(*id)) { "Go to that vote" } }
+        }
     }
 }
 

@@ -175,7 +175,7 @@ pub fn withdrawal(signing: &Signing, card: &Card, refusal: Option<&str>) -> Mark
         div.card.slim {
             (card.to_sign())
             @match refusal {
-                Some(refusal) => p.notice.bad { "You can't withdraw it: " (escaped(refusal)) ". While it is open, you can vote against it and say why." },
+                Some(refusal) => p.notice.bad { "You can't withdraw it: " (escaped(refusal)) },
                 None => (signing.form(&format!("{path}/withdraw"), &fields, "withdraw")),
             }
             p { a href=(path) { "Back to the vote" } }

@@ -1,0 +1,96 @@
+//! What a repeated `propose` does, and what a renewal proposes.
+
+use serde_json::{Value, json};
+
+use crate::harness::{Place, Says as _};
+use althing::{Seconds, Timestamp};
+
+fn approve(place: &Place, report: &Value) {
+    let id = report["proposal_id"].as_str().unwrap();
+    for name in ["bea", "dan"] {
+        place.ok(&format!("vote {id} approve --as {name}"));
+    }
+}
+
+#[test]
+fn a_pipeline_opens_one_vote_until_the_grant_has_ended() {
+    let place = Place::founded();
+    let run = |title: &str, member: &str| {
+        place.json(&format!(
+            "propose authorize-model triage --duration 30d --title {title} --approve --as {member}"
+        ))
+    };
+    let first = run("Triage", "ada");
+    let id = &first["proposal_id"];
+    for (title, member, recorded, status) in [
+        ("Triage", "ada", false, "open"),
+        ("Mine", "bea", true, "open"),
+        ("Triage", "dan", true, "passed"),
+        ("Triage", "ada", false, "passed"),
+    ] {
+        let report = run(title, member);
+        let found = ["proposal_id", "recorded", "status", "decision"].map(|field| &report[field]);
+        assert_eq!(json!(found), json!([id, recorded, status, "approve"]));
+    }
+
+    place.pass("renew triage");
+    assert_eq!(&run("Triage", "ada")["proposal_id"], id);
+    place.pass("revoke-model triage");
+    assert_ne!(&run("Triage", "ada")["proposal_id"], id);
+}
+
+#[test]
+fn an_abandoned_vote_is_not_joined_and_a_lost_one_only_word_for_word() {
+    let place = Place::founded();
+    let run = |title: &str| {
+        let line = format!("propose authorize-model triage --title {title} --approve --as ada");
+        place.json(&line)["proposal_id"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    let abandoned = run("Triage");
+    place.ok(&format!("vote {abandoned} reject --as ada"));
+    let lost = run("Triage");
+    assert_ne!(lost, abandoned);
+
+    place.ok(&format!("vote {lost} reject --as dan"));
+    assert_eq!(run("Triage"), lost);
+    assert_ne!(run("Retested"), lost);
+}
+
+#[test]
+fn an_upgrade_does_not_replace_its_own_grant() {
+    let place = Place::founded();
+    place.pass("authorize-model triage --version 1");
+    let line = "propose authorize-model triage --version 2 --replaces triage --title Two --approve --as ada";
+    let upgrade = place.json(line);
+    approve(&place, &upgrade);
+    assert_eq!(place.json(line)["proposal_id"], upgrade["proposal_id"]);
+}
+
+#[test]
+fn a_renewal_adds_whole_days_to_the_old_end_once() {
+    let place = Place::founded();
+    let end: Timestamp = "2020-07-03T00:00:00.000000Z".parse().unwrap();
+    place.pass(&format!("authorize-model triage --expires {end}"));
+
+    let line = "propose renew triage --approve --as ada";
+    let shown = place.ok(&format!("{line} --dry-run")).stdout;
+    for expected in ["allowed until 2020-09-01", "which runs until 2020-07-03"] {
+        assert!(shown.says(expected), "{shown}");
+    }
+    assert!(!shown.says("shortens"), "{shown}");
+
+    let renewal = place.json(line);
+    assert_eq!(renewal["title"], "Renewal: Test");
+    let new_end = end.saturating_add(Seconds::days(60));
+    assert_eq!(renewal["action"]["expires_at"], json!(new_end));
+    approve(&place, &renewal);
+    assert_eq!(place.json(line)["proposal_id"], renewal["proposal_id"]);
+
+    place.wait_days(61);
+    let next = place.json(line);
+    assert_eq!(next["title"], "Renewal: Test");
+    assert_eq!(next["action"]["replaces"], json!([renewal["proposal_id"]]));
+}
