@@ -331,16 +331,21 @@ mod tests {
     #[test]
     fn an_address_can_not_add_to_a_message() {
         for (text, expected) in [
-            ("board@clinic.example", true),
-            ("a.b+c@x", true),
-            ("board", false),
-            ("@x", false),
-            ("-t@x", false),
-            ("a@x, b@y", false),
-            ("a@x\nBcc: b@y", false),
-            ("A <a@x>", false),
+            ("board@clinic.example", Some("board@clinic.example")),
+            ("a.b+c@x", Some("a.b+c@x")),
+            ("board", None),
+            ("@x", None),
+            ("-t@x", None),
+            ("a@x, b@y", None),
+            ("a@x\nBcc: b@y", None),
+            ("A <a@x>", Some("a@x")),
         ] {
-            assert_eq!(text.parse::<MailAddress>().is_ok(), expected, "{text}");
+            let address = text.parse::<MailAddress>().ok();
+            assert_eq!(
+                address.as_ref().map(MailAddress::as_str),
+                expected,
+                "{text}"
+            );
         }
     }
 }
