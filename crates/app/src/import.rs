@@ -58,6 +58,8 @@ pub struct PlannedRow {
     pub address: Option<String>,
     /// The cells that were not taken as written, and what was done instead.
     pub notes: Vec<String>,
+    /// Whether it seems to sum up the other rows.
+    pub is_total: bool,
 }
 
 impl PlannedRow {
@@ -75,6 +77,7 @@ impl PlannedRow {
             row.facts.review_date = date(terms.review_date);
         }
         let notes = row.notes(change, gets_default.then_some(&row.facts.review_date));
+        let is_total = row.is_total(change);
 
         let draft = ProposalDraft {
             action,
@@ -90,6 +93,7 @@ impl PlannedRow {
             draft,
             address: row.address,
             notes,
+            is_total,
         }
     }
 }

@@ -119,6 +119,21 @@ impl ProposalForm {
         self.values.is_empty()
     }
 
+    /// The heading of its page.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn heading(&self) -> &'static str {
+        if self.value("replaces").is_empty() {
+            invitation(self.kind)
+        } else if !self.value(NARROWS).is_empty() {
+            "Limit an approval"
+        } else if !self.value(EXTENDS).is_empty() || self.value("title").starts_with("Renew ") {
+            "Renew an approval"
+        } else {
+            "Change an approval"
+        }
+    }
+
     /// A link to the form on a server, with these values filled in.
     #[must_use]
     pub fn link(&self) -> String {
@@ -177,7 +192,7 @@ impl ProposalForm {
             && !self.value(NARROWS).is_empty()
             && !self.is_narrower(state, terms)
         {
-            let problem = "to limit it, add a condition in words or a limit such as ward=icu, or choose an earlier end. Loosen nothing.";
+            let problem = "to limit it, keep the limits that it has, and add a condition in words, a limit such as ward=icu, or an earlier end";
             return Err(self.problem("scope", problem));
         }
         // The rules know no display names and refuse an empty change, so the member's name is restated.
@@ -229,10 +244,9 @@ impl ProposalForm {
             )
         }));
         let owner = input::mailbox(self.value("owner"));
-        if owner
-            .address
-            .is_some_and(|address| address != owner.label())
-        {
+        if owner.label().contains('@') {
+            remarks.push("The owner has a mail address in it, which can never be erased once it is signed. Name a person or a team here, and add the address on the use's page.".to_owned());
+        } else if owner.address.is_some() {
             remarks.push("The owner's mail address is left out, because the history is permanent. Add it on the use's page.".to_owned());
         }
         remarks

@@ -83,7 +83,7 @@ pub fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, S
         return Ok(time);
     }
     let invalid = || {
-        "expected a date such as 2027-03-31 or 31.03.2027, or a time such as 2026-05-04T09:30:00Z"
+        "expected a date such as 31 March 2027 or 2027-03-31, or a time such as 2027-03-31 09:30 UTC"
             .to_owned()
     };
     // Spreadsheets add midnight to dates.
@@ -109,6 +109,18 @@ pub fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, S
         _ => return Err(invalid()),
     };
     Timestamp::parse_rfc3339(&format!("{year}-{month:02}-{day:02}")).map_err(|_| invalid())
+}
+
+/// Whether a line says that there are no limits or conditions.
+#[doc(hidden)]
+#[must_use]
+pub fn means_none(line: &str) -> bool {
+    const PHRASES: &str = "-|–|—|n/a|na|n.a|not applicable|none|nil|no|no limit|no limits|no conditions|\
+        no restrictions|unlimited|everywhere";
+    let line = line.trim().trim_end_matches('.');
+    PHRASES
+        .split('|')
+        .any(|phrase| phrase.eq_ignore_ascii_case(line))
 }
 
 /// Reads a member's name, a role or a domain in any letter case. Spaces become hyphens.

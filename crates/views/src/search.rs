@@ -7,7 +7,7 @@ use unicode_normalization::char::is_combining_mark;
 
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
-use althing::{GrantKind, Member, NodeId, PublicKey};
+use althing::{Ballot, Digest, GrantKind, Member, NodeId, PublicKey};
 
 use super::SettledState;
 use crate::links::{self, LinkStyle, NavItem};
@@ -34,21 +34,22 @@ pub struct FoundItem {
 /// Everything that has all of the words, whatever their case; the newest decisions first.
 #[must_use]
 pub fn search(state: &SettledState<'_>, text: &str, links: LinkStyle) -> Vec<FoundItem> {
-    search_with(state, &Names::of(state), text, links)
+    search_with(state, &Names::of(state), &[], text, links)
 }
 
-/// As [`search`], with the names that an installation knows.
+/// As [`search`], with the names that an installation knows, and with `ballots` that may have been replaced since.
 #[doc(hidden)]
 #[must_use]
 pub fn search_with(
     state: &SettledState<'_>,
     names: &Names<'_>,
+    ballots: &[Ballot],
     text: &str,
     links: LinkStyle,
 ) -> Vec<FoundItem> {
+    let number = text.trim().parse().ok();
     let text = folded(text);
     let has_all = |found: &str| has_all(found, &text);
-    let number = text.trim().parse().ok();
     let number = number.filter(|it| (1..=state.recorded.entries).contains(it));
     let entry = number.map(|number| entry(number, links));
     let words_of_member = |id: NodeId, member: &Member| {
@@ -79,11 +80,17 @@ pub fn search_with(
         let link = links::query(&links.place(NavItem::Authorizations), question);
         found(kind.name(), link, names.system(subject))
     });
-    let decisions = state
-        .proposals
-        .iter()
-        .rev()
-        .filter(|it| has_all(&words_of(it)));
+    let mut reasons = BTreeMap::<Digest, String>::new();
+    for ballot in ballots {
+        reasons
+            .entry(ballot.proposal)
+            .or_default()
+            .extend([" ", ballot.rationale.as_str()]);
+    }
+    let decisions =
+        state.proposals.iter().rev().filter(|it| {
+            has_all(&(words_of(it) + reasons.get(&it.hash).map_or("", String::as_str)))
+        });
     let decisions = decisions.map(|it| FoundItem {
         title: words::title_of(names, &it.content),
         ..found(
@@ -115,18 +122,20 @@ pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
 }
 
 /// Returns whether a text has all words of another, which is [folded].
-fn has_all(text: &str, words: &str) -> bool {
+pub(crate) fn has_all(text: &str, words: &str) -> bool {
     let text = folded(text);
     !words.trim().is_empty() && words.split_whitespace().all(|word| text.contains(word))
 }
 
-/// In lower case and without accents, which not every keyboard has.
-fn folded(text: &str) -> String {
+/// In lower case, without accents, which not every keyboard has, and without hyphens, on which spellings differ.
+pub(crate) fn folded(text: &str) -> String {
     // Descriptions are long, and most need no normalizing.
     if text.is_ascii() {
-        return text.to_ascii_lowercase();
+        return text.to_ascii_lowercase().replace('-', "");
     }
-    let letters = text.nfd().filter(|letter| !is_combining_mark(*letter));
+    let letters = text
+        .nfd()
+        .filter(|letter| !is_combining_mark(*letter) && !"-‐‑–".contains(*letter));
     String::from_iter(letters).to_lowercase()
 }
 

@@ -128,21 +128,28 @@ fn block(events: &Enforcement) -> Option<Cause> {
     (Some(blocked) > events.last(EventKind::Unblocked)).then_some((blocked, "blocked"))
 }
 
-impl fmt::Display for StopReport {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.cause, log_time(self.since))?;
+impl StopReport {
+    /// The report in a line, with its times as `time` writes them.
+    pub(crate) fn worded(&self, time: fn(Timestamp) -> String) -> String {
+        let mut text = format!("{} {}", self.cause, time(self.since));
         if let Some(at) = self.stopped_at {
-            write!(f, ", stopped here {}", log_time(at))?;
+            text += &format!(", stopped here {}", time(at));
         }
         if self.declared_at.is_some() {
-            f.write_str(", an operator declared a silent process stopped")?;
+            text += ", an operator declared a silent process stopped";
         }
         match self.unstopped {
             0 => {}
-            1 => f.write_str(", no stop recorded for 1 process")?,
-            count => write!(f, ", no stop recorded for {count} processes")?,
+            1 => text += ", no stop recorded for 1 process",
+            count => text += &format!(", no stop recorded for {count} processes"),
         }
         let calls = if self.denied == 1 { "call" } else { "calls" };
-        write!(f, ", {} {calls} denied since", self.denied)
+        format!("{text}, {} {calls} denied since", self.denied)
+    }
+}
+
+impl fmt::Display for StopReport {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.worded(log_time))
     }
 }

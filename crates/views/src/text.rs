@@ -1,9 +1,11 @@
 //! Wording shared by the terminal and the pages, and escaping of untrusted text.
 
+use althing::records::day_before;
 use althing::rules::evidence::EvidencePlace;
 use althing::rules::grants::CheckReason;
 use althing::rules::preview::duration;
 use althing::values::display_text;
+use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, Timestamp, Verdict};
 
 /// Escapes every control and format character, so that untrusted text can't move the cursor, end a line or change the
@@ -99,6 +101,16 @@ pub fn distance(now: Timestamp, then: Timestamp) -> String {
         format!("in {}", time_between(now, then))
     } else {
         format!("{} ago", time_between(now, then))
+    }
+}
+
+/// As [`distance`], but to a date without a time it counts days as a calendar does: from 16 February, 1 March is 13.
+pub(crate) fn calendar_distance(now: Timestamp, then: Timestamp) -> String {
+    let is_date = then == day_before(then, 0);
+    if is_date && then >= now.saturating_add(Seconds::DAY) {
+        distance(day_before(now, 0), then)
+    } else {
+        distance(now, then)
     }
 }
 
@@ -230,6 +242,18 @@ mod tests {
             let then = Timestamp::from_micros(now.as_micros() + seconds * 1_000_000).unwrap();
             let found = (distance(now, then), distance(then, now));
             assert_eq!(found, (later.to_owned(), earlier.to_owned()), "{seconds}");
+        }
+    }
+
+    #[test]
+    fn the_days_until_a_date_are_counted_on_the_calendar() {
+        let at = |text| crate::input::time(text).unwrap();
+        for (now, then, expected) in [
+            ("2027-02-16 10:20", "2027-03-01", "in 13 days"),
+            ("2027-02-16 10:20", "2027-03-01 00:20", "in 12 days"),
+            ("2027-02-28 22:00", "2027-03-01", "in 2 hours"),
+        ] {
+            assert_eq!(calendar_distance(at(now), at(then)), expected);
         }
     }
 

@@ -76,6 +76,34 @@ impl Field {
         }
     }
 
+    /// Whether a heading such as "Dept. responsible" has a word that names this field, and none that changes its meaning.
+    pub(crate) fn is_named_by(self, heading: &str) -> bool {
+        let (naming, neutral) = match self {
+            Self::Owner => (
+                "owner owners responsible accountable dept department",
+                "name s team unit person lead clinical business service system tool owning who is in charge",
+            ),
+            Self::OwnerMail => (
+                "mail email",
+                "e address contact owner owners s dept department team lead responsible person of the",
+            ),
+            Self::Purpose => (
+                "purpose description",
+                "short brief main of the use system tool",
+            ),
+            _ => return false,
+        };
+        let is_in = |list: &str, word: &str| list.split(' ').any(|known| known == word);
+
+        let heading = heading.to_lowercase();
+        let words = heading.split(|letter: char| !letter.is_alphanumeric());
+        let words = Vec::from_iter(words.filter(|word| !word.is_empty()));
+        words.iter().any(|word| is_in(naming, word))
+            && words
+                .iter()
+                .all(|word| is_in(naming, word) || is_in(neutral, word))
+    }
+
     /// Whether a [`plain`] text is a usual heading for this field, and unlikely to be a value.
     pub(crate) fn is_usual(self, heading: &str) -> bool {
         self.words().2.split(' ').any(|usual| usual == heading)
@@ -113,7 +141,8 @@ impl Field {
                 "purpose",
                 "Purpose",
                 "purpose problemsolved whatproblemistheaiintendedtosolve purposebenefits descriptionshort \
-                 korteomschrijving summary description goal doel intendeduse intendedpurpose usedfor whatitdoes",
+                 korteomschrijving summary description goal doel intendeduse intendedpurpose usedfor whatitdoes \
+                 whatitsfor whatitisfor whatisitfor whatitsusedfor whatisitusedfor",
             ),
             Self::Risk => (
                 "risk",

@@ -137,7 +137,7 @@ impl Header {
         Some(header)
     }
 
-    /// Columns go to fields by their own headings first, and what is left by the headings above those.
+    /// Columns go to fields by their own headings first, and what is left by the headings above those, or by words.
     fn assign(&mut self, mapping: &Mapping) {
         for field in Field::ALL {
             let found = match mapping.columns.get(&field) {
@@ -149,7 +149,7 @@ impl Header {
         }
         for field in Field::ALL {
             if !mapping.columns.contains_key(&field) && !self.has(field) {
-                self.note(field, self.by_group(field));
+                self.note(field, self.by_group(field).or_else(|| self.by_words(field)));
             }
         }
     }
@@ -202,6 +202,16 @@ impl Header {
                 Some(Match::Column(column))
             }
             unclear => Some(unclear),
+        }
+    }
+
+    /// This is only a guess, so several candidates leave the field without a column.
+    fn by_words(&self, field: Field) -> Option<Match> {
+        let mut columns = self.columns(|it| field.is_named_by(&it.label));
+        columns.retain(|column| !self.is_read(*column));
+        match columns[..] {
+            [column] => Some(Match::Column(column)),
+            _ => None,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Reads one row of a spreadsheet.
 
-use super::columns::{Field, Register};
+use super::columns::{Field, Register, plain};
 use super::terms::Change;
 use althing::values::display_text;
 use althing::values::label::Title;
@@ -71,9 +71,21 @@ fn read_review_date(text: &str, day_first: Option<bool>) -> Result<String, Strin
 }
 
 impl Row {
+    /// Whether a new row sums up the others. "TotalSegmentator" and "Total Recall" are systems.
+    pub(super) fn is_total(&self, change: Change) -> bool {
+        const TOTALS: &str =
+            "total totals subtotal grandtotal sum totalsystems totaltools totalnumber totalcount";
+        let name = plain(&self.facts.name);
+        let name = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
+        change == Change::New && TOTALS.split(' ').any(|total| total == name)
+    }
+
     /// The cells that were not taken as written. `default_review` is the date that the row gets if it has none.
     pub(super) fn notes(&self, change: Change, default_review: Option<&str>) -> Vec<String> {
         let mut notes = Vec::new();
+        if self.is_total(change) {
+            notes.push("this looks like a total, not a system".to_owned());
+        }
         if self.has_other_owners && change == Change::New {
             let note = "another owner has this system, so this is a separate use; to hand a use over, choose “Change the facts” on its page";
             notes.push(note.to_owned());

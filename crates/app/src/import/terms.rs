@@ -29,7 +29,7 @@ impl ImportTerms {
     /// A message for the user.
     pub fn read_scope(text: &str) -> Result<Scope, String> {
         match text.trim() {
-            word if word.eq_ignore_ascii_case("everywhere") => Ok(Scope::unrestricted()),
+            word if input::means_none(word) => Ok(Scope::unrestricted()),
             limits if limits.contains('=') => althing_views::forms::read_scope(limits),
             _ => Err("expected limits such as environment=prod, or the word everywhere".to_owned()),
         }

@@ -5,6 +5,7 @@ use althing::receipts::confirmation::Outcome;
 use althing::rules::grants::CheckReason;
 use althing::{NodeId, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, Replication};
+use althing_views::model::switch_off::sole_server;
 
 /// A server confirms within seconds. This leaves time for a restart.
 const TIME_TO_CONFIRM_MICROS: u64 = 5 * 60 * 1_000_000;
@@ -33,6 +34,10 @@ impl OverdueStop {
                 && stop.cause == CheckReason::Frozen
                 && !freezes.any(|(_, freeze)| freeze.by == stop.proposal);
             if is_over || !has_lasted(stop.decided_at, now) {
+                continue;
+            }
+            // On a board with only passkeys, the member whose name the server has can do nothing about it.
+            if sole_server(&stop.members).is_some() {
                 continue;
             }
 

@@ -89,7 +89,8 @@ def annual_review(site, people):
     asa.click("button:has-text('Preview')")
     says(asa, "What you typed is kept")
     asa.click("#login-passkey")
-    says(asa, "Früherkennung Sepsis (Kinder) may run everywhere, for 730 days", "#preview")
+    # Two calendar years may have a 29 February.
+    says(asa, re.compile(r"Früherkennung Sepsis \(Kinder\) may run everywhere, for 73[01] days"), "#preview")
     asa.context.clear_cookies()
     sign(asa)
     first = asa.url

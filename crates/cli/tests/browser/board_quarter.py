@@ -214,7 +214,7 @@ def a_review_fails(board):
     check(not board.may_run(SEPSIS), "it is revoked")
     check(not board.open("ben").locator("[data-topic]").count(), "nothing is left to warn of")
     page = board.open("ben", f"/authorizations?subject={SEPSIS}")
-    for text in "It missed two infants.", "Freeze ends", "Rejected", "Untested on infants.":
+    for text in "It missed two infants.", "Freeze ends", "Continue", "Rejected", "Untested on infants.":
         says(page, text, "#history")
     board.inspect_wide(page, "system-revoked")
     page.click("#software summary")
@@ -291,8 +291,10 @@ def report_on_the_quarter(board):
     check("GMT" not in sam.inner_text("body"), "a page has one time zone")
     board.open("sam", f"/report?since={board.date(0)}")
     says(sam, "1 lapsed", "#summary")
+    says(sam, "0", "#summary dt:text('not confirmed') + dd")
     says(sam, "1: Sepsis warning", "#summary")
     says(sam, "Dr. Ольга Иванова", "[aria-label=Members]")
+    check("Åsa Lind" in sam.request.get(board.site.url + "/inventory.csv").text(), "the CSV has display names")
     sam.emulate_media(media="print")
     check(not sam.is_visible("[type=search]"), "the printed report has no search box")
     check("GMT" not in sam.inner_text("body"), "the report keeps to UTC")

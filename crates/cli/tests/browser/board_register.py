@@ -83,7 +83,7 @@ def import_a_workbook(site):
             page.click("text=Update the preview")
 
     def sign_with_file():
-        page.uncheck("li:has-text('Total') [name=row]")
+        check(not page.is_checked("li:has-text('Total') [name=row]"), "a total arrives unticked")
         page.click("text=Use a key file")
         page.set_input_files("#signing-key", site.dir / "keys/chair.pem")
         sign(page)

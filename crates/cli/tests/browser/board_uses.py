@@ -70,10 +70,13 @@ def sign_request(board: Board, name: str) -> str:
     return page.url
 
 
-def approve_both(board: Board, kitchen: Page) -> None:
+def approve_both(board: Board, kitchen: Page, applicant: Page) -> None:
     scribe = sign_request(board, "Clinical scribe")
     board.vote(["ben"], scribe, "abstain", "Are patients told?")
     board.mail.await_mail(["scribe"], "Are patients told?")
+    applicant.reload()
+    says(applicant, "Ben Okoro", "#comments")
+    says(applicant, "or to Åsa Lind, who put it to the board", "#answer")
     page = board.open("wang", scribe)
     tally, choices = (page.locator(part).bounding_box()["y"] for part in (".tally", ".choice"))
     check(0 < choices - tally < 200, "the tally and the choices come together")
@@ -112,6 +115,7 @@ def revoke(board: Board, app: str, name: str, team: str, days_unanswered: int) -
 
     warning = f"Ask its owner, {team}, to switch it off"
     says(board.phones["wang"], warning)
+    check("confirmation" not in board.phones["wang"].inner_text("main"), "a member with a passkey owes no confirmation")
     board.mail.await_mail(["board", "emil"], warning)
     board.mail.await_mail([app], f"URGENT: {name} must stop", f"It makes up facts for {team}.")
 
@@ -131,10 +135,10 @@ def revoke(board: Board, app: str, name: str, team: str, days_unanswered: int) -
 def two_uses(board: Board) -> None:
     uses = ("menu", "Menu translator", "Kitchen"), ("scribe", "Clinical scribe", "Outpatients")
     appoint_a_secretary(board)
-    kitchen, _ = (send_request(board, *use) for use in uses)
+    kitchen, outpatients = (send_request(board, *use) for use in uses)
     link_opens_nothing_else(board, kitchen)
     check(not board.mail.count("menu"), "an unsigned request causes no mail to its address")
-    approve_both(board, kitchen)
+    approve_both(board, kitchen, outpatients)
 
     board.go_to_day(50)
     board.mail.await_mail(["menu", "scribe"], "ask the board to renew it")

@@ -86,7 +86,7 @@ fn a_report_shows_its_own_period_however_long_ago() {
         ">Approved<",
         "environment prod, version 1.2, for 365 days",
         "1 without any approval",
-        ">Never proposed<",
+        ">Never proposed",
     ] {
         assert!(old.contains(text) && !new.contains(text), "{text}");
     }
@@ -197,6 +197,24 @@ fn imported(place: &Place, options: &str) -> String {
         notes.map(move |note| format!("{list} {}", text(note).split(':').next().unwrap()))
     });
     Vec::from_iter(proposed.chain(others)).join(", ")
+}
+
+#[test]
+fn headings_are_matched_by_their_words() {
+    let place = Place::founded();
+    let cells = "Scribe,555,help@vendor.example,Wards,wards@clinic.example,Notes";
+    let headings = "Tool,Owner phone,Vendor e-mail,Dept. responsible,Contact e-mail,What it's for";
+    place.file("list.csv", format!("{headings}\n{cells}\n"));
+    let shown = place.ok("inventory import list.csv --as ada --dry-run");
+    let text = shown.stdout + &shown.stderr;
+    for expected in [
+        "owner from “Dept. responsible”",
+        "owner-mail from “Contact e-mail”",
+        "purpose from “What it's for”",
+        "ignored: Owner phone, Vendor e-mail",
+    ] {
+        assert!(text.says(expected), "{text}");
+    }
 }
 
 #[test]

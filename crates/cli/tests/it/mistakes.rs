@@ -254,7 +254,7 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "usage",
         "approve, reject or abstain",
     ),
-    ("log --since yesterday", 2, "usage", "2026-05-04T09:30:00"),
+    ("log --since yesterday", 2, "usage", "2027-03-31 09:30 UTC"),
     ("log --operation votes", 2, "usage", "vote_cast"),
     (
         "propose authorise-model did:example:x",

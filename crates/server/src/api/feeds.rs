@@ -14,7 +14,6 @@ use althing_views::moment::MomentViews as _;
 use althing_views::pages::table;
 use althing_views::status::StatusView;
 use althing_views::wording::inventory_csv;
-use althing_views::wording::names::Names;
 use althing_views::{SettledState, authorizations, feeds, uses};
 
 /// The type of a feed.
@@ -98,19 +97,17 @@ pub(crate) async fn inventory(
         if is_by_use {
             let situation = reader.service.situation(&authorizer);
             let state = &situation.state;
-            let names = Names::of(state);
-            let mut rows = inventory::by_use(&authorizer, &names, uses.as_deref(), state.at, None);
+            let names = &situation.names;
+            let mut rows = inventory::by_use(&authorizer, names, uses.as_deref(), state.at, None);
             inventory::mark_running(&mut rows, &situation.unenforced(None), state.at);
             select(&mut rows);
-            return Ok(inventory_csv::csv_by_use(state, &rows, tells_lapsed));
+            return Ok(inventory_csv::csv_by_use(names, &rows, tells_lapsed));
         }
         let mut systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
         select(&mut systems);
-        Ok(inventory_csv::csv(
-            authorizer.state(),
-            &systems,
-            tells_lapsed,
-        ))
+        let names =
+            Invitations::new(&reader.service.dir, authorizer.state(), authorizer.now()).names();
+        Ok(inventory_csv::csv(&names, &systems, tells_lapsed))
     });
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
 }

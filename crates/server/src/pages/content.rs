@@ -106,7 +106,8 @@ pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Con
     if text.len() > LONGEST_SEARCH {
         return Err(bad("q", format!("expected at most {LONGEST_SEARCH} bytes")));
     }
-    let mut found = search::search_with(&source.state, &source.names, &text, LINKS);
+    let ballots = super::voting::ballots_with_reasons(source)?;
+    let mut found = search::search_with(&source.state, &source.names, &ballots, &text, LINKS);
     if let Ok(hash) = text.trim().parse() {
         let entry = entry_with(source, &hash)?;
         found.extend(entry.map(|seq| search::entry(seq, LINKS)));

@@ -214,6 +214,7 @@ fn preview(plan: &ImportPlan) -> markup::Preview<'_> {
         facts: &row.facts,
         address: row.address.as_deref(),
         notes: &row.notes,
+        is_ticked: !row.is_total,
     });
     markup::Preview {
         summary: plan.summary(),

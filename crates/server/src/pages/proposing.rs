@@ -15,7 +15,7 @@ use althing::plan::Intent;
 use althing::plan::outgrown::again;
 use althing::values::label::Title;
 use althing_views::SettledState;
-use althing_views::forms::{ProposalForm, invitation};
+use althing_views::forms::ProposalForm;
 use althing_views::model::review::Conclusion;
 use althing_views::pages::NavItem;
 use althing_views::pages::propose::{self, ProposalDesk};
@@ -96,12 +96,7 @@ pub(super) fn desk(source: &PageSource<'_>, form: &ProposalForm) -> PageContent 
         source.signing(),
         |draft| source.plan_draft(draft),
     ));
-    let title = if form.value("replaces").is_empty() {
-        invitation(form.kind)
-    } else {
-        "Change an approval"
-    };
-    PageContent::titled(title, NavItem::Proposals, body)
+    PageContent::titled(form.heading(), NavItem::Proposals, body)
 }
 
 /// Has the server sign the previewed form.

@@ -19,6 +19,7 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::{Asker, Service};
 use althing::values::label::Name;
+use althing_app::invitations::Invitations;
 use althing_views::SettledState;
 use althing_views::forms::request::RequestForm;
 use althing_views::pages::board::requests::{self as markup, ListedRequest, Progress};
@@ -139,8 +140,13 @@ async fn with_request<T>(
     })
 }
 
-fn shown(state: &SettledState<'_>, request: &Request, problem: Option<&str>) -> Response {
-    let names = Names::of(state);
+fn shown(
+    service: &Service,
+    state: &SettledState<'_>,
+    request: &Request,
+    problem: Option<&str>,
+) -> Response {
+    let names = Invitations::new(&service.dir, state, state.at).names();
     let progress = progress(state, &names, request);
     let body = markup::page(
         &progress,
@@ -156,7 +162,7 @@ pub(super) async fn page(
     Path(secret): Path<String>,
 ) -> Result<Response, HttpError> {
     with_request(&service, &secret, |state, request| {
-        Ok(shown(state, &request, None))
+        Ok(shown(&service, state, &request, None))
     })
     .await
 }
@@ -195,7 +201,7 @@ pub(super) async fn submit(
             (_, Err(problem)) => format!("Owner's mail address: {problem}"),
         };
         request.form = form;
-        Ok(shown(state, &request, Some(&problem)))
+        Ok(shown(&service, state, &request, Some(&problem)))
     })
     .await
 }

@@ -140,16 +140,36 @@ fn ballots(source: &PageSource<'_>, proposal: &ProposalState) -> Result<Vec<Ball
     let Some(last) = votes.map(|vote| vote.entry).max() else {
         return Ok(Vec::new());
     };
-    let (hash, mut ballots) = (proposal.hash.to_string(), Vec::new());
-    for raw in source
-        .files
-        .range(proposal.entry, last.min(proposal.entry + SEARCHED))?
-    {
+    let hash = proposal.hash.to_string();
+    let last = last.min(proposal.entry + SEARCHED);
+    let mut ballots = ballots_among(source, proposal.entry, last, |line| {
+        line.contains(&hash[..16])
+    })?;
+    ballots.retain(|ballot| ballot.proposal == proposal.hash);
+    Ok(ballots)
+}
+
+/// The recent ballots that give a reason. The state has only each member's last one on a proposal.
+pub(super) fn ballots_with_reasons(source: &PageSource<'_>) -> Result<Vec<Ballot>, HttpError> {
+    let last = source.view.head.seq;
+    ballots_among(source, last.saturating_sub(SEARCHED).max(1), last, |line| {
+        line.contains(r#""rationale":""#) && !line.contains(r#""rationale":"""#)
+    })
+}
+
+/// The ballots in a range of entries. Decoding is slow, so `is_wanted` looks at each line first.
+fn ballots_among(
+    source: &PageSource<'_>,
+    first: u64,
+    last: u64,
+    is_wanted: impl Fn(&str) -> bool,
+) -> Result<Vec<Ballot>, HttpError> {
+    let mut ballots = Vec::new();
+    for raw in source.files.range(first, last)? {
         let raw = raw?;
-        if str::from_utf8(&raw).is_ok_and(|text| text.contains(&hash[..16]))
+        if str::from_utf8(&raw).is_ok_and(&is_wanted)
             && let Ok(line) = Line::decode(&raw)
             && let Ok(Event::VoteCast(signed)) = Entry::read(&line).map(|entry| entry.event)
-            && signed.content().proposal == proposal.hash
         {
             ballots.push(signed.content().clone());
         }

@@ -1,6 +1,7 @@
 //! The pages as a browser asks for them.
 
 use althing::testing::actions;
+use althing::{Command, Decision};
 use althing_server::TokenScope;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -93,6 +94,36 @@ fn every_link_of_every_page_leads_to_an_answer() {
         assert!(
             paths.iter().any(|path| path == expected),
             "{expected}: {paths:?}"
+        );
+    }
+}
+
+#[test]
+fn a_question_is_found_after_its_ballot_was_replaced() {
+    let mut group = Group::new();
+    let id = group.open(actions::authorize("triage"));
+    let view = group.ledger.view().unwrap();
+    let (state, now) = (&view.state, group.ledger.now());
+    let question = (Decision::Abstain, "Is it validated?".parse().unwrap());
+    let ballot = group.keys[0].vote(question, state.proposals.get(id).unwrap(), state, now);
+    group.ledger.submit(Command::Vote(ballot.unwrap())).unwrap();
+    let approval = group.ballot(0, id, Decision::Approve);
+    group.ledger.submit(approval).unwrap();
+
+    let server = Server::start(&group, "");
+    for (word, expected) in [
+        ("validated", true),
+        ("because", true),
+        ("calibrated", false),
+    ] {
+        let page = server
+            .ask("GET", &format!("/search?q={word}"), &[HTML], "")
+            .is(200)
+            .text();
+        assert_eq!(
+            page.contains(&format!("/proposals/{id}")),
+            expected,
+            "{word}"
         );
     }
 }

@@ -281,3 +281,30 @@ fn a_proposer_withdraws_and_a_slower_member_still_votes() {
     assert!(!has_ballot(id));
     assert!(has_ballot(group.pass(actions::authorize("triage"))));
 }
+
+#[test]
+fn a_condition_is_a_limit_for_the_applicant_and_in_the_inventory() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let link = invite(&chair);
+    submit(&server, &link, "Scribe", "&scope=Adults+only").is(303);
+    let id = sign_first_draft(&group, &server, &chair);
+    let ballot = group.ballot(1, id, Decision::Approve);
+    group.ledger.submit(ballot).unwrap();
+
+    for (path, expected) in [
+        (link.as_str(), "Scribe is approved under conditions"),
+        ("/authorizations", "<bdi>Conditions</bdi>"),
+        ("/authorizations?subject=urn:model:gpt", "Under conditions"),
+        ("/inventory.csv?by=use", ",under conditions,never,"),
+        ("/report?since=2020-01-01", "only under conditions"),
+    ] {
+        let text = chair.get(path).is(200).text();
+        assert!(text.contains(expected), "{path}: {text}");
+        assert!(
+            !text.contains("verywhere") && !text.contains("No limits"),
+            "{path}: {text}"
+        );
+    }
+}

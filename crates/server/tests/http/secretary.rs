@@ -201,6 +201,12 @@ fn only_ticked_rows_are_imported_and_the_download_obeys_the_filter() {
     let register = "Tool,Owner,Risk\nScribe,Ward,high\nMenus,Kitchen,low\nTotal,2,\n";
     let (query, rows) = preview_import(&chair, register);
     assert_eq!(rows.len(), 3);
+    let preview = chair.get(&format!("/inventory/import?{query}")).text();
+    let is_ticked = |row: &String| preview.contains(&format!("value=\"{row}\" checked"));
+    assert_eq!(
+        Vec::from_iter(rows.iter().map(is_ticked)),
+        [true, true, false]
+    );
 
     let (token, import) = (
         group.token(&[TokenScope::Sign]),

@@ -125,7 +125,7 @@ const TITLE: FormField = FormField::needed("title", "Title", "One line");
 const CASE: FormField = FormField::optional(
     "description",
     "The case for it",
-    "Why should others approve? This stays in the ledger. Markdown works, including tables",
+    "Why should others approve? This stays in the history. Markdown works, including tables",
 )
 .by(FieldInput::Lines);
 

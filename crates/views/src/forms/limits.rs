@@ -1,8 +1,9 @@
 //! The field "Limits": pairs that programs enforce, and conditions in words, which only bind the owner.
 
-use super::{FormProblem, ProposalForm};
+use super::{FormProblem, NARROWS, ProposalForm};
 use crate::input;
-use crate::model::register::{adds_condition, approved_facts};
+use crate::model::conditions::adds_condition;
+use crate::model::register::approved_facts;
 use althing::values::scope::ScopeDimension;
 use althing::{GrantTerms, Scope, State, Timestamp};
 
@@ -11,7 +12,7 @@ impl ProposalForm {
         let pairs = self
             .value("scope")
             .lines()
-            .filter(|line| !is_sentence(line));
+            .filter(|line| !is_sentence(line) && !input::means_none(line));
         read_scope(&Vec::from_iter(pairs).join("\n"))
             .map_err(|problem| self.problem("scope", problem))
     }
@@ -19,7 +20,7 @@ impl ProposalForm {
     /// The lines under "Limits" that are conditions.
     pub(super) fn limits_in_words(&self) -> impl Iterator<Item = &str> {
         let lines = self.value("scope").lines().map(str::trim);
-        lines.filter(|line| is_sentence(line))
+        lines.filter(|line| is_sentence(line) && !input::means_none(line))
     }
 
     /// The conditions from both fields.
@@ -31,6 +32,15 @@ impl ProposalForm {
             }
         }
         lines.join("\n")
+    }
+
+    /// Whether this is a review's form for a limit, with the terms and conditions that it was opened with.
+    pub(crate) fn awaits_limit(&self, state: &State) -> bool {
+        let replaced = self.value("replaces").lines().next();
+        let unchanged = replaced.and_then(|id| Self::change_facts(state, id.parse().ok()?));
+        let fields = ["scope", "conditions", "duration", "expires_at"];
+        !self.value(NARROWS).is_empty()
+            && unchanged.is_some_and(|old| fields.iter().all(|it| old.value(it) == self.value(it)))
     }
 
     /// Whether the form allows less than a grant that it replaces, and nothing that the grant does not.

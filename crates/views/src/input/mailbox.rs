@@ -17,7 +17,7 @@ impl<'a> Mailbox<'a> {
     }
 }
 
-/// Splits off an address that stands alone, or in brackets after a name. Any other text is all name.
+/// Splits off an address that stands alone, or after a name, in brackets or after a comma or a dash. Any other text is all name.
 ///
 /// `dora nagy@clinic.example` and a list of addresses have no address, since mail could reach the wrong person.
 pub fn mailbox(text: &str) -> Mailbox<'_> {
@@ -26,6 +26,7 @@ pub fn mailbox(text: &str) -> Mailbox<'_> {
     let mut brackets = [('<', '>'), ('(', ')'), ('[', ']')].into_iter();
     let (name, address) = brackets
         .find_map(|(open, close)| entry.strip_suffix(close)?.rsplit_once(open))
+        .or_else(|| split_at_separator(entry))
         .unwrap_or(("", entry));
     let name = name.trim().trim_matches(['"', '\'', '“', '”']);
     let address = address.trim().trim_start_matches("mailto:");
@@ -41,6 +42,13 @@ pub fn mailbox(text: &str) -> Mailbox<'_> {
         name: text,
         address: None,
     }
+}
+
+/// The last word, and what stands before the comma or dash that precedes it.
+fn split_at_separator(entry: &str) -> Option<(&str, &str)> {
+    let (name, last) = entry.rsplit_once(' ')?;
+    let name = name.strip_suffix([',', ';', ':', '-', '–', '/'])?;
+    Some((name, last))
 }
 
 /// The address becomes a header and an argument of the mail program, so it must be plain and unlike an option.
@@ -62,6 +70,8 @@ mod tests {
             ("Dora Nagy <dora@x.example>", "Dora Nagy"),
             ("\"Nagy, Dóra\" <dora@x.example>; ", "Nagy, Dóra"),
             ("Radiology (CT) (dora@x.example)", "Radiology (CT)"),
+            ("Ward 5, dora@x.example", "Ward 5"),
+            ("Nagy, Dora - dora@x.example", "Nagy, Dora"),
             ("Dora [mailto:dora@x.example]", "Dora"),
             ("dora@x.example <dora@x.example>", "dora@x.example"),
             ("<dora@x.example>", "dora@x.example"),

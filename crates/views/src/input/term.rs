@@ -97,9 +97,23 @@ fn number(word: &str) -> Option<u32> {
     }
 }
 
+/// "3-month" for `a 3-month pilot`, and "3 months" for `a pilot of 3 months`.
+fn without_occasion(text: &str) -> &str {
+    const OCCASIONS: [&str; 4] = ["pilot", "trial", "period", "term"];
+
+    let rest = after(text, &["a", "an"]).unwrap_or(text);
+    if let Some(length) = after(rest, &OCCASIONS) {
+        return after(length, &["of", "for"]).unwrap_or(length);
+    }
+    match rest.rsplit_once(' ') {
+        Some((length, last)) if OCCASIONS.iter().any(|it| it.eq_ignore_ascii_case(last)) => length,
+        _ => text,
+    }
+}
+
 fn read_length(text: &str) -> Option<Length> {
     let text = text.trim().trim_end_matches('.');
-    let text = after(text, &["for", "in", "up to"]).unwrap_or(text);
+    let text = without_occasion(after(text, &["for", "in", "up to"]).unwrap_or(text));
     if text.eq_ignore_ascii_case("half a year") {
         return read_length("6 months");
     }
@@ -261,7 +275,7 @@ mod tests {
                 Some("2028-08-31"),
             ),
             (
-                "6 months|six months|half a year|two quarters|6 mos",
+                "6 months|six months|half a year|two quarters|6 mos|a 6-month pilot|for a six-month trial|a pilot of 6 months",
                 Some("2028-02-29"),
             ),
             (
@@ -303,7 +317,7 @@ mod tests {
             ("until December 2027", "“until the end of December 2027”"),
             ("2027", "“until the end of 2027”"),
             (
-                "90|3M|3-6 months|one two years|1.5 years|1,5 years|year|-1d|1 year 6|101 years|é|until|",
+                "90|3M|a pilot|a 3-6 month pilot|3-6 months|one two years|1.5 years|1,5 years|year|-1d|1 year 6|101 years|é|until|",
                 "such as 90 days",
             ),
             ("4294967295 years|99999999999 days", "such as 90 days"),

@@ -52,21 +52,21 @@ pub(crate) fn changed_facts(state: &State, proposal: &ProposalState) -> Vec<Fact
     .replaced_by(&facts)
 }
 
-/// Whether a proposal allows exactly what was allowed before. Not if another decision has ended that grant.
+/// Whether a proposal allows exactly what was allowed before. Not if another decision ended that grant before the vote
+/// was over.
 pub fn keeps_terms(state: &State, action: &Action, proposal: Option<ProposalId>) -> bool {
     let replaced = action
         .grants()
         .and_then(|(_, terms)| terms.replaces.first());
+    let vote_end = proposal.and_then(|id| Some(state.proposals.get(id)?.ended.as_ref()?.at));
+    let is_later = |at| vote_end.is_some_and(|end| end < at);
+
     replaced.is_some_and(|id| {
         state.grants.get(*id).is_some_and(|grant| {
-            grant.ended.is_none_or(|(by, _)| Some(by) == proposal)
+            grant
+                .ended
+                .is_none_or(|(by, at)| Some(by) == proposal || is_later(at))
                 && same_again(*id, grant) == *action
         })
     })
-}
-
-/// Whether `new` has a line of conditions that `old` lacks.
-pub(crate) fn adds_condition(old: &str, new: &str) -> bool {
-    let mut lines = new.lines().map(str::trim).filter(|line| !line.is_empty());
-    lines.any(|line| old.lines().all(|known| known.trim() != line))
 }

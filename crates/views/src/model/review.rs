@@ -3,9 +3,10 @@
 use std::str::FromStr;
 
 use super::standing::covers;
+use crate::model::conditions::adds_condition;
 use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
-use crate::model::register::{adds_condition, earlier_facts};
+use crate::model::register::earlier_facts;
 use crate::model::system_uses::Use;
 use althing::authorization::Standings;
 use althing::rules::state::ProposalState;

@@ -12,7 +12,7 @@ use super::subjects::system_kind;
 use super::system_uses::{Use, UseIndex, was_live};
 use crate::SettledState;
 use althing::authorization::Standings;
-use althing::receipts::confirmation::GroupOutcome;
+use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle};
 use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -111,6 +111,25 @@ fn expiry(
 /// Whether a member has confirmed that something was running under Althing.
 pub fn met_running_work(outcome: &GroupOutcome) -> bool {
     outcome.0.iter().any(|member| member.running > 0)
+}
+
+/// On a board whose members have only passkeys, the outcome at its server, which signs under the name of one of them.
+pub fn sole_server(outcome: &GroupOutcome) -> Option<&MemberOutcome> {
+    let members = outcome.0.iter();
+    let able = members.filter(|member| member.obstacle != Some(Obstacle::NoMachineKey));
+    match Vec::from_iter(able)[..] {
+        [server] if outcome.0.len() > 1 => Some(server),
+        _ => None,
+    }
+}
+
+/// Whether a stop lacks a confirmation. A board with only passkeys can lack only its server's, and that says nothing
+/// about a use that someone has to switch off by hand.
+pub fn lacks_confirmation(outcome: &GroupOutcome, is_unenforced: bool) -> bool {
+    match sole_server(outcome) {
+        Some(server) => !server.is_confirmed() && (server.running > 0 || !is_unenforced),
+        None => !outcome.is_complete(),
+    }
 }
 
 /// An operator's word is no such evidence, because a retired machine counts as running even if it ran nothing.

@@ -140,7 +140,7 @@ impl Notifier<'_> {
         } else {
             format!(
                 "the {noun} that holds {}",
-                self.names.limits(&grant.terms.scope)
+                self.names.extent(id, &grant.terms.scope)
             )
         };
         let mut notice;

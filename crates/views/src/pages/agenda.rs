@@ -15,7 +15,7 @@ use crate::model::switch_off::{Ending, StoppedUse};
 use crate::model::timeline::Timeline;
 use crate::pages::{LinkStyle, effect, links, parts, uses};
 use crate::status::{NOTHING_WAITS, StatusItem, StatusSection};
-use crate::text::{distance, escaped, time_between};
+use crate::text::{calendar_distance, distance, escaped, time_between};
 use crate::uses::{UnauthorizedUse, UnjudgedCalls, plural_uses};
 use crate::wording::effect::Label;
 use crate::wording::names::Names;
@@ -252,7 +252,7 @@ impl Today<'_> {
         let now = self.state.at;
         let is_review = notice.topic == Topic::ReviewDue;
         let is_late = notice.label == "overdue" || notice.topic == Topic::Expired;
-        let when = match distance(now, notice.at) {
+        let when = match calendar_distance(now, notice.at) {
             _ if is_review && is_late => format!("{} overdue", time_between(now, notice.at)),
             _ if is_review && notice.at <= now => "today".to_owned(),
             distance => distance,

@@ -3,7 +3,8 @@
 mod markup;
 
 use crate::SettledState;
-use crate::model::facts::{CONDITIONS, FactChange, SystemFacts};
+use crate::model::conditions::has_conditions;
+use crate::model::facts::{CONDITIONS, FactChange};
 use crate::model::outcome::Outcome;
 use crate::model::register::changed_facts;
 use crate::pages::LinkStyle;
@@ -165,8 +166,15 @@ impl Card {
     }
 
     fn conditions(&self) -> Option<String> {
-        let conditions = SystemFacts::of(&self.view.parameters).conditions;
-        (!conditions.is_empty()).then(|| format!("{CONDITIONS}: {conditions}"))
+        let conditions = &self.outline.facts.conditions;
+        let is_stated = self.view.action.grants().is_some() && has_conditions(conditions);
+        is_stated.then(|| format!("{CONDITIONS}: {conditions}"))
+    }
+
+    /// Whether the head has all of the use's conditions, so that they need not be repeated.
+    pub(crate) fn shows_all_conditions(&self) -> bool {
+        self.conditions()
+            .is_some_and(|text| text.chars().count() <= BRIEF_CHARS)
     }
 
     fn count(&self) -> String {

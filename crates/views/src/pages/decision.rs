@@ -66,6 +66,7 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
         card.outline.verb == Verb::Continue || view.action.matter() == Matter::Order;
     let long_description = card.long_description();
     let use_facts = use_facts(card);
+    let why = card.reason_for_stop();
 
     html! {
         article.columns.vote id=(proposal_anchor(view.summary.proposal_id)) {
@@ -91,7 +92,7 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
                 }
             }
             div {
-                @if is_stopped { h3.label { "Why" } (card.proposers_words()) }
+                @if is_stopped && !why.0.is_empty() { h3.label { "Why" } (why) }
                 @if !long_description.0.is_empty() { h3.label { "The proposer’s case" } div.card { (long_description) } }
                 @if !is_only_changes && !view.action.is_stop() && !changes.0.is_empty() { h3.label { "What changes" } div.card { (changes) } }
                 @if !use_facts.0.is_empty() { h3.label { "About this use" } (use_facts) }
@@ -129,7 +130,7 @@ fn use_facts(card: &Card) -> Markup {
         @for (label, value) in [("Purpose", &facts.purpose), ("Review", &review)] {
             @if !value.is_empty() { div { dt { (label) } dd { (parts::prose(value)) } } }
         }
-        @if !facts.conditions.is_empty() {
+        @if !facts.conditions.is_empty() && !card.shows_all_conditions() {
             div { dt { "Conditions" } dd { (parts::prose(&facts.conditions)) small { "Not enforced by software" } } }
         }
     };

@@ -6,12 +6,13 @@ use super::links::LinkStyle;
 use super::signing::{ServerSigner, Signing};
 use super::{decision, inputs, parts};
 use crate::SettledState;
-use crate::forms::{ProposalForm, invitation};
+use crate::forms::{NARROWS, ProposalForm, invitation};
 use crate::model::facts::{SystemFacts, system_name};
 use crate::model::register::earlier_facts;
 use crate::wording::consequences;
 use crate::wording::names::Names;
 use crate::wording::plan::WordedPlan;
+use crate::wording::rules::needs;
 use crate::wording::words;
 use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
@@ -143,8 +144,8 @@ impl<'a> ProposalDesk<'a> {
         Self {
             form,
             inputs: inputs::form(state, names, form),
-            // A template that was just opened has yet to get its title.
-            draft: (!form.value("title").is_empty()).then(draft),
+            // A template that was just opened has yet to get its title, or its limit.
+            draft: (!form.value("title").is_empty() && !form.awaits_limit(state)).then(draft),
             dated,
         }
     }
@@ -233,7 +234,7 @@ impl CheckedDraft {
         });
         Self {
             preview,
-            needs: rules.iter().map(ToString::to_string).collect(),
+            needs: rules.iter().map(|rule| needs(state, rule)).collect(),
             same: same.map(|it| it.id),
             case,
             signing,
@@ -276,6 +277,9 @@ pub fn page(desk: &ProposalDesk<'_>) -> Markup {
     html! {
         div.desk {
             @match &desk.draft {
+                None if !desk.form.value(NARROWS).is_empty() => p.notice {
+                    "To limit it, add a condition in words or a limit such as ward=icu, or choose an earlier end."
+                },
                 None => {},
                 Some(Err(problem)) => p.notice.bad role="alert" { (parts::prose(problem)) },
                 Some(Ok(draft)) => (checked(desk, draft)),

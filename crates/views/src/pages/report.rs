@@ -10,7 +10,7 @@ use crate::SettledState;
 use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
-use crate::model::switch_off::StoppedUse;
+use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE, icons};
 use crate::text::{escaped, plural};
@@ -177,13 +177,19 @@ impl Report<'_> {
             .iter()
             .filter(|(_, vote)| has_failed(self.authorizer.state(), vote));
         let failed = Vec::from_iter(failed.map(|(_, vote)| self.names.vote(vote)));
+        let unconfirmed = self.outcomes.iter().filter(|(stop, outcome)| {
+            lacks_confirmation(
+                outcome,
+                self.unenforced.iter().any(|one| one.decision == **stop),
+            )
+        });
         let is_shared = systems.iter().any(|row| row.is_one_of_several);
         html! {
             dl.facts #summary {
                 dt { (if is_shared { "Uses" } else { "Systems" }) } dd { (counted(statuses)) }
                 dt { "Decisions" } dd { (counted(outcomes)) }
                 dt { "Stops" } dd { (counted(stops)) }
-                dt { "Stops not confirmed by all" } dd { (self.outcomes.values().filter(|outcome| !outcome.is_complete()).count()) }
+                dt { "Stops not confirmed by all" } dd { (unconfirmed.count()) }
                 dt { "Not enforced, and not switched off" } dd { (systems.iter().filter(|row| row.may_be_running).count()) }
                 dt { "Reviews failed" } dd { (failed.len()) @if !failed.is_empty() { ": " (parts::said(&failed.join(", "))) } }
                 dt { "Reviews overdue" } dd { (systems.iter().filter(|row| row.is_overdue(last)).count()) }

@@ -5,6 +5,7 @@ use maud::{Markup, html};
 use super::icons::Icon;
 use super::{LinkStyle, decision};
 use crate::SettledState;
+use crate::model::conditions::has_conditions;
 use crate::model::review::{Conclusion, link, overlapping, siblings};
 use crate::model::system_uses::Use;
 use crate::text::escaped;
@@ -17,7 +18,7 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
 
     html! {
         p.intro {
-            "This review is about the approval that holds " (limits(state, &[id])) ". "
+            "This review is about the approval that holds " (limits(state, reviewed, &[id])) ". "
             a href=(LinkStyle::Paths.grant(id)) { "See its use and history" } "."
         }
         (decision::facts(&reviewed.facts))
@@ -30,10 +31,10 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
                     div {
                         p { (effect) }
                         @if conclusion == Conclusion::Limit && !also_limited.is_empty() {
-                            p { strong { "It also ends what is approved " (limits(state, &also_limited)) "." } }
+                            p { strong { "It also ends what is approved " (limits(state, reviewed, &also_limited)) "." } }
                         }
                         @if conclusion == Conclusion::Withdraw && !others.is_empty() {
-                            p { strong { "The use stays approved " (limits(state, &others)) "." } }
+                            p { strong { "The use stays approved " (limits(state, reviewed, &others)) "." } }
                         }
                     }
                     a.button href={ (link(id)) "&conclusion=" (name) } { (label) }
@@ -52,8 +53,9 @@ const fn icon(conclusion: Conclusion) -> Icon {
     }
 }
 
-fn limits(state: &SettledState<'_>, grants: &[GrantId]) -> String {
+fn limits(state: &SettledState<'_>, reviewed: &Use, grants: &[GrantId]) -> String {
+    let is_conditional = has_conditions(&reviewed.facts.conditions);
     let grants = grants.iter().filter_map(|id| state.grants.get(*id));
-    let limits = grants.map(|grant| words::limits(&grant.terms.scope));
+    let limits = grants.map(|grant| words::extent(&grant.terms.scope, is_conditional));
     escaped(&words::listed(limits).unwrap_or_default())
 }

@@ -15,7 +15,7 @@ use crate::model::system_uses::{Use, was_live};
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
 use crate::model::voters::Count;
 use crate::pages::{LinkStyle, effect, links, parts};
-use crate::text::{distance, escaped, shortened};
+use crate::text::{calendar_distance, escaped, shortened};
 use crate::uses::DayStanding;
 use crate::wording::consequences::prevailing_reason;
 use crate::wording::effect::Effect;
@@ -292,7 +292,7 @@ impl<'a> Story<'a> {
                 } }
                 p.when {
                     (parts::day(event.at))
-                    @if event.at > self.timeline.now { small { (distance(self.timeline.now, event.at)) } }
+                    @if event.at > self.timeline.now { small { (calendar_distance(self.timeline.now, event.at)) } }
                 }
             }
         }
@@ -309,8 +309,8 @@ impl<'a> Story<'a> {
         let brief = VoteBrief::of(vote);
         let objection = brief
             .objections()
-            .next()
-            .map(|comment| comment.reason.as_str());
+            .map(|comment| comment.reason.as_str())
+            .find(|reason| !reason.trim().is_empty());
         // An approval's description is its whole case, which its own page shows.
         let reason = match vote.content.action.grants() {
             Some(_) => objection,

@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 
+use crate::model::conditions::has_conditions;
 use crate::model::facts::CONDITIONS;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{ReviewProblem, Status, System, system_kind};
@@ -142,7 +143,7 @@ fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
                 (statuses(system))
                 @for grant in system.live(state) {
                     small {
-                        " " (text(&words::limits(&grant.terms.scope)))
+                        " " (text(&words::extent(&grant.terms.scope, has_conditions(&system.approved.conditions))))
                         @match end_of(state, grant) { Some(end) => { ", until " (parts::day(end)) }, None => ", no end date" }
                     }
                 }

@@ -1,7 +1,10 @@
 //! What a proposal does, from its signed terms.
 
 use crate::layout::{self, Column, Table, escaped};
+use crate::model::conditions::{conditions_with, has_conditions};
 use crate::model::standing::end_through_parent;
+use crate::model::system_uses::UseIndex;
+use crate::wording::words::UNDER_CONDITIONS;
 use althing::guards::is_misfiled;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
 use althing::rules::preview::PreviewedChange;
@@ -31,7 +34,9 @@ pub fn effect(
 ) -> String {
     if let Some((kind, terms)) = action.grants() {
         let mut parts = vec![holder(state, kind, &terms.subject, detail)];
-        parts.extend(limits(kind, terms, detail));
+        let is_conditional =
+            detail == Detail::Full && vote.is_some_and(|vote| comes_with_conditions(state, vote));
+        parts.extend(limits(kind, terms, detail, is_conditional));
         parts.extend(period(state, action, terms, vote));
         return format!(
             "Allow {}.{}",
@@ -91,10 +96,28 @@ fn frozen(state: &State, target: &FreezeTarget, detail: Detail) -> String {
     }
 }
 
-fn limits(kind: GrantKind, terms: &GrantTerms, detail: Detail) -> Vec<String> {
+fn comes_with_conditions(state: &State, vote: &ProposalState) -> bool {
+    let content = &vote.content;
+    let index = UseIndex::of(state);
+    has_conditions(&conditions_with(
+        state,
+        &index,
+        &content.action,
+        &content.parameters,
+        Some(vote),
+    ))
+}
+
+fn limits(
+    kind: GrantKind,
+    terms: &GrantTerms,
+    detail: Detail,
+    is_conditional: bool,
+) -> Vec<String> {
     let is_full = detail == Detail::Full;
     let mut parts = Vec::new();
     match layout::limits(&terms.scope).as_str() {
+        "" if is_conditional => parts.push(UNDER_CONDITIONS.to_owned()),
         "" if is_full => parts.push("everywhere".to_owned()),
         "" => {}
         limits => parts.push(limits.to_owned()),
@@ -179,7 +202,7 @@ fn revocation(state: &State, kind: GrantKind, terms: &RevocationTerms, detail: D
     parts.extend(
         grant
             .into_iter()
-            .flat_map(|it| limits(kind, &it.terms, detail)),
+            .flat_map(|it| limits(kind, &it.terms, detail, false)),
     );
     format!(
         "Revoke grant {} of {}.",

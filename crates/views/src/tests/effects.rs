@@ -1,6 +1,6 @@
 //! The verb, the name and the term that lead a decision, and the panel of a stop.
 
-use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Outcome};
+use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle, Outcome};
 use althing::testing::{TestGroup, actions};
 use althing::values::time::Seconds;
 use althing::{Action, GrantTerms, Scope};
@@ -9,8 +9,10 @@ use serde_json::json;
 use super::approve;
 use super::cards::{card, propose};
 use crate::model::register::same_again;
+use crate::model::switch_off::lacks_confirmation;
 use crate::pages::board::running::Stop;
 use crate::wording::effect::Verb;
+use crate::wording::members::{confirmations, confirmations_beside};
 use crate::wording::names::Names;
 
 fn scope(environment: &str) -> Scope {
@@ -164,4 +166,41 @@ fn a_stop_is_green_only_once_every_member_has_confirmed_it() {
 
     // A vendor's product on a board of passkeys has no panel: its page says who has to switch it off.
     assert_eq!(panel(idle, Outcome::CannotConfirm, false, true), "");
+}
+
+#[test]
+fn a_board_with_only_passkeys_asks_no_member_for_a_confirmation() {
+    let group = TestGroup::of(&[1, 1]);
+    let names = Names::of(&group.state);
+    let passkey = MemberOutcome {
+        obstacle: Some(Obstacle::NoMachineKey),
+        ..member("member-1", Outcome::CannotConfirm, 0)
+    };
+    let board = |outcome, running| {
+        GroupOutcome(vec![member("member-0", outcome, running), passkey.clone()])
+    };
+
+    for outcome in [Outcome::Unconfirmed, Outcome::NothingRunning] {
+        assert_eq!(confirmations_beside(&names, &board(outcome, 0), true), None);
+        assert!(!lacks_confirmation(&board(outcome, 0), true));
+    }
+
+    // For software that asks Althing, the server's confirmation counts, and is all that there can be.
+    let silent = board(Outcome::Unconfirmed, 0);
+    assert!(lacks_confirmation(&silent, false));
+    assert_eq!(
+        confirmations(&names, &silent),
+        "no confirmation from the board's server"
+    );
+    assert!(!lacks_confirmation(&board(Outcome::Stopped, 1), false));
+    assert!(lacks_confirmation(&board(Outcome::StillRunning, 1), true));
+
+    // With a second server, a silent one may have the process.
+    let mut two = silent;
+    two.0.push(member("lab", Outcome::NothingRunning, 0));
+    assert!(lacks_confirmation(&two, true));
+    assert_eq!(
+        confirmations(&names, &two),
+        "no process was known at lab; no confirmation from member-0; member-1 can't confirm without a server"
+    );
 }

@@ -225,3 +225,57 @@ fn a_new_condition_limits_a_use() {
         assert_eq!(draft.parameters["system"]["conditions"], "Only for adults");
     }
 }
+
+#[test]
+fn none_is_no_limit_and_a_signed_address_gets_a_warning() {
+    for none in ["N/A", "none", "No limits."] {
+        let form = filled(
+            "authorize-model",
+            &format!("subject=x; title=T; scope={none}"),
+        );
+        let draft = form.draft().unwrap();
+        assert!(draft.action.grants().unwrap().1.scope.is_unrestricted());
+        assert!(
+            draft.parameters.is_empty() && form.remarks().is_empty(),
+            "{none}"
+        );
+    }
+
+    for (owner, signed, remark) in [
+        ("Ward 5, ward5@x.example", "Ward 5", "is left out"),
+        ("ward5@x.example", "ward5@x.example", "never be erased"),
+        (
+            "Ward ward5@x.example",
+            "Ward ward5@x.example",
+            "never be erased",
+        ),
+    ] {
+        let form = filled(
+            "authorize-model",
+            &format!("subject=x; title=T; owner={owner}"),
+        );
+        assert_eq!(form.draft().unwrap().parameters["system"]["owner"], signed);
+        assert!(form.remarks().concat().contains(remark), "{owner}");
+    }
+}
+
+#[test]
+fn a_preview_counts_in_votes() {
+    for (weights, start) in [
+        (
+            &[1, 1, 1],
+            "2 of 3 votes in favour, and at least 2/3 of the votes",
+        ),
+        (
+            &[3, 1, 1],
+            "3 of 5 votes in favour, from at least 2 members, and",
+        ),
+    ] {
+        let state = TestGroup::of(weights).state;
+        let needs = crate::wording::rules::needs(&state, &state.constitution.grants);
+        assert!(
+            needs.starts_with(start) && needs.ends_with("7 days."),
+            "{needs}"
+        );
+    }
+}

@@ -280,7 +280,7 @@ fn an_owner_hears_of_a_coming_end_until_the_board_names_another() {
     group.wait(70 * DAY);
     assert_eq!(
         news(&group),
-        "The board has accepted the request for Scribe."
+        "The board has accepted the proposal to approve Scribe."
     );
 }
 

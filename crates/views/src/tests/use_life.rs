@@ -13,6 +13,9 @@ use crate::model::switch_off::{Ending, StoppedUse};
 use crate::model::system_uses::Uses;
 use crate::model::timeline::Timeline;
 use crate::pages;
+use crate::pages::card::Card;
+use crate::wording::consequences;
+use crate::wording::effect::{Label, Verb};
 use crate::wording::names::Names;
 use crate::wording::owners::Ownership;
 use crate::wording::{mail_subjects, words};
@@ -255,7 +258,141 @@ fn subjects_name_the_use_and_the_news() {
         [
             "Rejected: approving Scribe (gpt)",
             "Rejected: approving Scribe",
-            "A question about Scribe"
+            "An objection to Scribe"
         ]
     );
+}
+
+#[test]
+fn a_use_with_a_condition_never_reads_as_unlimited() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let first = pass(&mut group, &scribe(&[]));
+    let review = |group: &TestGroup, conclusion: Conclusion, id| {
+        conclusion
+            .form(&group.state, &Names::of(&group.state), id, group.now)
+            .unwrap()
+    };
+    let card = |group: &TestGroup, id| {
+        Card::of(
+            &settled(group),
+            &Names::of(&group.state),
+            group.proposal(id),
+        )
+    };
+
+    let form = review(&group, Conclusion::Limit, first);
+    let desk = pages::propose::ProposalDesk::of(&settled(&group), &form, None);
+    let opened = pages::propose::page(&desk).0;
+    assert!(opened.contains("To limit it") && !opened.contains("notice bad"));
+
+    let limit = pass(&mut group, &form.and("scope", "Adults in ICU only"));
+    let limited = card(&group, limit);
+    assert_eq!(limited.outline.verb, Verb::Limit);
+    assert_eq!(limited.outline.term, "no end date, with conditions");
+    assert!(
+        limited
+            .head(&maud::html! {})
+            .0
+            .contains("Adults in ICU only")
+    );
+    // The first vote is shown as it was.
+    assert!(card(&group, first).effect.contains("everywhere"));
+
+    let mut texts = vec![limited.text(), limited.to_sign().0];
+    group.wait_days(1);
+    let continued = review(&group, Conclusion::Continue, limit);
+    for (form, verb) in [
+        (continued.clone(), Verb::Continue),
+        (continued.clone().and("conditions", ""), Verb::Continue),
+        // Typed text can't make a looser condition pass for a limit.
+        (
+            continued.clone().and("conditions", "Any patient"),
+            Verb::Replace,
+        ),
+        (continued.and("duration", "30 days"), Verb::Limit),
+    ] {
+        let form = ProposalForm::from_pairs(
+            form.kind,
+            form.pairs()
+                .map(|(name, value)| (name.to_owned(), value.to_owned())),
+        );
+        let draft = draft(&group, &form);
+        let id = open(&mut group, draft);
+        let card = card(&group, id);
+        assert_eq!(card.outline.verb, verb, "{form:?}");
+        texts.extend([card.text(), card.to_sign().0]);
+        group.wait_days(8);
+    }
+
+    let (state, names) = (settled(&group), Names::of(&group.state));
+    texts.push(Ownership::of(&state, &names, group.proposal(first)).outcome());
+    texts.push(pages::review::page(&state, &names.use_of_grant(limit).unwrap(), limit).0);
+    for text in texts {
+        assert!(
+            text.contains("under conditions") && !text.contains("everywhere"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn revoking_one_use_names_the_other_and_its_owner() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let wards = pass(&mut group, &scribe(&[]));
+    pass(
+        &mut group,
+        &form(&[("display_name", "Notes"), ("owner", "Labs")]),
+    );
+    let names = Names::of(&group.state);
+    let revocation = Conclusion::Withdraw.form(&group.state, &names, wards, group.now);
+    let draft = draft(&group, &revocation.unwrap());
+
+    let warnings = consequences::of_draft(&group.state, &names, None, &draft, group.now);
+    let expected = "gpt stays approved as Notes (owned by Labs, everywhere).".to_owned();
+    assert!(warnings.contains(&expected), "{warnings:?}");
+}
+
+#[test]
+fn an_applicant_is_told_how_to_answer_until_the_vote_ends() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let draft = draft(&group, &scribe(&[]));
+    let id = open(&mut group, draft);
+    vote(&mut group, 1, id, Decision::Abstain, "Which data?");
+    let told = |group: &TestGroup| {
+        let (state, names) = (settled(group), Names::of(&group.state));
+        let ownership = Ownership::of(&state, &names, group.proposal(id));
+        let question = ownership.news(&[]).pop().unwrap();
+        assert_eq!(question.headline, "A question about Scribe");
+        (
+            question.text.contains("to member-1, or to member-0"),
+            ownership.how_to_answer().is_some(),
+        )
+    };
+    assert_eq!(told(&group), (true, true));
+    group.wait_days(8);
+    assert_eq!(told(&group), (false, false));
+}
+
+#[test]
+fn a_name_that_has_its_identifier_does_not_repeat_it_and_is_found_without_hyphens() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let id = pass(
+        &mut group,
+        &form(&[("display_name", "X-Ray")]).and("subject", "X-ray"),
+    );
+    let names = Names::of(&group.state);
+    assert_eq!(names.grant(id), "X-Ray");
+    for (name, tag) in [
+        ("X-Ray", None),
+        ("X-ray (HR)", None),
+        ("Reader", Some("X-ray")),
+    ] {
+        let label = Label::of_use(&names, GrantKind::Model, "urn:model:X-ray", name);
+        assert_eq!(label.tag.as_deref(), tag, "{name}");
+    }
+
+    for text in ["xray", "x-ray", "X ray"] {
+        let found = crate::search::search(&settled(&group), text, pages::LinkStyle::Paths);
+        assert!(found.iter().any(|item| item.sort == "model"), "{text}");
+    }
 }

@@ -255,7 +255,7 @@ fn interruption(
     }
 
     let system = names.system(old.terms.subject.as_str());
-    let limits = names.limits(&old.terms.scope);
+    let limits = names.extent(old.grant?, &old.terms.scope);
     let noun = names.grant_noun();
     let keeps_files = old
         .terms
@@ -343,7 +343,7 @@ fn overlap(
         "The {} {} stays in force unless this one replaces it. It holds {}.",
         names.grant_noun(),
         old.grant?.short(),
-        names.limits(&old.terms.scope)
+        names.extent(old.grant?, &old.terms.scope)
     ))
 }
 
@@ -362,13 +362,26 @@ fn survivors(names: &Names<'_>, action: &Action, found: &Consequences) -> Option
             names.grant_noun()
         ));
     }
-    let limits = listed(
-        found
-            .unchanged
-            .iter()
-            .map(|grant| names.limits(&grant.terms.scope)),
-    )?;
-    Some(format!("{system} stays approved {limits}."))
+    let extent = |grant: &GrantChange| match grant.grant {
+        Some(id) => names.extent(id, &grant.terms.scope),
+        None => names.limits(&grant.terms.scope),
+    };
+    if names.is_for_terminal() || !names.uses(kind, &terms.subject).are_several() {
+        let limits = listed(found.unchanged.iter().map(extent))?;
+        return Some(format!("{system} stays approved {limits}."));
+    }
+
+    let others = found.unchanged.iter().map(|grant| {
+        let Some(other) = grant.grant.and_then(|id| names.use_of_grant(id)) else {
+            return extent(grant);
+        };
+        let name = words::shortened(other.name(), 60);
+        match words::shortened(&other.facts.owner, 60).as_str() {
+            "" => format!("as {name} ({})", extent(grant)),
+            owner => format!("as {name} (owned by {owner}, {})", extent(grant)),
+        }
+    });
+    Some(format!("{system} stays approved {}.", listed(others)?))
 }
 
 fn stopped_delegates(names: &Names<'_>, action: &Action, found: &Consequences) -> Option<String> {

@@ -17,7 +17,7 @@ use althing::ledger::signing::ProposalDraft;
 use althing::plan::{Consequences, past_of, wider_votes};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, Decision, Grant, ProposalKind, ProposalStatus, State, Timestamp};
+use althing::{Action, Decision, Grant, GrantId, ProposalKind, ProposalStatus, State, Timestamp};
 
 /// Everything that there is to say about one proposal, open or not.
 pub fn all(
@@ -226,7 +226,7 @@ pub fn of_failure(
     let parameters = &proposal.content.parameters;
     let has_outlived_it = approvals(state, names, action, parameters, now)
         .iter()
-        .any(|grant| grant.granted_at <= ended_at);
+        .any(|(_, grant)| grant.granted_at <= ended_at);
     has_outlived_it.then(|| {
         format!(
             "This vote stopped nothing: {}",
@@ -242,7 +242,7 @@ fn approvals<'a>(
     action: &Action,
     parameters: &Map<String, Value>,
     now: Timestamp,
-) -> Vec<&'a Grant> {
+) -> Vec<(GrantId, &'a Grant)> {
     let (kind, subject) = match (action.grants(), action.revokes()) {
         (Some((kind, terms)), _) => (kind, &terms.subject),
         (_, Some((kind, terms))) => (kind, &terms.subject),
@@ -259,7 +259,7 @@ fn approvals<'a>(
         .unwrap_or_default();
     live.rev()
         .filter(|grant| is_whole || own.contains(&grant.id))
-        .filter_map(|grant| state.grants.get(grant.id))
+        .filter_map(|grant| Some((grant.id, state.grants.get(grant.id)?)))
         .collect()
 }
 
@@ -271,7 +271,9 @@ fn unchanged(
     parameters: &Map<String, Value>,
     now: Timestamp,
 ) -> String {
-    if let Some((newest, older)) = approvals(state, names, action, parameters, now).split_first() {
+    if let Some(((id, newest), older)) =
+        approvals(state, names, action, parameters, now).split_first()
+    {
         let end = match end_of(state, newest) {
             Some(end) => format!("until {}", names.moment(end)),
             None => "with no end date".to_owned(),
@@ -286,7 +288,7 @@ fn unchanged(
         let system = names.action(action, parameters, None);
         return format!(
             "{system} stays approved {}, {end}{others}.",
-            names.limits(&newest.terms.scope)
+            names.extent(*id, &newest.terms.scope)
         );
     }
     if action.grants().is_some() {

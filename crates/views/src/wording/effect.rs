@@ -2,12 +2,14 @@
 //!
 //! The verb and the term are computed from the signed action. Nothing that a proposer types can take their place.
 
-use super::names::{Names, PersonName};
+use super::names::{Names, PersonName, shows_identifier};
 use super::{shared_model, words};
 use crate::layout::duration;
+use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
 use crate::model::facts::{SystemFacts, member_name, system_name};
 use crate::model::inventory::{short_name, system_kind};
 use crate::model::register::keeps_terms;
+use crate::model::review::is_review;
 use crate::model::standing::{KINDS, covers, end_through_parent};
 use crate::model::subjects::subject_for;
 use crate::model::system_uses::{Use, was_live};
@@ -24,7 +26,7 @@ pub enum Verb {
     Renew,
     /// Changes only the facts.
     Continue,
-    /// Replaces an approval by a narrower one.
+    /// Replaces an approval by a narrower one, or adds a condition.
     Limit,
     /// Replaces an approval by one that allows something else.
     Replace,
@@ -71,7 +73,8 @@ impl Label {
 
         // A model's approval for an agent's identifier must not pass for the model of that name.
         let is_misfiled = short != id && !id.starts_with(&format!("urn:{kind}:"));
-        let spells_it = name == short || subject_for(name, kind).is_ok_and(|it| it.as_str() == id);
+        let spells_it = shows_identifier(name, short)
+            || subject_for(name, kind).is_ok_and(|it| it.as_str() == id);
         let tag = if is_misfiled {
             Some(id.to_owned())
         } else if names.is_shared(name) {
@@ -246,7 +249,10 @@ impl Effect {
             }
         };
         effect.facts.update(SystemFacts::of(parameters));
-        (effect.term, effect.sentence) = term_of_approval(state, vote, verb, kind, terms);
+        effect.facts.conditions = conditions_with(state, names, action, parameters, Some(vote));
+        let is_conditional = has_conditions(&effect.facts.conditions);
+        (effect.term, effect.sentence) =
+            term_of_approval(state, vote, verb, kind, terms, is_conditional);
 
         if let Action::Delegation { parent, .. } = action {
             effect.note(format!("It acts for {}.", names.grant(*parent)));
@@ -320,7 +326,7 @@ impl Effect {
                     let limits = state
                         .grants
                         .get(id)
-                        .map(|grant| words::limits(&grant.terms.scope));
+                        .map(|grant| names.extent(id, &grant.terms.scope));
                     ("one of its approvals", limits.unwrap_or_default())
                 } else {
                     ("only this use", "for this use only".to_owned())
@@ -347,8 +353,13 @@ impl Effect {
 }
 
 fn verb_of_approval(state: &State, vote: &ProposalState, terms: &GrantTerms) -> Verb {
-    if keeps_terms(state, &vote.content.action, Some(vote.id)) {
-        return Verb::Continue;
+    let content = &vote.content;
+    if keeps_terms(state, &content.action, Some(vote.id)) {
+        return match ConditionChange::of(state, &content.action, &content.parameters, Some(vote)) {
+            ConditionChange::Kept => Verb::Continue,
+            ConditionChange::Added => Verb::Limit,
+            ConditionChange::Rewritten => Verb::Replace,
+        };
     }
     let replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
     let old = Vec::from_iter(replaced.map(|grant| &grant.terms.scope));
@@ -356,12 +367,28 @@ fn verb_of_approval(state: &State, vote: &ProposalState, terms: &GrantTerms) -> 
     if old.is_empty() {
         Verb::Approve
     } else if old.iter().all(|old| **old == terms.scope) {
-        Verb::Renew
+        if ends_earlier(state, vote, terms) && is_review(state, vote) {
+            Verb::Limit
+        } else {
+            Verb::Renew
+        }
     } else if old.iter().any(|old| covers(old, &terms.scope)) {
         Verb::Limit
     } else {
         Verb::Replace
     }
+}
+
+/// Whether an approval ends before all of those that it replaces, even if it is decided at its deadline.
+fn ends_earlier(state: &State, vote: &ProposalState, terms: &GrantTerms) -> bool {
+    let lasting = terms
+        .duration_seconds
+        .map(|length| vote.deadline.saturating_add(length));
+    let Some(end) = terms.expires_at.into_iter().chain(lasting).min() else {
+        return false;
+    };
+    let mut replaced = terms.replaces.iter().filter_map(|id| state.grants.get(*id));
+    replaced.all(|old| old.expires_at.is_none_or(|old_end| end < old_end))
 }
 
 /// The short term and the full sentence.
@@ -371,6 +398,7 @@ fn term_of_approval(
     verb: Verb,
     kind: GrantKind,
     terms: &GrantTerms,
+    is_conditional: bool,
 ) -> (String, Sentence) {
     let parent_end = end_through_parent(state, &vote.content.action, Some(vote));
     let end = parent_end.map(|(_, end)| end).or(terms.expires_at);
@@ -403,8 +431,15 @@ fn term_of_approval(
         rest += &format!(", but not before {}", words::moment(start));
     }
     let is_limited = !terms.scope.is_unrestricted();
-    rest += if is_limited { ", only " } else { ", " };
-    rest += &words::limits(&terms.scope);
+    rest += if is_limited || is_conditional {
+        ", only "
+    } else {
+        ", "
+    };
+    rest += &words::extent(&terms.scope, is_conditional);
+    if is_limited && is_conditional {
+        rest += &format!(", {}", words::UNDER_CONDITIONS);
+    }
     if let Some(age) = terms.fresh_within {
         rest += &format!(", if it is checked at least every {}", duration(age));
     }
@@ -420,6 +455,8 @@ fn term_of_approval(
         start = format!("Only the facts change. As before, it may {does} {link} ");
     } else if is_limited {
         term += ", with limits";
+    } else if is_conditional {
+        term += ", with conditions";
     }
 
     let sentence = Sentence {

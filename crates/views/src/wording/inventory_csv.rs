@@ -1,11 +1,13 @@
 //! The inventory as CSV.
 
+use super::names::Names;
 use super::words;
+use crate::model::conditions::has_conditions;
 use crate::model::inventory::{System, system_kind};
 use crate::model::standing::end_of;
 use crate::text::csv_line;
 use crate::text::date;
-use althing::{Grant, State};
+use althing::Grant;
 
 const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
                        proposed_owner proposed_purpose proposed_risk proposed_review_date";
@@ -14,11 +16,11 @@ const USE_COLUMNS: [&str; 4] = ["limits", "ends", "attention", "conditions_not_e
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The inventory as CSV. Proposed facts have their own columns. Unless it `tells_lapsed`, a lapsed vote is rejected.
-pub fn csv(state: &State, systems: &[System<'_>], tells_lapsed: bool) -> String {
+pub fn csv(names: &Names<'_>, systems: &[System<'_>], tells_lapsed: bool) -> String {
     let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' '));
     for system in systems {
         text += &csv_line(
-            cells(state, system, tells_lapsed)
+            cells(names, system, tells_lapsed)
                 .iter()
                 .map(String::as_str),
         );
@@ -27,19 +29,22 @@ pub fn csv(state: &State, systems: &[System<'_>], tells_lapsed: bool) -> String 
 }
 
 /// As [`csv`], with each use's terms. Several grants are listed in the same order under `limits` and `ends`.
-pub fn csv_by_use(state: &State, uses: &[System<'_>], tells_lapsed: bool) -> String {
+pub fn csv_by_use(names: &Names<'_>, uses: &[System<'_>], tells_lapsed: bool) -> String {
+    let state = names.state();
     let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' ').chain(USE_COLUMNS));
     for row in uses {
         let each =
             |cell: &dyn Fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
         let terms = [
-            each(&|grant| words::limits(&grant.terms.scope)),
+            each(&|grant| {
+                words::extent(&grant.terms.scope, has_conditions(&row.approved.conditions))
+            }),
             each(&|grant| end_of(state, grant).map_or("never".to_owned(), date)),
             Vec::from_iter(row.flags()).join(" | "),
             row.approved.conditions.clone(),
         ];
         text += &csv_line(
-            cells(state, row, tells_lapsed)
+            cells(names, row, tells_lapsed)
                 .iter()
                 .chain(&terms)
                 .map(String::as_str),
@@ -48,7 +53,7 @@ pub fn csv_by_use(state: &State, uses: &[System<'_>], tells_lapsed: bool) -> Str
     text
 }
 
-fn cells(state: &State, system: &System<'_>, tells_lapsed: bool) -> [String; 14] {
+fn cells(names: &Names<'_>, system: &System<'_>, tells_lapsed: bool) -> [String; 14] {
     let System {
         approved, proposed, ..
     } = system;
@@ -65,7 +70,7 @@ fn cells(state: &State, system: &System<'_>, tells_lapsed: bool) -> [String; 14]
         system_kind(system.kind).name(),
         system.id,
         status.name(),
-        &system.approvers(state).join(", "),
+        &Vec::from_iter(system.approving().map(|node| names.person(node))).join(", "),
         &system.last_use.map(date).unwrap_or_default(),
         &proposed.owner,
         &proposed.purpose,

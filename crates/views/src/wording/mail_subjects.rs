@@ -2,6 +2,7 @@
 
 use super::names::Names;
 use super::words;
+use crate::model::conditions::ConditionChange;
 use crate::model::notices::{Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::register::keeps_terms;
@@ -61,9 +62,14 @@ pub(super) fn decision(state: &State, vote: &ProposalState, name: &str) -> Strin
 /// What a vote would do to a system, as in "renewing Scribe"; `None` for a vote on members or the policy.
 fn matter(state: &State, vote: &ProposalState, name: &str) -> Option<String> {
     let action = &vote.content.action;
+    let adds_condition = || {
+        ConditionChange::of(state, action, &vote.content.parameters, Some(vote))
+            == ConditionChange::Added
+    };
     let doing = match (action, action.grants()) {
         (_, Some((_, terms))) if terms.replaces.is_empty() => "approving",
         (_, Some(_)) if added_term(&vote.content.parameters).is_some() => "renewing",
+        (_, Some(_)) if keeps_terms(state, action, Some(vote.id)) && adds_condition() => "limiting",
         (_, Some(_)) if is_review(state, vote) => "the review of",
         (_, Some(_)) if keeps_terms(state, action, Some(vote.id)) => "changing the facts of",
         (_, Some(_)) => "a new approval of",

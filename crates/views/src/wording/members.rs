@@ -1,8 +1,9 @@
 //! Sentences about members, under the names that people know them by.
 
 use super::names::{Names, PersonName};
-use crate::model::switch_off::met_running_work;
-use althing::receipts::confirmation::{GroupOutcome, Outcome};
+use super::words::listed;
+use crate::model::switch_off::{met_running_work, sole_server};
+use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle, Outcome};
 use althing::rules::action::{MemberChange, NewMember};
 use althing::rules::lint::Remark;
 use althing::rules::preview::percent;
@@ -107,19 +108,69 @@ pub fn remarks(state: &State, names: &Names<'_>) -> Vec<String> {
         .collect()
 }
 
-/// What the members have confirmed of a stop.
-pub fn confirmations(names: &Names<'_>, outcome: &GroupOutcome) -> String {
+pub(crate) const BOARD_SERVER: &str = "the board's server";
+
+/// The outcome with the names that readers know. A board with only passkeys has one row, for its server.
+pub(crate) fn as_shown(names: &Names<'_>, outcome: &GroupOutcome) -> GroupOutcome {
+    if let Some(server) = sole_server(outcome)
+        && !names.is_for_terminal()
+    {
+        let member = BOARD_SERVER.to_owned();
+        return GroupOutcome(vec![MemberOutcome {
+            member,
+            ..server.clone()
+        }]);
+    }
     let mut outcome = outcome.clone();
     for confirmed in &mut outcome.0 {
         confirmed.member = names.person_named(&confirmed.member);
     }
-    outcome.to_string()
+    outcome
+}
+
+/// What the members have confirmed of a stop.
+pub fn confirmations(names: &Names<'_>, outcome: &GroupOutcome) -> String {
+    let shown = as_shown(names, outcome);
+    if names.is_for_terminal() {
+        return shown.to_string();
+    }
+    let is_idle = !met_running_work(&shown) && shown.0.iter().all(|member| !member.declared);
+    if is_idle && shown.with(Outcome::CannotConfirm).count() < shown.0.len() {
+        return without_processes(&shown);
+    }
+    shown.to_string()
+}
+
+/// Where nothing was running, names say more than counts.
+fn without_processes(outcome: &GroupOutcome) -> String {
+    if outcome.is_complete() && outcome.0.len() > 1 {
+        return "no process was known at any member".to_owned();
+    }
+    let who = |kind: Outcome, obstacle: Option<Obstacle>| {
+        let members = outcome
+            .with(kind)
+            .filter(|member| member.obstacle == obstacle);
+        listed(members.map(|member| member.member.clone()))
+    };
+    let clauses = [
+        who(Outcome::NothingRunning, None).map(|who| format!("no process was known at {who}")),
+        who(Outcome::Unconfirmed, None).map(|who| format!("no confirmation from {who}")),
+        who(Outcome::CannotConfirm, Some(Obstacle::NoMachineKey))
+            .map(|who| format!("{who} can't confirm without a server")),
+        who(
+            Outcome::CannotConfirm,
+            Some(Obstacle::PredatesConfirmations),
+        )
+        .map(|who| format!("{who} began to confirm only after this stop")),
+    ];
+    Vec::from_iter(clauses.into_iter().flatten()).join("; ")
 }
 
 /// As [`confirmations`], for a stop that may have an [unenforced](super::owners::unenforced) use.
 ///
 /// "No process was known" would read as if a vendor's product were off. So unless a member has met a running process,
-/// this names only those who have not confirmed: a process of theirs may be what is still running.
+/// this names only those who have not confirmed: a process of theirs may be what is still running. A board with only
+/// passkeys has no such members.
 pub fn confirmations_beside(
     names: &Names<'_>,
     outcome: &GroupOutcome,
@@ -127,6 +178,9 @@ pub fn confirmations_beside(
 ) -> Option<String> {
     if !is_unenforced || met_running_work(outcome) {
         return Some(confirmations(names, outcome));
+    }
+    if sole_server(outcome).is_some() {
+        return None;
     }
     let silent = outcome.with(Outcome::Unconfirmed);
     let silent = Vec::from_iter(silent.map(|confirmed| names.person_named(&confirmed.member)));

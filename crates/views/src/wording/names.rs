@@ -190,6 +190,12 @@ fn given_name<'a>(names: &Names<'a>, subject: &Subject) -> Option<&'a str> {
     stated.into_iter().flatten().next_back()
 }
 
+/// Whether a name such as "DermaLens" or "Copilot (HR)" has the identifier in it, so that repeating that adds nothing.
+pub(super) fn shows_identifier(name: &str, short: &str) -> bool {
+    let product = name.split_once(" (").map_or(name, |(product, _)| product);
+    product.eq_ignore_ascii_case(short)
+}
+
 /// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
 ///
 /// ASCII letters stand for themselves, which keeps this fast for a page that compares all names.
@@ -379,7 +385,7 @@ impl<'a> Names<'a> {
         match (name == short, is_shared) {
             (true, false) => short.to_owned(),
             (true, true) if short == id => id.to_owned(),
-            (false, false) if spells_it() => name.to_owned(),
+            (false, false) if shows_identifier(name, short) || spells_it() => name.to_owned(),
             (_, true) if short != id => format!("{name} ({kind} {short})"),
             _ => format!("{name} ({short})"),
         }

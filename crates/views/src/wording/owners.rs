@@ -7,6 +7,7 @@ use super::mail_subjects;
 use super::names::Names;
 use super::words::{self, moment, shortened};
 use crate::SettledState;
+use crate::model::conditions::has_conditions;
 use crate::model::facts::{CONDITIONS, SystemFacts};
 use crate::model::inventory::Status;
 use crate::model::notices::{Notice, Topic};
@@ -21,6 +22,8 @@ use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 
 pub(crate) const OWNER_UNTOLD: &str = " The owner was not told by mail.";
+
+const QUESTION_MARKS: [char; 3] = ['?', '？', '؟'];
 
 /// For the board: that nothing is known to enforce a stop, and whom to ask.
 pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
@@ -57,7 +60,7 @@ pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
 
 /// Whether a member's reason asks for an answer.
 pub(crate) fn is_question(decision: Decision, reason: &str) -> bool {
-    reason.contains(['?', '？', '؟']) || decision != Decision::Approve && !reason.trim().is_empty()
+    reason.contains(QUESTION_MARKS) || decision != Decision::Approve && !reason.trim().is_empty()
 }
 
 /// One thing to tell an owner.
@@ -165,6 +168,27 @@ impl<'a> Ownership<'a> {
         found
     }
 
+    /// How to reply to the members' comments, for as long as that can change the vote.
+    pub fn how_to_answer(&self) -> Option<String> {
+        self.way_to_answer(self.request, "the member who wrote")
+    }
+
+    fn way_to_answer(&self, vote: &ProposalState, author: &str) -> Option<String> {
+        if vote.ended.is_some() {
+            return None;
+        }
+        let contact = self.names.person(vote.content.proposer);
+        let whom = if contact == author {
+            format!("{contact},")
+        } else {
+            format!("{author}, or to {contact},")
+        };
+        Some(format!(
+            "Send your answer to {whom} who put it to the board. The vote closes on {} at the latest.",
+            moment(vote.deadline)
+        ))
+    }
+
     fn status(&self, id: GrantId) -> Option<Status> {
         self.state
             .standings()
@@ -174,11 +198,12 @@ impl<'a> Ownership<'a> {
     }
 
     fn approval(&self, grant: &Grant) -> String {
-        let mut text = format!(
-            "{} is approved {}",
-            self.name,
-            words::limits(&grant.terms.scope)
-        );
+        let conditions = self
+            .owned
+            .as_ref()
+            .map_or("", |owned| &owned.facts.conditions);
+        let extent = words::extent(&grant.terms.scope, has_conditions(conditions));
+        let mut text = format!("{} is approved {extent}", self.name);
         text.extend(
             grant
                 .terms
@@ -188,17 +213,16 @@ impl<'a> Ownership<'a> {
         text += &end_of(self.state, grant).map_or(", with no end date.".to_owned(), |end| {
             format!(", until {}.", moment(end))
         });
-        if let Some(owned) = &self.owned
-            && !owned.facts.conditions.is_empty()
-        {
-            text += &format!(" {CONDITIONS}: {}", owned.facts.conditions);
+        if has_conditions(conditions) {
+            text += &format!(" {CONDITIONS}: {conditions}");
         }
         text
     }
 
     fn decision(&self, vote: &ProposalState) -> String {
+        // The owner of an imported use has made no request.
         let what = if vote.id == self.request.id {
-            "the request for"
+            "the proposal to approve"
         } else {
             "a review or change of"
         };
@@ -275,16 +299,32 @@ impl<'a> Ownership<'a> {
             });
         }
 
-        let contact = self.names.person(vote.content.proposer);
+        let name = &self.name;
         for comment in VoteBrief::of(vote).comments {
             let reason = comment.reason.as_str();
             if is_question(comment.decision, reason) {
                 let member = self.names.person(comment.member);
+                let (headline, says) = match comment.decision {
+                    Decision::Reject => (format!("An objection to {name}"), "objects to"),
+                    _ if reason.contains(QUESTION_MARKS) => {
+                        (format!("A question about {name}"), "asks about")
+                    }
+                    _ => (format!("A comment on {name}"), "comments on"),
+                };
+                let mut text = format!("{member} {says} {name}: “{reason}”");
+                if let Some(answer) = self.way_to_answer(vote, &member) {
+                    text += &format!(" {answer}");
+                }
                 news.push(OwnerNews {
-                    key: format!("question:{} {} {}", vote.id, comment.member, althing::Digest::of(reason.as_bytes()).short()),
-                    headline: format!("A question about {}", self.name),
+                    key: format!(
+                        "question:{} {} {}",
+                        vote.id,
+                        comment.member,
+                        althing::Digest::of(reason.as_bytes()).short()
+                    ),
+                    headline,
                     heading: "Questions and objections",
-                    text: format!("{member} writes about {}: “{reason}” Send your answer to them, or to {contact}, who put it to the board.", self.name),
+                    text,
                     is_stop: false,
                 });
             }

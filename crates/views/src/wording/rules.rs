@@ -4,6 +4,7 @@ use super::effect::Verb;
 use super::margin::decisive_weight;
 use super::progress::least_weight;
 use crate::layout::duration;
+use crate::text::plural;
 use althing::State;
 use althing::rules::policy::Rule;
 
@@ -14,6 +15,60 @@ pub struct UsualRule {
     pub total: u64,
     /// What follows "3 of 5".
     pub text: String,
+}
+
+/// What a rule asks of a vote today, as in "2 of 3 votes in favour. The vote is open for up to 7 days."
+pub(crate) fn needs(state: &State, rule: &Rule) -> String {
+    let total = state.members.total_weight();
+    let members = state.members.iter().count();
+    let approvers = rule.approvers.min(members);
+    let by_share = rule
+        .weight
+        .map(|share| least_weight(total, |weight| share.is_met(weight, total)));
+
+    let mut needs = Vec::new();
+    if by_share.is_some() || approvers > 0 {
+        let votes = by_share.unwrap_or(1).max(approvers as u64);
+        let mut need = format!("{votes} of {total} votes in favour");
+        // Where each member has one vote, that says it already.
+        if approvers > 1 && total > members as u64 {
+            need += &format!(", from at least {approvers} members");
+        }
+        needs.push(need);
+    }
+    if let Some(share) = rule.assent {
+        needs.push(format!(
+            "{} of the votes that are cast for or against",
+            share.in_words()
+        ));
+    }
+    for (role, count) in &rule.roles {
+        needs.push(format!(
+            "the approval of {} with the role {role}",
+            plural(*count, "member")
+        ));
+    }
+
+    let mut sentences = Vec::new();
+    if !needs.is_empty() {
+        sentences.push(format!(
+            "{}.",
+            super::words::capitalized(&needs.join(", and "))
+        ));
+    }
+    match (rule.voting.get() > 0, rule.runs_in_full) {
+        (true, true) => sentences.push(format!(
+            "The vote stays open for the full {}.",
+            duration(rule.voting)
+        )),
+        (true, false) => sentences.push(format!(
+            "The vote is open for up to {}.",
+            duration(rule.voting)
+        )),
+        (false, true) => sentences.push("It is not decided before its deadline.".to_owned()),
+        (false, false) => {}
+    }
+    sentences.join(" ")
 }
 
 /// How to approve, revoke and freeze.

@@ -22,8 +22,8 @@ impl Vocabulary<'_> {
 
     pub(crate) fn time(self, at: Timestamp) -> String {
         match self {
-            Self::Board(names) if names.is_for_terminal() => layout::time(at),
-            _ => layout::log_time(at),
+            Self::Ledger => layout::log_time(at),
+            Self::Board(names) => names.moment(at),
         }
     }
 

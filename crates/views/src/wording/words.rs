@@ -6,6 +6,7 @@ use super::members;
 use super::names::Names;
 use super::shared_model;
 use crate::layout::duration;
+use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
 use crate::model::facts::member_name;
 use crate::model::inventory::short_name;
 use crate::model::register::{changed_facts, keeps_terms};
@@ -171,12 +172,18 @@ fn described(
         let holder = |id| state.grants.get(id).map(|_| names.grant(id));
         let parent_end = end_through_parent(state, action, vote);
         let name = names.action(action, parameters, vote);
-        let mut text = granted(&name, kind, terms, parent_end.map(|(_, end)| end));
+        let conditions = conditions_with(state, names, action, parameters, vote);
+        let extent = extent(&terms.scope, has_conditions(&conditions));
+        let mut text = granted(&name, kind, terms, &extent, parent_end.map(|(_, end)| end));
         if let Action::Delegation { parent, .. } = action {
             text += &format!(" It acts for {}.", holder(*parent).unwrap_or_default());
         }
         if keeps_terms(state, action, vote.map(|vote| vote.id)) {
-            return format!("Only the facts change. As before: {text}");
+            return match ConditionChange::of(state, action, parameters, vote) {
+                ConditionChange::Kept => format!("Only the facts change. As before: {text}"),
+                ConditionChange::Added => format!("This adds a condition. {text}"),
+                ConditionChange::Rewritten => format!("This changes the conditions. {text}"),
+            };
         }
         text += &replacements(state, names, terms, added_term(parameters).is_some());
         text.extend(shared_model::overlap(
@@ -251,7 +258,7 @@ pub(super) fn replacements(
         };
         let mut name = names.grant(*id);
         if terms.replaces.len() > 1 {
-            name += &format!(" that holds {}", limits(&old.terms.scope));
+            name += &format!(" that holds {}", names.extent(*id, &old.terms.scope));
         }
         text += &match old.expires_at {
             Some(end) if is_renewal => format!(
@@ -286,7 +293,7 @@ fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &Revocation
         Some(grant) if names.uses(kind, &terms.subject).are_several() => format!(
             "{} loses the approval that holds {}. The other uses of {name} are not revoked.",
             names.grant(id),
-            limits(&grant.terms.scope)
+            names.extent(id, &grant.terms.scope)
         ),
         Some(grant) => format!(
             "Revoke only this approval: {}",
@@ -294,6 +301,7 @@ fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &Revocation
                 &names.grant(id),
                 grant.kind,
                 &grant.terms,
+                &names.extent(id, &grant.terms.scope),
                 end_of(state, grant).filter(|end| Some(*end) != grant.expires_at)
             )
         ),
@@ -306,6 +314,7 @@ fn granted(
     name: &str,
     kind: GrantKind,
     terms: &GrantTerms,
+    extent: &str,
     parent_end: Option<Timestamp>,
 ) -> String {
     let id = terms.subject.as_str();
@@ -316,7 +325,7 @@ fn granted(
     // A model grant for an agent's identifier must not pass for the model of that name.
     let is_misfiled = short_name(id) != id && !id.starts_with(&format!("urn:{noun}:"));
     let name = if is_misfiled { id } else { name };
-    let mut text = format!("The {noun} {name} may {verb} {}", limits(&terms.scope));
+    let mut text = format!("The {noun} {name} may {verb} {extent}");
     if let Some(start) = terms.not_before {
         text += &format!(", from {}", moment(start));
     }
@@ -338,6 +347,18 @@ fn granted(
 /// Enough of each digest to tell versions apart. The signed terms have all of it.
 pub(crate) fn short_digests<'a>(digests: impl IntoIterator<Item = &'a str>) -> String {
     Vec::from_iter(digests.into_iter().map(|digest| shortened(digest, 20))).join(" or ")
+}
+
+/// What stands in place of "everywhere" for a use with conditions in words.
+pub(crate) const UNDER_CONDITIONS: &str = "under conditions";
+
+/// As [`limits`], for a use that may also have conditions in words.
+pub(crate) fn extent(scope: &Scope, has_conditions: bool) -> String {
+    if has_conditions && scope.is_unrestricted() {
+        UNDER_CONDITIONS.to_owned()
+    } else {
+        limits(scope)
+    }
 }
 
 /// "everywhere", or "where environment is prod".

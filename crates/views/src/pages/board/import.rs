@@ -56,6 +56,7 @@ pub struct PreviewRow<'a> {
     pub facts: &'a SystemFacts,
     pub address: Option<&'a str>,
     pub notes: &'a [String],
+    pub is_ticked: bool,
 }
 
 pub fn page(preview: &Markup) -> Markup {
@@ -195,9 +196,9 @@ pub fn rows(preview: &Preview<'_>) -> Markup {
 /// The rows as fields of the form that signs them. A row that is unticked is not sent, and so not proposed.
 pub fn rows_to_tick(preview: &Preview<'_>) -> Markup {
     let rows = list(preview, |row| {
-        html! { label.name { input type="checkbox" name="row" value=(row.token) checked; " " (parts::said(&row.facts.name)) } }
+        html! { label.name { input type="checkbox" name="row" value=(row.token) checked[row.is_ticked]; " " (parts::said(&row.facts.name)) } }
     });
-    html! { p { "Untick any row that is not a system, such as a total." } (rows) }
+    html! { p { "Only ticked rows are proposed. Untick any that is not a system." } (rows) }
 }
 
 fn list(preview: &Preview<'_>, name: impl Fn(&PreviewRow<'_>) -> Markup) -> Markup {

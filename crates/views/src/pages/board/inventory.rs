@@ -62,18 +62,13 @@ impl Selection {
         let is = |wanted: &str, found: &str| wanted.is_empty() || wanted == found;
         let has_words = || {
             let facts = system.approved.stated().chain(system.proposed.stated());
-            let text = facts
-                .fold(system.id.to_owned(), |text, (_, fact)| text + " " + fact)
-                .to_lowercase();
-            self.words
-                .to_lowercase()
-                .split_whitespace()
-                .all(|word| text.contains(word))
+            let text = facts.fold(system.id.to_owned(), |text, (_, fact)| text + " " + fact);
+            crate::search::has_all(&text, &crate::search::folded(&self.words))
         };
         is(&self.kind, system_kind(system.kind).name())
             && statuses(system).any(|status| is(&self.status, status))
             && is(&self.risk, risk(system))
-            && (self.words.is_empty() || has_words())
+            && (self.words.trim().is_empty() || has_words())
     }
 
     /// The counts that lead to the usual filters, and the form with all of them.

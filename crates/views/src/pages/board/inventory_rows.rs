@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 
+use crate::model::conditions::has_conditions;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System};
 use crate::model::standing::end_of;
@@ -69,7 +70,7 @@ pub(super) fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Mark
             td { (table::statuses(system)) }
             td.owner { (fact(system, |facts| &facts.owner, str::to_owned)) }
             td.extra { (fact(system, |facts| &facts.risk, capitalized)) }
-            td.extra.soft { (said(&shortened(&limits(state, system), CELL_CHARS))) }
+            td.extra.soft.limits { (said(&shortened(&limits(state, system), CELL_CHARS))) }
             td.extra.soft.ends { (end(state, system)) }
             td.extra.soft.ends { @if !system.grants.is_empty() { (said(&words::stated_day(&system.approved.review_date))) } }
             td.extra {
@@ -97,11 +98,19 @@ fn fact(
 }
 
 fn limits(state: &State, system: &System<'_>) -> String {
-    match Vec::from_iter(system.live(state))[..] {
-        [] => String::new(),
-        [grant] if grant.terms.scope.is_unrestricted() => "No limits".to_owned(),
+    let limits = match Vec::from_iter(system.live(state))[..] {
+        [] => return String::new(),
         [grant] => words::conditions_of(&grant.terms.scope),
-        ref several => format!("{} approvals", several.len()),
+        ref several => return format!("{} approvals", several.len()),
+    };
+    match (
+        limits.is_empty(),
+        has_conditions(&system.approved.conditions),
+    ) {
+        (true, false) => "No limits".to_owned(),
+        (true, true) => "Conditions".to_owned(),
+        (false, false) => limits,
+        (false, true) => format!("Conditions, and {limits}"),
     }
 }
 

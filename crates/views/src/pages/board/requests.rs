@@ -133,6 +133,7 @@ fn comments(ownership: &Ownership<'_>) -> Markup {
             ul.cards #comments {
                 @for (member, reason) in &comments { li { strong { (parts::said(member)) } p.words { (parts::prose(reason)) } } }
             }
+            @if let Some(answer) = ownership.how_to_answer() { p #answer { "You can't reply on this page. " (parts::prose(&answer)) } }
         }
     }
 }

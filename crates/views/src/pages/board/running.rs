@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-use crate::model::switch_off::met_running_work;
+use crate::model::switch_off::{lacks_confirmation, met_running_work, sole_server};
 use crate::pages::icons::Icon;
 use crate::pages::{LinkStyle, parts};
 use crate::text::{escaped, plural};
@@ -97,18 +97,22 @@ impl Stop<'_> {
     }
 
     fn has_stopped(&self) -> bool {
-        self.members.is_complete() && !self.is_unenforced
+        !lacks_confirmation(self.members, false) && !self.is_unenforced
     }
 
     /// The worst that is known comes first. Only a stop that every member has confirmed is green.
     fn state(&self) -> Markup {
         let all = &self.members.0;
-        let among = |count: usize| format!("{count} of {}", plural(all.len(), "member"));
+        let among = |count: usize| match sole_server(self.members) {
+            Some(_) => members::BOARD_SERVER.to_owned(),
+            None => format!("{count} of {}", plural(all.len(), "member")),
+        };
         let count = |outcome| self.members.with(outcome).count();
         let unfinished = self.members.with(Outcome::StillRunning);
         let running = unfinished.filter(|it| !it.has_only_lost_contact()).count();
         let confirmed = match all.iter().filter(|member| member.is_confirmed()).count() {
             count if count == all.len() && count > 1 => format!("Confirmed by all {count} members"),
+            0 => "Nobody has confirmed it".to_owned(),
             count => format!("Confirmed by {}", among(count)),
         };
 
@@ -138,7 +142,7 @@ impl Stop<'_> {
                 "Not stopped",
                 format!("Ran until it was allowed again at {}", among(late)),
             )
-        } else if !self.members.is_complete() {
+        } else if lacks_confirmation(self.members, false) {
             ("over", Icon::Missing, "Not confirmed by all", confirmed)
         } else if !met_running_work(self.members) {
             ("over", Icon::Stopped, "No process was known", confirmed)
@@ -178,12 +182,13 @@ impl Stop<'_> {
 
     /// Members with the same outcome share a row, the worst outcome first.
     fn member_rows(&self) -> Markup {
-        let mut members = Vec::from_iter(&self.members.0);
+        let shown = members::as_shown(self.names, self.members);
+        let mut members = Vec::from_iter(&shown.0);
         members.sort_by_key(|member| (std::cmp::Reverse(member.outcome), member_state(member).2));
 
         html! {
             @for alike in members.chunk_by(|one, other| member_state(one) == member_state(other)) {
-                @let names = listed(alike.iter().map(|member| self.names.person_named(&member.member)));
+                @let names = listed(alike.iter().map(|member| member.member.clone()));
                 @let (tone, icon, words) = member_state(alike[0]);
                 li.spread {
                     span { "At " (parts::said(&names.unwrap_or_default())) } " "

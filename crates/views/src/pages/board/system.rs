@@ -7,15 +7,15 @@ use super::{stop, switch_off, system_answer, system_uses};
 use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::model::inventory::{Status, System, short_name};
-use crate::model::switch_off::StoppedUse;
+use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::model::system_uses::Use;
 use crate::model::timeline::Timeline;
 use crate::pages::story::Story;
 use crate::pages::{LinkStyle, agenda, parts, table};
 use crate::stops::StopReport;
 use crate::text::escaped;
-use crate::wording::members;
 use crate::wording::names::Names;
+use crate::wording::{members, words};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{GroupOutcome, Outcome};
 use althing::records::UseCounts;
@@ -158,7 +158,7 @@ fn warnings(
         }
         @for notice in &alarms { (agenda::alarm(state, names, notice)) }
         @if let Some(report) = report.filter(|report| report.is_current(page.authorizer)) {
-            p.notice #stopped { "On this server: " (report) "." }
+            p.notice #stopped { "On this server: " (report.worded(words::moment)) "." }
         }
         (page.stops)
         @if page.is_blocked { (stop::block_notice()) }
@@ -224,7 +224,7 @@ pub fn enforcement(
     html! {
         @for stop in stops.iter().take(SHOWN) {
             @if let Some(confirmed) = members::confirmations_beside(names, stop.members, stop.is_unenforced) {
-                p.notice.confirmations.good[stop.members.is_complete() && !stop.is_unenforced].bad[stop.members.needs_attention()] {
+                p.notice.confirmations.good[!lacks_confirmation(stop.members, false) && !stop.is_unenforced].bad[stop.members.needs_attention()] {
                     "The group " (if stop.cause == CheckReason::Frozen { "froze" } else { "revoked" }) " it on "
                     (parts::utc(stop.decided_at)) ": " (escaped(&confirmed)) "."
                     @if stop.leaves_only_other_uses { " Another use of it is allowed now." }

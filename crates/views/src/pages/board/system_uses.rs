@@ -95,7 +95,7 @@ pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &Syste
             @for (id, grant, status) in grants {
                 li {
                     p.spread {
-                        strong { (escaped(&words::capitalized(&words::limits(&grant.terms.scope)))) }
+                        strong { (escaped(&words::capitalized(&names.extent(id, &grant.terms.scope)))) }
                         @if status != row.status { (table::status(status)) }
                     }
                     small { (words::capitalized(&end(state, grant))) }

@@ -117,6 +117,7 @@ impl Card {
                     @if !matches!(outcome, Outcome::Open | Outcome::Passed) { (self.verdict()) }
                     (effect::sentence(&self.outline))
                 }
+                @if let Some(conditions) = self.conditions() { p.conditions { (parts::prose(&shortened(&conditions, BRIEF_CHARS))) } }
                 @if !facts.is_empty() {
                     small {
                         @for (index, (label, value)) in facts.iter().enumerate() {
@@ -160,7 +161,7 @@ impl Card {
             div.case {
                 (self.head(&html! { h4 { (effect::name(&self.outline.label, None)) } }))
                 (self.fact_lines())
-                @if let Some(conditions) = self.conditions() { p { (parts::prose(&conditions)) } }
+                @if !self.shows_all_conditions() { @if let Some(conditions) = self.conditions() { p { (parts::prose(&conditions)) } } }
                 (self.warnings())
                 (self.proposers_words())
                 (self.long_description())
@@ -238,6 +239,32 @@ impl Card {
                 @if self.has_short_description() && !description.is_empty() { br; (said(description)) }
             }
         }
+    }
+
+    /// Why a stop was decided. A title that only names the stop explains nothing, so a voter's reason takes its place.
+    pub(crate) fn reason_for_stop(&self) -> Markup {
+        let label = &self.outline.label;
+        let plain_title = format!("{} {}", self.outline.verb.label(), label.name);
+        let tagged_title = label
+            .tag
+            .as_ref()
+            .map(|tag| format!("{plain_title} ({tag})"));
+        if self.heading != plain_title && Some(&self.heading) != tagged_title.as_ref() {
+            return self.proposers_words();
+        }
+
+        let description = self.view.description.trim();
+        let mut approvals = self
+            .reasons
+            .iter()
+            .filter(|reason| reason.decision == Decision::Approve);
+        let (who, text) = match approvals.next() {
+            _ if !self.has_short_description() => return Markup::default(),
+            _ if !description.is_empty() => (&self.view.summary.proposer.name, description),
+            Some(reason) => (&reason.who, reason.text.as_str()),
+            None => return Markup::default(),
+        };
+        html! { p.words { (said(who)) ": " q { (parts::prose(&shortened(text, BRIEF_CHARS))) } } }
     }
 
     /// The description, unless it is among the [proposer's words](Self::proposers_words).

@@ -5,8 +5,9 @@
 
 use super::Names;
 use crate::layout;
+use crate::model::conditions::is_conditional;
 use crate::wording::words;
-use althing::{GrantTerms, Scope, Timestamp};
+use althing::{GrantId, GrantTerms, Scope, Timestamp};
 
 impl Names<'_> {
     /// Makes every sentence that is worded with these names follow the [`layout`] of a terminal.
@@ -73,6 +74,15 @@ impl Names<'_> {
             format!("with {}", layout::scope(scope))
         } else {
             words::limits(scope)
+        }
+    }
+
+    /// As [`limits`](Self::limits) for a grant's scope, but never "everywhere" if its use has conditions.
+    pub(crate) fn extent(&self, id: GrantId, scope: &Scope) -> String {
+        if scope.is_unrestricted() && is_conditional(self, id) {
+            words::UNDER_CONDITIONS.to_owned()
+        } else {
+            self.limits(scope)
         }
     }
 

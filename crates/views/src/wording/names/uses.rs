@@ -4,7 +4,7 @@ use std::ops::Deref;
 
 use serde_json::{Map, Value};
 
-use super::Names;
+use super::{Names, shows_identifier};
 use crate::model::facts::system_name;
 use crate::model::inventory::short_name;
 use crate::model::system_uses::UseIndex;
@@ -66,7 +66,9 @@ impl Names<'_> {
         match name {
             // An import's "Copilot (Finance)" spells its subject already.
             Some(name)
-                if name.starts_with(&format!("{} (", short_name(&id))) && !self.is_shared(name) =>
+                if name != short_name(&id)
+                    && shows_identifier(name, short_name(&id))
+                    && !self.is_shared(name) =>
             {
                 name.to_owned()
             }
