@@ -6,6 +6,9 @@ Written from chapter 6 of docs/internals/specification alone. It verifies the le
     python3 verify_records.py DIR [--member NAME] [--log NAME] [--hash HASH]
 """
 
+# The modules that it shares with the other verifiers have no type annotations.
+# mypy: allow-untyped-calls
+
 import argparse
 import json
 import re
@@ -13,9 +16,10 @@ import sys
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path
+from types import SimpleNamespace as Record
 from typing import Any
 
-from ledger_format import HASH, Fault, Record, fits, is_time, need, number, read_entry, read_lines, sha
+from ledger_format import HASH, Fault, fits, is_time, need, number, read_entry, read_lines, sha
 from verify_ledger import verify
 
 Anchor = dict[str, Any]
@@ -131,7 +135,7 @@ def split_name(name: str) -> tuple[str, int]:
 
 
 def choose_member(state: Record, name: str | None, claimed: Anchor) -> Record:
-    members = list(state.members.values())
+    members: list[Record] = list(state.members.values())
     if name:
         chosen = [member for member in members if name in (member.name, member.node)]
     else:
