@@ -6,6 +6,7 @@ Runs behind nginx, on a desktop and on a phone that has no ML-DSA and whose cloc
 import csv
 import io
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -189,6 +190,9 @@ def keep_an_inventory(site, member):
     says(member, "2 of ")
     member.goto(site.url + "/authorizations?words=radiology&sort=-name")
     says(member, "Röntgen helper", "tbody tr:first-child")
+    filtered = download(member, "text=Download as CSV", site.dir / "filtered.csv").read_text("utf-8-sig")
+    check("Röntgen helper" in filtered and "Ward bot" not in filtered, "the download obeys the filter")
+    member.goto(site.url + "/authorizations")
     text = download(member, "text=Download as CSV", site.dir / "inventory.csv").read_text("utf-8-sig")
     found = {row["name"]: row for row in csv.DictReader(io.StringIO(text))}
     check(
@@ -220,7 +224,8 @@ def decide_on_evidence(site, member):
     expect(author.locator("[name='file.1.sha256']")).not_to_have_value("", timeout=60_000)
     author.fill("[name='file.1.link']", "https://models.example/card.pdf")
     author.click("button:has-text('Preview')")
-    says(author, "where environment is prod and version is 1.2, for 90 days", "#preview")
+    # Three calendar months have 89 to 92 days.
+    says(author, re.compile(r"where environment is prod and version is 1\.2, for (89|9[0-2]) days"), "#preview")
     site.inspect(author, "draft")
     link = author.locator(".share a").evaluate("link => link.href")
     check(len(link) > 8192, "the draft is longer than nginx allows for a URL")

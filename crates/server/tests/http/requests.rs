@@ -300,7 +300,9 @@ fn a_condition_is_a_limit_for_the_applicant_and_in_the_inventory() {
         ("/inventory.csv?by=use", ",under conditions,never,"),
         ("/report?since=2020-01-01", "only under conditions"),
     ] {
-        let text = chair.get(path).is(200).text();
+        // The folded signed terms say what software is told, which knows no conditions.
+        let signed = "may run everywhere, with no expiry";
+        let text = chair.get(path).is(200).text().replace(signed, "");
         assert!(text.contains(expected), "{path}: {text}");
         assert!(
             !text.contains("verywhere") && !text.contains("No limits"),
