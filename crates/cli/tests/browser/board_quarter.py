@@ -228,7 +228,9 @@ def a_review_fails(board):
 
 
 def a_monthly_meeting_renews(board):
-    board.mail.await_mail(board.phones, "Day 19.", "Bed planner loses its approval")
+    check(not board.mail.count("asa", "Bed planner loses its approval"), "no reminder in the first half of a term")
+    board.go_to_day(31)
+    board.mail.await_mail(board.phones, "Day 31.", "Bed planner loses its approval")
     page = board.open("olga", f"/authorizations?subject={PLANNER}")
     says(page, "Approval ends", "#future")
     board.site.inspect(page, "system-expiring")
