@@ -5,7 +5,7 @@
 
 use super::log_line::{fields_of, unquoted};
 use super::mapping::values::{List, quoted};
-use super::paths::{fold, search};
+use super::paths::{fold, search, select};
 use super::report::{Problem, excerpt};
 use super::row::{Doubt, Row};
 use crate::records::{LogMember, LogReport, RecordKind, RecordMark};
@@ -71,13 +71,31 @@ pub(crate) fn note_found(name: &str, report: &mut LogReport) {
     }
 }
 
-/// Notes that a call has nothing at the mapping's `paths`. If no call has, the log has probably renamed the field.
-pub(in crate::records) fn note_absent(name: &str, paths: &List, report: &mut LogReport) {
-    report.note(Problem::AbsentAmount, name, || {
+/// Notes that a call has no value at the mapping's `paths`. If no call has one, the log has probably renamed the field.
+pub(in crate::records) fn note_absent(
+    row: &mut Row<'_>,
+    name: &str,
+    paths: &List,
+    report: &mut LogReport,
+) {
+    let advice = || {
         format!(
-            "a grant limits {name}, but no call has a value at {paths}; correct that path under `context`, \
-             or write optional = [{}] at the top of the mapping if calls need not have one",
+            "correct that path under `context`, or write optional = [{}] at the top of the mapping if calls need not have one",
             quoted(name)
         )
+    };
+    report.note(Problem::AbsentAmount, name, || {
+        format!(
+            "a grant limits {name}, but no call has a value at {paths}; {}",
+            advice()
+        )
     });
+
+    // Live input can't be refused as a whole. Tools differ in their fields, but the calls of a model all have the same.
+    let lacks_field = |path: &String| select(row.fields, path).is_empty();
+    if row.kind == RecordKind::Prediction && paths.iter().all(lacks_field) {
+        let why = format!("a grant limits {name}, but the call has no field {paths}");
+        row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
+        row.doubt(Doubt::Grant, Problem::MissingField, &why, &advice(), report);
+    }
 }

@@ -480,12 +480,9 @@ impl SubjectKeys {
             missing_amounts::doubt(row, name, report);
         }
         for (name, paths) in absent_amounts {
-            if !report.found_amounts.contains(name)
-                && self
-                    .needed_in_call(&[name], options, row, &values, now)
-                    .is_some()
-            {
-                missing_amounts::note_absent(name, paths, report);
+            let needed = self.needed_in_call(&[name], options, row, &values, now);
+            if needed.is_some() {
+                missing_amounts::note_absent(row, name, paths, report);
             }
         }
         values

@@ -30,6 +30,11 @@ impl CliSession {
                  with --state and an empty directory. If it was handed over as the latest, it was cut off",
             );
         }
+        if failure.code == "records.no-persons" && RecordLog::at(&self.ledger).is_export() {
+            failure.message =
+                "an export has no person keys, so it can't tell whose records these are".to_owned();
+            return failure.hint("ask the member for `althing records export --person NAME`");
+        }
         if failure.exit == ExitReason::ChainBroken
             && let Some(conversion) = self.conversion()
         {

@@ -48,7 +48,7 @@ pub(in crate::records) struct Rules {
     pub skip: Conditions,
     pub denied: Conditions,
     pub context: ContextPaths,
-    /// The limited values under `context` that a whole file may lack.
+    /// The limited values under `context` that calls need not have.
     pub optional: List,
     pub constants: BTreeMap<ScopeKey, Constant>,
     pub calls: Arc<[CallRule]>,

@@ -605,7 +605,7 @@ fn a_report_does_not_count_records_that_were_edited_or_deleted() {
             .contains("remains is from 2020-07-03")
     );
     fs::remove_dir_all(place.path("althing-ledger/records")).unwrap();
-    assert!(report().exits(0).stderr.contains("`records` of ada"));
+    assert!(report().exits(12).stdout.contains("1 missing"));
 }
 
 #[test]

@@ -253,3 +253,24 @@ fn a_file_without_any_mapped_amount_is_refused_unless_the_amount_is_optional() {
         assert!(last.ends_with(expected), "{log} {entry}: {last}");
     }
 }
+
+#[test]
+fn a_call_is_unjudged_once_its_log_has_renamed_the_amount() {
+    let place = Place::founded();
+    place.pass("authorize-model lender --scope max_amount=5000");
+    place.file(
+        "m.toml",
+        "version = 1\ndefault_model = 'lender'\ncontext = { amount = 'loan' }",
+    );
+    let rows = [
+        json!({"loan": 5}),
+        json!({"loan": null}),
+        json!({"loan_eur": 9000}),
+    ];
+    place.file("log", rows.map(|row| format!("{row}\n")).concat());
+
+    place.ok("record prediction log --mapping m.toml");
+    let expected =
+        ["granted", "granted", "unjudged"].map(|verdict| format!("model:lender {verdict}"));
+    assert_eq!(take_verdicts(&place), expected);
+}
