@@ -9,6 +9,7 @@ use crate::mail::MailFailure;
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, DroppedDecision, Health, Role};
+use althing::plan::dormant::is_dormant;
 use althing::plan::outgrown::is_outgrown;
 use althing::records::RefusedBatches;
 use althing::{Subject, Timestamp};
@@ -138,6 +139,7 @@ impl Status<'_> {
         let Situation { state, names, .. } = self.situation;
         match (notice.topic, state.proposals.get(notice.proposal_id)) {
             (Topic::Vote, Some(vote)) => is_outgrown(state, vote),
+            (Topic::Objection, Some(vote)) => is_dormant(state, vote),
             (Topic::ProposeAgain, Some(vote)) => names.is_cancelled(&vote.content.action),
             _ => false,
         }

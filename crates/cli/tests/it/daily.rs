@@ -49,13 +49,8 @@ fn the_first_help_is_short_and_its_examples_do_the_whole_job() {
     assert_eq!(listed.len(), 2);
     for grant in listed {
         assert_eq!(grant["terms"]["scope"]["environment"], json!(["prod"]));
+        assert_eq!(grant["terms"]["duration_seconds"], 90 * 86_400);
     }
-    assert_eq!(listed[0]["terms"]["duration_seconds"], 90 * 86_400);
-    let end = |grant: &serde_json::Value| -> althing::Timestamp {
-        grant["expires_at"].as_str().unwrap().parse().unwrap()
-    };
-    let renewed_end = end(&listed[0]).saturating_add(althing::Seconds::days(90));
-    assert_eq!(end(&listed[1]), renewed_end);
 }
 
 #[test]

@@ -233,7 +233,7 @@ fn a_renewal_copies_no_list_and_still_knows_the_files() {
     place.pass("authorize-model triage --artifact model --duration 30d");
     let renewal = place.pass("renew triage");
     let shown = place.json(&format!("proposal show {renewal}"));
-    assert_eq!(shown["parameters"], json!({"term_seconds": 30 * 86_400}));
+    assert_eq!(shown["parameters"], json!({}));
     assert_eq!(shown["model_files"][0]["files"][0]["name"], "README.md");
 
     write_folder(&place, "part", &MODEL[1..]);

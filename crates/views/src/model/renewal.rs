@@ -69,7 +69,7 @@ pub(crate) fn is_half_over(state: &State, id: GrantId, now: Timestamp) -> bool {
 ///
 /// The duration stays as it is if that grant is over, or if the new end would not follow the vote's deadline (CON-24).
 /// `not_before` can't be used instead: the old grant ends at the deciding vote, which would leave a gap.
-pub fn extend(state: &State, draft: &mut ProposalDraft, now: Timestamp) {
+pub(crate) fn extend(state: &State, draft: &mut ProposalDraft, now: Timestamp) {
     let rules = state.constitution.rules(&state.policy, &draft.action);
     let voting = rules.iter().map(|rule| rule.voting).max();
     let deadline = now.saturating_add(voting.unwrap_or(Seconds::ZERO));

@@ -83,6 +83,11 @@ pub(super) fn summary(
     ) {
         (Some(end), Some(length)) if !decides_now && end == decided_at.saturating_add(length) => {
             match change.after.first() {
+                // The old end is shown as a date, so the new one has to be comparable with it.
+                Some(first) if first.from == decided_at && !change.terms.replaces.is_empty() => {
+                    let earliest = names.moment(end);
+                    format!("for {}, until {earliest} or later", duration(length))
+                }
                 Some(first) if first.from == decided_at => {
                     format!("for {} from the decision", duration(length))
                 }

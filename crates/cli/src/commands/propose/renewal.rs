@@ -28,7 +28,7 @@ pub struct RenewalArgs {
     /// The grant to renew, if the subject has several: its id, or a prefix.
     #[arg(long, value_name = "GRANT")]
     grant: Option<String>,
-    /// How long the new grant lasts after the decision: 12h, 30d. [default: the old term, added to the old end]
+    /// How long the new grant lasts after the decision: 12h, 30d. [default: as long as the old one]
     #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
     duration: Option<Seconds>,
     /// When the new grant ends. A date alone means its start, in UTC.
@@ -54,17 +54,12 @@ impl RenewalArgs {
             Some(title) => title.clone(),
             None => default_title(state, id, old)?,
         };
-        let mut draft = ProposalDraft {
+        Ok(ProposalDraft {
             action: self.action(state, id, old),
             title,
             description: self.description.clone(),
             parameters: serde_json::Map::new(),
-        };
-        // As everywhere else, --duration counts from the decision.
-        if self.duration.is_none() {
-            renewal::extend(state, &mut draft, state.now);
-        }
-        Ok(draft)
+        })
     }
 
     fn action(&self, state: &State, id: GrantId, old: &Grant) -> Action {

@@ -70,26 +70,33 @@ fn an_upgrade_does_not_replace_its_own_grant() {
 }
 
 #[test]
-fn a_renewal_adds_whole_days_to_the_old_end_once() {
+fn a_renewal_lasts_whole_days_and_is_proposed_once() {
     let place = Place::founded();
     let end: Timestamp = "2020-07-03T00:00:00.000000Z".parse().unwrap();
     place.pass(&format!("authorize-model triage --expires {end}"));
 
+    place.wait_days(20);
+
     let line = "propose renew triage --approve --as ada";
     let shown = place.ok(&format!("{line} --dry-run")).stdout;
-    for expected in ["allowed until 2020-09-01", "which runs until 2020-07-03"] {
+    for expected in [
+        "for 60 days, until 2020-07-23",
+        "which runs until 2020-07-03",
+    ] {
         assert!(shown.says(expected), "{shown}");
     }
     assert!(!shown.says("shortens"), "{shown}");
 
     let renewal = place.json(line);
     assert_eq!(renewal["title"], "Renewal: Test");
-    let new_end = end.saturating_add(Seconds::days(60));
-    assert_eq!(renewal["action"]["expires_at"], json!(new_end));
+    assert_eq!(
+        renewal["action"]["duration_seconds"],
+        json!(Seconds::days(60))
+    );
     approve(&place, &renewal);
     assert_eq!(place.json(line)["proposal_id"], renewal["proposal_id"]);
 
-    place.wait_days(61);
+    place.wait_days(31);
     let next = place.json(line);
     assert_eq!(next["title"], "Renewal: Test");
     assert_eq!(next["action"]["replaces"], json!([renewal["proposal_id"]]));
