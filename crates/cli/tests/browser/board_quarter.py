@@ -201,7 +201,6 @@ def a_review_fails(board):
     board.vote(["ben", "olga"], review, "reject")
     board.mail.await_mail(board.phones, "URGENT: Sepsis warning failed its review, but stays approved")
     board.go_to_day(15)
-    board.mail.await_mail(["emil", "board"], "Reminder to vote", "Waiting for Emil Berg.")
 
     board.go_to_day(19)
     board.mail.await_mail(board.phones, "1 for, 3 against", "This vote stopped nothing")
@@ -309,7 +308,7 @@ def report_on_the_quarter(board):
 
 
 def check_the_mail(board):
-    mail, review = board.mail, "Review of Sepsis warning"
+    mail = board.mail
     for person in [*board.phones, "board"]:
         if board.site.pictures:
             (board.site.pictures / f"mail-{person}.txt").write_text("\n========\n".join(mail.messages[person]))
@@ -317,8 +316,9 @@ def check_the_mail(board):
             check(mail.count(person, text) == 1, f"{person} is told once: {text}")
         for jargon in "member-", "urn:model:sepsis-warning ", "did:":
             check(not mail.count(person, jargon), f"{person}'s mail has {jargon}")
-    reminded = [person for person in MEMBERS if mail.count(person, "Day 15.", "Reminder to vote", review)]
-    check(reminded == ["emil"], f"only the silent are reminded: {reminded}")
+    reminded = [person for person in MEMBERS if mail.count(person, "Day 58.5.", "Reminder to vote")]
+    check(reminded == ["wang", "emil"], f"only the silent are reminded: {reminded}")
+    check(not mail.count("emil", "Day 15.", "Reminder to vote"), "nobody is reminded of a vote that is lost")
     told = [person for person in MEMBERS if mail.count(person, "A colleague objects")]
     check(told == ["asa"], f"objections reach those who approved: {told}")
 
