@@ -26,7 +26,7 @@ use crate::records::store::marks::Marks;
 use crate::records::store::settings::Settings;
 use crate::records::usage::judgement::{Judgement, RecentAnswers};
 use crate::records::{
-    CallGroup, LogOptions, LogReport, RecordKind, RecordMark, RecordsError, is_late,
+    CallGroup, LogOptions, LogReport, RecordEvent, RecordKind, RecordMark, RecordsError, is_late,
 };
 use crate::rules::grants::CheckReason;
 use crate::values::digest::Digest;
@@ -250,6 +250,15 @@ impl<'a> LogReader<'a> {
             sealer: Sealer::default(),
             output: String::new(),
         })
+    }
+
+    /// Adds a draft for an event. A denial's context may name a person, and no erasure would reach it.
+    pub(crate) fn add_event(&mut self, event: &RecordEvent) {
+        if self.settings.erasable || self.settings.has_erasable {
+            event.clone().with_request(None).draft(&mut self.drafts);
+        } else {
+            event.draft(&mut self.drafts);
+        }
     }
 
     /// Adds a draft for each call in `log`, or no drafts if it fails. The drafts will follow the record `tip`.

@@ -372,9 +372,7 @@ impl WriterTurn<'_> {
         while let Some(it) = next.take() {
             let report = match (&it.content, &authorizer) {
                 (SubmissionContent::Events(events), _) => {
-                    events
-                        .iter()
-                        .for_each(|event| event.draft(&mut self.reader.drafts));
+                    events.iter().for_each(|event| self.reader.add_event(event));
                     Ok(RecordedLog {
                         recorded: events.len() as u64,
                         ..RecordedLog::default()
