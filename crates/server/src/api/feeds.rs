@@ -105,9 +105,11 @@ pub(crate) async fn inventory(
         }
         let mut systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
         select(&mut systems);
-        let names =
-            Invitations::new(&reader.service.dir, authorizer.state(), authorizer.now()).names();
-        Ok(inventory_csv::csv(&names, &systems, tells_lapsed))
+        Ok(inventory_csv::csv(
+            authorizer.state(),
+            &systems,
+            tells_lapsed,
+        ))
     });
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
 }

@@ -19,8 +19,8 @@ pub mod ballot;
 pub mod board;
 #[doc(hidden)]
 pub mod card;
-#[doc(hidden)]
 mod completeness;
+#[doc(hidden)]
 pub mod decision;
 mod document;
 #[doc(hidden)]

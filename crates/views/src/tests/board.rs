@@ -205,11 +205,7 @@ fn the_inventory_file_calls_a_lapsed_vote_rejected_unless_asked() {
     };
     let (group, systems) = (TestGroup::default(), [system]);
     for (tells_lapsed, expected) in [(false, ",rejected,"), (true, ",lapsed,")] {
-        let file = csv(
-            &crate::wording::names::Names::of(&group.state),
-            &systems,
-            tells_lapsed,
-        );
+        let file = csv(&group.state, &systems, tells_lapsed);
         assert!(file.contains(expected), "{file}");
     }
 }

@@ -7,7 +7,7 @@ use crate::model::inventory::{System, system_kind};
 use crate::model::standing::end_of;
 use crate::text::csv_line;
 use crate::text::date;
-use althing::Grant;
+use althing::{Grant, State};
 
 const COLUMNS: &str = "name owner purpose risk review_date kind subject status approvers last_use \
                        proposed_owner proposed_purpose proposed_risk proposed_review_date";
@@ -16,11 +16,11 @@ const USE_COLUMNS: [&str; 4] = ["limits", "ends", "attention", "conditions_not_e
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
 /// The inventory as CSV. Proposed facts have their own columns. Unless it `tells_lapsed`, a lapsed vote is rejected.
-pub fn csv(names: &Names<'_>, systems: &[System<'_>], tells_lapsed: bool) -> String {
+pub fn csv(state: &State, systems: &[System<'_>], tells_lapsed: bool) -> String {
     let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' '));
     for system in systems {
         text += &csv_line(
-            cells(names, system, tells_lapsed)
+            cells(system, &system.approvers(state), tells_lapsed)
                 .iter()
                 .map(String::as_str),
         );
@@ -35,6 +35,7 @@ pub fn csv_by_use(names: &Names<'_>, uses: &[System<'_>], tells_lapsed: bool) ->
     for row in uses {
         let each =
             |cell: &dyn Fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
+        let approvers = Vec::from_iter(row.approving().map(|node| names.person(node)));
         let terms = [
             each(&|grant| {
                 words::extent(&grant.terms.scope, has_conditions(&row.approved.conditions))
@@ -44,7 +45,7 @@ pub fn csv_by_use(names: &Names<'_>, uses: &[System<'_>], tells_lapsed: bool) ->
             row.approved.conditions.clone(),
         ];
         text += &csv_line(
-            cells(names, row, tells_lapsed)
+            cells(row, &approvers, tells_lapsed)
                 .iter()
                 .chain(&terms)
                 .map(String::as_str),
@@ -53,7 +54,7 @@ pub fn csv_by_use(names: &Names<'_>, uses: &[System<'_>], tells_lapsed: bool) ->
     text
 }
 
-fn cells(names: &Names<'_>, system: &System<'_>, tells_lapsed: bool) -> [String; 14] {
+fn cells(system: &System<'_>, approvers: &[String], tells_lapsed: bool) -> [String; 14] {
     let System {
         approved, proposed, ..
     } = system;
@@ -70,7 +71,7 @@ fn cells(names: &Names<'_>, system: &System<'_>, tells_lapsed: bool) -> [String;
         system_kind(system.kind).name(),
         system.id,
         status.name(),
-        &Vec::from_iter(system.approving().map(|node| names.person(node))).join(", "),
+        &approvers.join(", "),
         &system.last_use.map(date).unwrap_or_default(),
         &proposed.owner,
         &proposed.purpose,
