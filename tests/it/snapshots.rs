@@ -409,7 +409,7 @@ fn the_encoding_changes_only_together_with_its_version() {
     assert_eq!(
         (encoding, manifest["state"]["hash"].as_str()),
         (
-            Some("1"),
+            Some("2"),
             Some("77e02a5975317571b3de6e49bc67916cb08b2de4fafa81b50bb04c2b337b50d2")
         ),
         "raise VERSION in src/ledger_files/snapshot.rs, and update both values here"

@@ -437,7 +437,21 @@ fn every_file_comes_back_through_a_pipe_and_keys_only_on_request() {
     for (path, mode, content) in before {
         let found = after.iter().find(|(other, ..)| *other == path);
         let (_, new_mode, new_content) = found.unwrap_or_else(|| panic!("{path:?} is missing"));
-        assert!(new_content.starts_with(&content), "{path:?}");
+        if path.ends_with("confirming.json") {
+            // A restore adds the installation that it came from.
+            let mut new: Value = serde_json::from_slice(new_content).unwrap();
+            assert!(
+                new["content"]
+                    .as_object_mut()
+                    .unwrap()
+                    .remove("restored_from")
+                    .is_some(),
+                "{new}"
+            );
+            assert_eq!(new, serde_json::from_slice::<Value>(&content).unwrap());
+        } else {
+            assert!(new_content.starts_with(&content), "{path:?}");
+        }
         assert_eq!(new_mode & !mode, 0, "{path:?} is more open than it was");
     }
     let journals = |place: &Place| lasting_files(&place.path(KEYS).join("journal"));

@@ -196,7 +196,9 @@ impl Follower {
             let read = RecordQuery::default().search::<RecordsError>(
                 &place.path("althing-ledger"),
                 |record| {
-                    numbers.push(record.output().parse().unwrap());
+                    if !record.output().contains("rows-skipped") {
+                        numbers.push(record.output().parse().unwrap());
+                    }
                     Ok(())
                 },
             );
