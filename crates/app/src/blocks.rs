@@ -46,7 +46,9 @@ impl BlockChange {
             "{} has never had a grant",
             layout::name(state, &self.subject)
         );
-        if let Some(near) = althing::names::suggestion(state, &self.subject) {
+        if self.subject.as_str().contains('*') {
+            warning += "; the * is not a wildcard, so block each model or agent by its name";
+        } else if let Some(near) = althing::names::suggestion(state, &self.subject) {
             warning += &format!("; did you mean {}?", layout::name(state, near));
         }
         self.warnings.push(warning);

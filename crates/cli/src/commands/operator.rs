@@ -196,6 +196,17 @@ impl<'a> Operator<'a> {
         resolved.map_err(|error| CliError::usage(error.code(), error.to_string()))
     }
 
+    /// The one blocked subject that has this short name. A mistyped block is not in the ledger.
+    fn blocked_as(&self, name: &SubjectName) -> Option<Subject> {
+        let readings = [GrantKind::Model, GrantKind::Agent].map(|kind| name.subject(kind));
+        let blocks = self.local.blocks().ok()?.into_iter();
+        let mut found = blocks
+            .filter_map(|block| block.subject)
+            .filter(|subject| readings.contains(subject));
+        let first = found.next()?;
+        found.next().is_none().then_some(first)
+    }
+
     fn saved<T>(&self, result: io::Result<T>) -> Result<T, CliError> {
         result.map_err(|error| CliError::file(self.session.ledger_dir(), &error))
     }
@@ -296,7 +307,9 @@ pub fn unblock(
         output.report(&operator.dismiss(proposal)?);
     }
     if let Some(name) = &args.subject {
-        let subject = operator.resolve(name)?;
+        let subject = operator
+            .resolve(name)
+            .or_else(|error| operator.blocked_as(name).ok_or(error))?;
         output.report(&BlockReport::new(
             operator.set_block(&subject, false)?,
             name,

@@ -7,6 +7,7 @@ use serde::Serialize;
 use super::subjects::system_kind;
 use crate::input;
 use althing::authorization::{Authorizer, Question, Standing};
+use althing::plan::dormant::is_dormant;
 use althing::records::{DeniedAttempts, UseCounts};
 use althing::rules::grants::CheckReason;
 use althing::{Context, Digest, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
@@ -43,7 +44,7 @@ pub enum Remedy {
     /// A stop that the ledger does not show denies it.
     Stopped,
     NotYetValid,
-    /// The context was not recorded or can't be written as a scope, or the installation can't answer checks.
+    /// The context is incomplete, was not recorded or can't be written as a scope, or the installation can't answer checks.
     Unknown,
 }
 
@@ -80,6 +81,10 @@ impl Refusal {
         }
 
         let standing = authorizer.standing(kind, subject);
+        let unstated = context
+            .as_ref()
+            .and_then(|context| unstated_keys(state, &standing, context))
+            .unwrap_or_default();
         let remedy = match (obstacle(authorizer, &standing), answer) {
             (Some(obstacle), _) => obstacle,
             (None, None) => Remedy::Unknown,
@@ -88,6 +93,8 @@ impl Refusal {
             }
             // An unlimited grant would allow it, but is no advice for a subject that the group has limited.
             _ if context.is_none() && !standing.grants.is_empty() => Remedy::Unknown,
+            // The caller has to state them. A grant without those limits would undo the group's.
+            _ if !unstated.is_empty() => Remedy::Unknown,
             _ => new_grant(state, &standing, &asked),
         };
 
@@ -97,10 +104,7 @@ impl Refusal {
             count: attempts.count(authorizer.now()),
             last_at: attempts.last_at,
             revoked_by: revocation(state, &standing, &asked),
-            unstated: context
-                .as_ref()
-                .and_then(|context| unstated_keys(state, &standing, context))
-                .unwrap_or_default(),
+            unstated,
             context,
             remedy,
         })
@@ -134,10 +138,15 @@ fn obstacle(authorizer: &Authorizer, standing: &Standing) -> Option<Remedy> {
 }
 
 fn new_grant(state: &State, standing: &Standing, context: &Context) -> Remedy {
-    let open = state.proposals.open().find(|vote| {
-        let granted = vote.content.action.grants();
-        granted.is_some_and(|(_, it)| it.subject == standing.subject && it.scope.admits(context))
-    });
+    let open = state
+        .proposals
+        .open()
+        .filter(|vote| !is_dormant(state, vote))
+        .find(|vote| {
+            let granted = vote.content.action.grants();
+            granted
+                .is_some_and(|(_, it)| it.subject == standing.subject && it.scope.admits(context))
+        });
     match open {
         Some(vote) => Remedy::Vote(vote.id),
         None => limits_for(state, standing, context).map_or(Remedy::Unknown, Remedy::Propose),
@@ -155,10 +164,14 @@ fn limits_for(state: &State, standing: &Standing, context: &Context) -> Option<V
         }
         let value = context.get(key)?;
 
-        // Where the group has set a maximum, a grant for one exact amount would be of no use.
+        // A grant for one exact amount would be of no use.
         let mut maximums = live_scopes(state, standing).flat_map(Scope::obligations);
         let maximum = maximums.find(|(limit, _)| limit.covers(key) && value.parse::<u64>().is_ok());
-        let key = maximum.map_or(key, |(limit, _)| limit).as_str();
+        let key = match maximum {
+            Some((limit, _)) => limit.as_str(),
+            None if key.as_str() == "amount" && value.parse::<u64>().is_ok() => "max_amount",
+            None => key.as_str(),
+        };
 
         // `--scope` reads `a=1, b=2` as two limits, so a caller could smuggle one in.
         let limit = format!("{key}={value}");

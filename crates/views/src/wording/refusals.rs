@@ -81,5 +81,6 @@ pub fn command(state: &State, refusal: &Refusal) -> Option<String> {
         let separator = if limit.starts_with('-') { '=' } else { ' ' };
         command += &format!(" --scope{separator}{}", shell_word(limit));
     }
-    Some(command + " --title TEXT")
+    // People paste it unchanged, so it has a real title and an end.
+    Some(command + " --duration 90d --title 'Allow a refused request'")
 }

@@ -37,7 +37,8 @@ pub(super) fn run(
     let Situation {
         node, state, names, ..
     } = status.situation;
-    let (kind, subject) = resolve(name, state)?;
+    let (kind, subject) =
+        resolve(name, state).or_else(|error| known_here(name, status).ok_or(error))?;
 
     let mut leases = EnforcementPoints::of(node)
         .leases()
@@ -51,6 +52,18 @@ pub(super) fn run(
         names,
     })?;
     Ok(ExitReason::Ok)
+}
+
+/// The status also lists names that the ledger does not know, because they were refused or blocked here.
+fn known_here(name: &SubjectName, status: &Status<'_>) -> Option<(GrantKind, Subject)> {
+    let mut readings = [GrantKind::Model, GrantKind::Agent]
+        .into_iter()
+        .map(|kind| (kind, name.subject(kind)));
+    readings.find(|(_, subject)| {
+        let mut blocks = status.blocks.iter();
+        blocks.any(|block| block.subject.as_ref() == Some(subject))
+            || !status.refusals(Some(subject)).is_empty()
+    })
 }
 
 /// What `check` takes the name for, or else what has been proposed under it.

@@ -122,7 +122,8 @@ fn no_proposal_is_suggested_that_would_not_help_and_a_revocation_is_named() {
         ("blocked", vec![], "It is blocked here", false),
         ("smuggler", vec!["a=1, b=2"], "1 time", false),
         ("revoked", vec![], "The group revoked it on", true),
-        ("limited", vec![], "did not state: environment", true),
+        ("limited", vec![], "did not state: environment", false),
+        ("payer", vec!["amount=37"], "--scope max_amount=37", true),
     ];
     for (name, context, ..) in &cases {
         assert_eq!(server.request(&query(name, context), &token, "").0, 403);
@@ -130,7 +131,7 @@ fn no_proposal_is_suggested_that_would_not_help_and_a_revocation_is_named() {
     await_count(&place, cases.len());
 
     for (name, _, remark, has_command) in &cases {
-        let text = run_now(&place, &format!("status urn:model:{name}")).stdout;
+        let text = run_now(&place, &format!("status {name}")).stdout;
         let (_, list) = text.split_once("Refused in the last 7 days").unwrap();
         assert!(list.says(remark), "{text}");
         assert_eq!(list.contains("althing propose"), *has_command, "{text}");
@@ -147,5 +148,28 @@ fn no_proposal_is_suggested_that_would_not_help_and_a_revocation_is_named() {
     assert!(
         latest["context"].is_null() && latest["command"].is_null(),
         "{latest}"
+    );
+    run_now(&place, "unblock blocked").exits(0);
+}
+
+#[test]
+fn a_log_with_erasable_records_keeps_no_context_of_a_denial() {
+    let place = recent_group();
+    let token = token(&place, "--scope check");
+    let server = Server::start(&place, "--erasable");
+    assert_eq!(
+        server
+            .request(&query("fraud", &["patient=anna"]), &token, "")
+            .0,
+        403
+    );
+    await_count(&place, 1);
+
+    assert!(refused(&place)[0]["context"].is_null());
+    assert!(
+        !run_now(&place, "records find")
+            .exits(0)
+            .stdout
+            .contains("anna")
     );
 }
