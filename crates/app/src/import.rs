@@ -120,6 +120,17 @@ pub struct ImportPlan {
 }
 
 impl ImportPlan {
+    /// Leaves out the rows that sum up the others, for an interface in which no row can be unticked.
+    #[must_use]
+    pub fn without_totals(mut self) -> Self {
+        for row in self.today.extract_if(.., |row| row.is_total) {
+            let name = &row.facts.name;
+            self.skipped
+                .push(format!("{name}: this looks like a total, not a system"));
+        }
+        self
+    }
+
     /// Plans an import that `member` signs, or that is prepared for any member.
     pub fn new(
         state: &State,

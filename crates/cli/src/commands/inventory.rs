@@ -329,7 +329,7 @@ pub fn run(
     let member = signer.member(&view.state)?;
     let plan_in = |state: &althing::State, terms: &ImportTerms| {
         let now = session.now();
-        ImportPlan::new(&state.settled(now), Some(member), now, &register, terms)
+        ImportPlan::new(&state.settled(now), Some(member), now, &register, terms).without_totals()
     };
     let mut terms = given_terms(import, session.now())?;
     let mut plan = plan_in(&view.state, &terms);

@@ -855,3 +855,14 @@ fn a_stop_that_nothing_enforces_names_the_owner_and_claims_nothing() {
         "{status}"
     );
 }
+
+#[test]
+fn a_total_is_not_proposed() {
+    let place = Place::founded();
+    place.file("register.csv", "Name,Owner\nScribe,Wards\nTotal,1\n");
+    place.ok(
+        "inventory import register.csv --scope environment=prod --review-by 2021-06-30 --as ada",
+    );
+    let proposals = place.json("proposal list")["proposals"].clone();
+    assert_eq!(proposals.as_array().unwrap().len(), 1, "{proposals}");
+}
