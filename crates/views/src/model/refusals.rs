@@ -39,6 +39,8 @@ pub enum Remedy {
     Propose(Vec<String>),
     /// This open vote.
     Vote(ProposalId),
+    /// The only open votes that would allow it are not going to pass.
+    Rejected,
     Blocked,
     Frozen,
     /// A stop that the ledger does not show denies it.
@@ -138,17 +140,13 @@ fn obstacle(authorizer: &Authorizer, standing: &Standing) -> Option<Remedy> {
 }
 
 fn new_grant(state: &State, standing: &Standing, context: &Context) -> Remedy {
-    let open = state
-        .proposals
-        .open()
-        .filter(|vote| !is_dormant(state, vote))
-        .find(|vote| {
-            let granted = vote.content.action.grants();
-            granted
-                .is_some_and(|(_, it)| it.subject == standing.subject && it.scope.admits(context))
-        });
-    match open {
+    let admitting = Vec::from_iter(state.proposals.open().filter(|vote| {
+        let granted = vote.content.action.grants();
+        granted.is_some_and(|(_, it)| it.subject == standing.subject && it.scope.admits(context))
+    }));
+    match admitting.iter().find(|vote| !is_dormant(state, vote)) {
         Some(vote) => Remedy::Vote(vote.id),
+        None if !admitting.is_empty() => Remedy::Rejected,
         None => limits_for(state, standing, context).map_or(Remedy::Unknown, Remedy::Propose),
     }
 }
@@ -180,6 +178,16 @@ fn limits_for(state: &State, standing: &Standing, context: &Context) -> Option<V
         }
         scope.allow(key, value).ok()?;
         limits.push(limit);
+    }
+
+    // Grants add up, so one without the group's maximums would lift them.
+    let mut maximums = Vec::from_iter(live_scopes(state, standing).flat_map(Scope::obligations));
+    maximums.sort();
+    maximums.dedup_by_key(|(key, _)| *key);
+    for (key, maximum) in maximums {
+        if context.about(key).is_none() {
+            limits.push(format!("{key}={maximum}"));
+        }
     }
     scope.admits(context).then_some(limits)
 }

@@ -44,6 +44,7 @@ pub fn remarks(state: &State, refusal: &Refusal, time: fn(Timestamp) -> String) 
         Remedy::Frozen => "It is frozen, so a new grant would not help.",
         Remedy::Stopped => "A stop that is not in the ledger denies it here.",
         Remedy::NotYetValid => "Its grant has not started yet.",
+        Remedy::Rejected => "The vote that would allow it is not going to pass.",
         Remedy::Vote(_) => "An open vote would allow it.",
         Remedy::Propose(_) | Remedy::Unknown => return remarks,
     };

@@ -111,6 +111,16 @@ fn no_proposal_is_suggested_that_would_not_help_and_a_revocation_is_named() {
     }
     decide(&place, "authorize-model limited --scope environment=prod");
     decide(&place, "revoke-model revoked");
+    decide(
+        &place,
+        "authorize-model capped --scope tool=pay --scope max_amount=100",
+    );
+    run_now(
+        &place,
+        "propose authorize-model unwanted --title Test --as ada",
+    )
+    .exits(0);
+    run_now(&place, "vote unwanted reject --reason No --as ada").exits(0);
     run_now(&place, "stop frozen --reason Test --as ada").exits(0);
     run_now(&place, "block urn:model:blocked --reason Test").exits(0);
     let token = token(&place, "--scope check");
@@ -123,6 +133,13 @@ fn no_proposal_is_suggested_that_would_not_help_and_a_revocation_is_named() {
         ("smuggler", vec!["a=1, b=2"], "1 time", false),
         ("revoked", vec![], "The group revoked it on", true),
         ("limited", vec![], "did not state: environment", false),
+        (
+            "capped",
+            vec!["tool=delete"],
+            "tool=delete --scope max_amount=100",
+            true,
+        ),
+        ("unwanted", vec![], "is not going to pass", false),
         ("payer", vec!["amount=37"], "--scope max_amount=37", true),
     ];
     for (name, context, ..) in &cases {
