@@ -178,7 +178,11 @@ def keep_an_inventory(site, member):
     for name in "medicine", "nursing", "privacy":
         reviewer = site.person(site.url + "/review")
         reviewer.set_input_files("#login-file", site.dir / f"keys/{name}.pem")
-        reviewer.check("article:has-text('Ward bot 7') [value=reject]")
+        if name == "privacy":
+            says(reviewer, "Ward bot 8")
+            check(not reviewer.locator("article:has-text('Ward bot 7')").count(), "a lost vote waits for nobody")
+        else:
+            reviewer.check("article:has-text('Ward bot 7') [value=reject]")
         reviewer.click("#approve-all")
         if name == "medicine":
             site.inspect(reviewer, "review")
