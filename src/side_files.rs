@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use zeroize::Zeroizing;
 
 use crate::storage::files;
@@ -135,7 +136,7 @@ enum Versioning {
     Flat,
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Serialize)]
 struct Envelope<T> {
     version: u32,
     content: T,
@@ -148,9 +149,12 @@ struct Flat<T> {
     content: T,
 }
 
+/// Either form, with the content still unparsed, because a later version may have another shape.
 #[derive(Deserialize)]
-struct VersionField {
+struct Versioned<'a> {
     version: u32,
+    #[serde(borrow)]
+    content: Option<&'a RawValue>,
 }
 
 impl SideFile {
@@ -202,30 +206,37 @@ impl SideFile {
         let Some(text) = self.read(dir)?.map(Zeroizing::new) else {
             return Ok(None);
         };
-        let invalid = |problem: &str| {
-            let message = format!("{}: {problem}", self.path(dir).display());
-            io::Error::new(io::ErrorKind::InvalidData, message)
-        };
-        // The parser's message could quote a secret.
-        let damaged = |_| invalid("the file is damaged; restore it from a backup or remove it");
-
-        // The version comes first, because a later one may have another shape.
-        if !matches!(self.versioning, Versioning::Bare)
-            && serde_json::from_str::<VersionField>(&text)
-                .map_err(damaged)?
-                .version
-                != VERSION
-        {
-            return Err(invalid("a newer version wrote this file; upgrade Althing"));
+        match serde_json::from_str(self.content_of(&text, dir)?) {
+            Ok(content) => Ok(Some(content)),
+            Err(_) => Err(self.damaged(dir)),
         }
+    }
 
-        let content = match self.versioning {
-            Versioning::Enveloped => {
-                serde_json::from_str(&text).map(|file: Envelope<T>| file.content)
-            }
-            Versioning::Bare | Versioning::Flat => serde_json::from_str(&text),
-        };
-        content.map(Some).map_err(damaged)
+    /// Checks the version in the file's text, and returns the JSON of the content.
+    fn content_of<'a>(self, text: &'a str, dir: &Path) -> io::Result<&'a str> {
+        if matches!(self.versioning, Versioning::Bare) {
+            return Ok(text);
+        }
+        let file: Versioned<'a> = serde_json::from_str(text).map_err(|_| self.damaged(dir))?;
+        if file.version != VERSION {
+            return Err(self.invalid(dir, "a newer version wrote this file; upgrade Althing"));
+        }
+        match (self.versioning, file.content) {
+            (Versioning::Enveloped, Some(content)) => Ok(content.get()),
+            (Versioning::Enveloped, None) => Ok("null"),
+            (Versioning::Bare | Versioning::Flat, _) => Ok(text),
+        }
+    }
+
+    /// It leaves out the parser's message, which could quote a secret.
+    fn damaged(self, dir: &Path) -> io::Error {
+        let problem = "the file is damaged; restore it from a backup or remove it";
+        self.invalid(dir, problem)
+    }
+
+    fn invalid(self, dir: &Path, problem: &str) -> io::Error {
+        let message = format!("{}: {problem}", self.path(dir).display());
+        io::Error::new(io::ErrorKind::InvalidData, message)
     }
 
     /// Replaces it atomically with the JSON of `content`.

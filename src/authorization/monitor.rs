@@ -25,6 +25,7 @@ use crate::storage::backend::Storage;
 use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;
 use crate::values::key::SignatureVerifier;
+use crate::values::order::OrderBy as _;
 use crate::values::time::{Seconds, Timestamp};
 
 /// The verified local facts that apply to one head. They don't depend on the clock.
@@ -277,10 +278,8 @@ impl Monitor {
                 detail: format!("the file {name}"),
             }));
 
-        snapshot
-            .faults
-            .sort_by_key(|reported| reported.fault.rank());
-        snapshot.blocks.sort_by_key(|block| block.digest);
+        snapshot.faults.order_by(|reported| reported.fault.rank());
+        snapshot.blocks.order_by(|block| block.digest);
 
         if let Some(text) = &facts.checkpoint
             && let Ok(checkpoint) = Checkpoint::parse(text.as_bytes())

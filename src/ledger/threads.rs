@@ -9,6 +9,8 @@ pub(super) struct Threads(Mutex<Vec<JoinHandle<()>>>);
 
 impl Threads {
     pub(super) fn spawn(&self, name: &str, run: impl FnOnce() + Send + 'static) -> io::Result<()> {
+        // Boxed, so that all threads share the code that starts them.
+        let run: Box<dyn FnOnce() + Send> = Box::new(run);
         let handle = thread::Builder::new().name(name.to_owned()).spawn(run)?;
         let mut handles = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         handles.retain(|handle| !handle.is_finished());

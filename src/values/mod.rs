@@ -8,9 +8,13 @@ mod decimal;
 pub mod digest;
 pub mod display_text;
 pub mod id;
+#[doc(hidden)]
+pub mod json;
 pub mod key;
 pub mod label;
 pub mod merkle;
+#[doc(hidden)]
+pub mod order;
 pub mod scope;
 pub mod share;
 pub mod slug;

@@ -354,6 +354,12 @@ impl Node {
         }
 
         let result = work(replica);
+        self.catch_up_with(replica)?;
+        result
+    }
+
+    /// Makes the ledger's handle show what `replica` has stored or switched to.
+    fn catch_up_with(&self, replica: &mut Replica) -> Result<(), CopyError> {
         if std::mem::take(&mut replica.copy.has_switched) {
             self.ledger.begin_anew(self.dir())?;
             if let (Some(pins), Some(view)) = (&self.pins, self.ledger.last_view()) {
@@ -363,7 +369,7 @@ impl Node {
 
         // Reading the view wakes the subscribers. If it fails, they get the error on their own next read.
         let _ = self.ledger.view();
-        result
+        Ok(())
     }
 
     fn into_shared(self) -> Arc<Self> {

@@ -191,6 +191,14 @@ impl Threads {
         name: &str,
         run: impl FnOnce(&StopSignal) + Send + 'static,
     ) -> io::Result<()> {
+        self.spawn_boxed(name, Box::new(run))
+    }
+
+    fn spawn_boxed(
+        &mut self,
+        name: &str,
+        run: Box<dyn FnOnce(&StopSignal) + Send>,
+    ) -> io::Result<()> {
         let signal = Arc::clone(&self.signal);
         let thread = thread::Builder::new().name(name.to_owned());
         self.handles.retain(|handle| !handle.is_finished());

@@ -41,16 +41,25 @@ impl ScenarioFile {
 
 impl fmt::Display for ScenarioFile {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        #[derive(Serialize)]
-        struct Text<'a> {
-            #[serde(flatten)]
-            scenario: &'a Scenario,
-            #[serde(flatten)]
-            setup: &'a Setup,
-        }
-        let (scenario, setup) = (&self.scenario, &self.setup);
-        f.write_str(&toml::to_string(&Text { scenario, setup }).map_err(|_| fmt::Error)?)
+        f.write_str(&to_toml(&self.scenario, &self.setup)?)
     }
+}
+
+impl fmt::Display for Scenario {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&to_toml(self, &Setup::default())?)
+    }
+}
+
+fn to_toml(scenario: &Scenario, setup: &Setup) -> Result<String, fmt::Error> {
+    #[derive(Serialize)]
+    struct Text<'a> {
+        #[serde(flatten)]
+        scenario: &'a Scenario,
+        #[serde(flatten)]
+        setup: &'a Setup,
+    }
+    toml::to_string(&Text { scenario, setup }).map_err(|_| fmt::Error)
 }
 
 /// Also prints the TOML, so that a failed property test shows a file that can be run.

@@ -349,9 +349,3 @@ impl MemberPlan {
         !self.joins_later && self.behaviour != Behaviour::Outsider
     }
 }
-
-impl fmt::Display for Scenario {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&toml::to_string(self).map_err(|_| fmt::Error)?)
-    }
-}

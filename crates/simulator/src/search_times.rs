@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::report::Report;
 use crate::timing::{StopReport, in_words};
+use althing::values::order::OrderBy as _;
 
 /// Collects the times of runs.
 #[derive(Debug, Default)]
@@ -98,7 +99,7 @@ fn longest(stop: &StopReport) -> Option<u64> {
 
 impl Spread {
     fn of(mut samples: Vec<Sample>) -> Option<Self> {
-        samples.sort_by_key(|sample| sample.seconds.unwrap_or(u64::MAX));
+        samples.order_by(|sample| sample.seconds.unwrap_or(u64::MAX));
         let worst = samples.last()?;
         Some(Self {
             median_seconds: samples[samples.len() / 2].seconds,

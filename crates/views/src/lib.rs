@@ -106,9 +106,13 @@ forms! {
 /// The fields of `value`, plus `schema`. If `value` is not an object, the result has only `schema`.
 #[must_use]
 pub fn json(schema: &str, value: &(impl Serialize + ?Sized)) -> Value {
+    with_schema(schema, serde_json::to_value(value))
+}
+
+fn with_schema(schema: &str, value: serde_json::Result<Value>) -> Value {
     let mut object = Map::new();
     object.insert("schema".to_owned(), schema.into());
-    if let Ok(Value::Object(members)) = serde_json::to_value(value) {
+    if let Ok(Value::Object(members)) = value {
         object.extend(members);
     }
     Value::Object(object)

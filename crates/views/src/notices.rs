@@ -24,6 +24,7 @@ use althing::authorization::Standings;
 use althing::plan::dormant::is_dormant;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{GrantId, ProposalId, State, Subject, Timestamp};
 
@@ -65,7 +66,7 @@ impl Timeline<'_> {
         }
 
         // The sort is stable, so notices of equal rank stay in the order of their events.
-        notices.sort_by_cached_key(|notice| (notice.topic, notifier.rank(notice)));
+        notices.order_by(|notice| (notice.topic, notifier.rank(notice)));
         notices
     }
 

@@ -25,6 +25,7 @@ use crate::wording::words::{self, listed};
 use althing::authorization::VoteBrief;
 use althing::records::UseCounts;
 use althing::rules::state::VoteEnd;
+use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{Digest, GrantId, GrantKind, NodeId, ProposalId, State, Timestamp};
 
@@ -321,7 +322,7 @@ impl StatusView {
         let is_mine = |notice: &Notice| {
             notice.topic == Topic::Vote && member.is_some_and(|member| notice.concerns(member))
         };
-        notices.sort_by_key(|notice| (notice.topic, !is_mine(notice)));
+        notices.order_by(|notice| (notice.topic, !is_mine(notice)));
         let has_own_votes = notices.iter().any(is_mine);
         let mut sections = Vec::<StatusSection>::new();
         for notice in &notices {
@@ -348,7 +349,7 @@ impl StatusView {
             }
         }
         sections.extend(self.findings());
-        sections.sort_by_key(|section| !section.is_urgent);
+        sections.order_by(|section| !section.is_urgent);
         if !self.ended.is_empty() {
             let decisions = self.ended.iter().rev().map(|vote| {
                 let mut item = StatusItem::from(vote);
@@ -470,7 +471,7 @@ fn open_votes(state: &SettledState<'_>, node: Option<NodeId>) -> Vec<OpenVote> {
         }
     });
     let mut votes: Vec<OpenVote> = open.collect();
-    votes.sort_by_key(|vote| vote.proposal.deadline);
+    votes.order_by(|vote| vote.proposal.deadline);
     votes
 }
 

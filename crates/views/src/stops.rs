@@ -10,6 +10,7 @@ use crate::layout::log_time;
 use crate::model::standing::KINDS;
 use althing::authorization::{Authorizer, DenialCause, LocalDenial};
 use althing::records::{Enforcement, EventKind, UseCounts};
+use althing::values::order::OrderBy as _;
 use althing::{GrantKind, Subject, Timestamp};
 
 /// When a subject lost its permission, when it stopped, and how often it has been denied since.
@@ -80,7 +81,7 @@ impl StopReport {
             .enforcements()
             .filter_map(|(subject, _)| Self::of(state, uses, subject));
         let mut reports: Vec<Self> = reports.collect();
-        reports.sort_by_key(|report| std::cmp::Reverse(report.since));
+        reports.order_by(|report| std::cmp::Reverse(report.since));
         reports
     }
 }

@@ -13,6 +13,7 @@ use crate::model::standing::charted;
 use crate::wording::vocabulary::Vocabulary;
 use althing::records::{DailyUses, USED_DAYS, UseCounts, UsedName, day_before};
 use althing::rules::grants::CheckReason;
+use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{Grant, GrantKind, Subject, Timestamp};
 
@@ -87,7 +88,7 @@ impl UnauthorizedUse {
             Some(found)
         });
         let mut found: Vec<Self> = found.collect();
-        found.sort_by_key(|it| std::cmp::Reverse(it.uses));
+        found.order_by(|it| std::cmp::Reverse(it.uses));
         found
     }
 
@@ -181,7 +182,7 @@ impl UnjudgedCalls {
             })
         });
         let mut found: Vec<Self> = found.collect();
-        found.sort_by_key(|it| std::cmp::Reverse(it.calls));
+        found.order_by(|it| std::cmp::Reverse(it.calls));
         found
     }
 

@@ -6,6 +6,7 @@ use crate::rules::kind::{Decision, ProposalKind};
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{NodeId, ProposalId};
 use crate::values::label::{Prose, Title};
+use crate::values::order::OrderBy as _;
 use crate::values::time::Timestamp;
 
 /// A vote, with the reasons that people gave.
@@ -63,7 +64,7 @@ impl VoteBrief {
                 });
             }
         }
-        comments.sort_by_key(|comment| comment.decision != Decision::Reject);
+        comments.order_by(|comment| comment.decision != Decision::Reject);
 
         Self {
             proposal: vote.id,

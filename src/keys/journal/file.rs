@@ -11,7 +11,9 @@ use serde_json::value::RawValue;
 use crate::keys::first_release;
 use crate::keys::private_files;
 use crate::storage::{files, hard_links};
+use crate::values::json;
 use crate::values::key::Signature;
+use crate::values::order::OrderBy as _;
 
 use super::JournalError;
 use super::index::JournalIndex;
@@ -118,7 +120,7 @@ impl JournalFile {
             .map_err(io_error)?;
         let mut line = Vec::new();
         while next_line(&mut reader, &mut line).map_err(io_error)? {
-            let scope = serde_json::from_slice::<ReadEntry>(&line)
+            let scope = json::from_bytes::<ReadEntry>(&line)
                 .map(|entry| entry.scope)
                 .or_else(|error| first_release::journal_scope(&line).ok_or(error))
                 .map_err(|error| self.malformed(self.index.lines + 1, error))?;
@@ -144,7 +146,7 @@ impl JournalFile {
             .and_then(|_| file.read_exact(&mut line));
         read.map_err(|error| self.io_error(error))?;
         let entry: ReadEntry =
-            serde_json::from_slice(&line).map_err(|error| self.malformed(place.line, error))?;
+            json::from_bytes(&line).map_err(|error| self.malformed(place.line, error))?;
         if entry.scope != scope {
             return Err(self.malformed(place.line, "the line has changed since it was written"));
         }
@@ -175,7 +177,7 @@ impl JournalFile {
             let others = self.index.last.iter();
             let others = others.filter(|(scope, _)| !scope.starts_with(start));
             let mut places: Vec<_> = others.map(|(_, place)| place).collect();
-            places.sort_by_key(|place| place.offset);
+            places.order_by(|place| place.offset);
             let mut kept = Vec::new();
             for place in places {
                 let mut line = vec![0; place.length];

@@ -23,6 +23,8 @@ use rules::Rules;
 
 const MAX_BYTES: usize = 1 << 20;
 
+type FindZone<'a> = dyn FnOnce(&str) -> Option<Offsets> + 'a;
+
 /// The number of hexadecimal digits in a mapping's id.
 const ID_DIGITS: usize = 12;
 
@@ -79,6 +81,14 @@ impl Mapping {
     pub fn parse_draft(
         text: &str,
         find_zone: impl FnOnce(&str) -> Option<Offsets>,
+    ) -> Result<(Self, Option<MappingError>), MappingError> {
+        Self::parse_with(text, Box::new(find_zone))
+    }
+
+    /// It is not generic, so that the TOML parser is not compiled again for each caller.
+    fn parse_with(
+        text: &str,
+        find_zone: Box<FindZone<'_>>,
     ) -> Result<(Self, Option<MappingError>), MappingError> {
         if text.len() > MAX_BYTES {
             let message = "a mapping may have at most 1 MiB; is this the log itself?";

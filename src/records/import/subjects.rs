@@ -10,6 +10,7 @@ use crate::records::usage::judgement::grant_kinds;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
 use crate::values::id::Subject;
+use crate::values::order::OrderBy as _;
 
 /// The most parts that are cut from one name to find a similar one.
 const MAX_CUTS: usize = 4;
@@ -216,7 +217,7 @@ fn stems(name: &str) -> Vec<&str> {
     }
 
     stems.retain(|stem| !stem.is_empty());
-    stems.sort_by_key(|stem| Reverse(stem.len()));
+    stems.order_by(|stem| Reverse(stem.len()));
     stems
 }
 

@@ -12,6 +12,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::KeyStore;
 use althing::storage::files;
+use althing::values::order::OrderBy as _;
 
 const STAGING: &str = "restore.tmp";
 
@@ -127,7 +128,7 @@ impl Staging {
             fs::set_permissions(&self.target, archived).map_err(at(&self.target))?;
         }
         let mut names = list(&from)?;
-        names.sort_by_key(|name| name == LEDGER);
+        names.order_by(|name| name == LEDGER);
         for name in names {
             let to = self.target.join(&name);
             if name == LEDGER {

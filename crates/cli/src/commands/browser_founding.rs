@@ -10,6 +10,7 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::values::label::{Label, Name};
+use althing::values::order::OrderBy as _;
 use althing::values::slug::Slug;
 use althing::{Genesis, Timestamp};
 use althing_server::ServerConfig;
@@ -84,7 +85,7 @@ pub fn invite(
         ));
     }
     let mut founders = founders.to_vec();
-    founders.sort_by_key(|founder| Some(&founder.name) != host);
+    founders.order_by(|founder| Some(&founder.name) != host);
     let (dir, now) = (session.ledger_dir(), session.now());
     let address = url
         .parse::<Label>()

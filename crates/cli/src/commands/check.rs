@@ -26,6 +26,7 @@ use althing::receipts::{Caveat, NoAnswer, ReceiptQuestion};
 use althing::rules::grants::CheckReason;
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
+use althing::values::order::OrderBy as _;
 use althing::values::scope::Context;
 use althing::values::time::Seconds;
 use althing::{State, SubjectName};
@@ -164,7 +165,7 @@ fn report(answer: impl View, files: &FilesDenial, text: Text, output: &CliOutput
 /// Every grant of the subject, those that have ended last, with the votes behind it.
 pub fn origins(why: &WhyView, state: &State) -> Text {
     let mut origins = Vec::from_iter(&why.grants);
-    origins.sort_by_key(|origin| {
+    origins.order_by(|origin| {
         let GrantView {
             status, ended_by, ..
         } = origin.grant;

@@ -128,7 +128,7 @@ fn confirm(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     let dir = session.dir()?;
-    sign(&invite.signing, session, output, |state| {
+    sign(&invite.signing, session, output, &|state| {
         let invitations = Invitations::new(dir, state, session.now());
         let person = invitations.identify(&invite.person, true)?;
         let draft = invitations.admission(&person.name, fingerprint)?.draft();

@@ -70,7 +70,7 @@ impl PlanArgs {
         &self,
         session: &CliSession,
         output: &CliOutput,
-        intent: impl FnOnce(&State) -> Result<Intent, CliError>,
+        intent: &dyn Fn(&State) -> Result<Intent, CliError>,
     ) -> Result<ExitReason, CliError> {
         if self.dry_run {
             let key_name = self.signing.key_name(session)?;
@@ -152,7 +152,7 @@ pub fn sign(
     signing: &SigningArgs,
     session: &CliSession,
     output: &CliOutput,
-    intent: impl FnOnce(&State) -> Result<Intent, CliError>,
+    intent: &dyn Fn(&State) -> Result<Intent, CliError>,
 ) -> Result<ExitReason, CliError> {
     let mut key = session.signer(&signing.key_name(session)?)?;
     let node = signing.node(session)?;

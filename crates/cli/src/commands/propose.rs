@@ -126,6 +126,13 @@ It takes effect as soon as more than a third of the weight approves."
 pub struct Proposed<T: Args> {
     #[command(flatten)]
     terms: T,
+    #[command(flatten)]
+    case: CaseArgs,
+}
+
+/// The options that every kind of proposal has.
+#[derive(Debug, Args)]
+struct CaseArgs {
     /// A one-line summary.
     #[arg(long)]
     title: Title,
@@ -139,7 +146,7 @@ pub struct Proposed<T: Args> {
     signing: PlanArgs,
 }
 
-impl<T: Args> Proposed<T> {
+impl CaseArgs {
     fn draft(&self, action: Action, parameters: Map<String, Value>) -> ProposalDraft {
         ProposalDraft {
             action,
@@ -207,10 +214,10 @@ impl Desk<'_> {
         action: impl Fn(&State, &[Artifact]) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
         let artifacts = grant.artifacts()?;
-        self.sign(proposed.approve, &proposed.signing, |state| {
+        self.sign(proposed.case.approve, &proposed.case.signing, |state| {
             let action = action(state, &artifacts)?;
             let parameters = grant.parameters(&action, &artifacts, self.session);
-            Ok(proposed.draft(action, parameters))
+            Ok(proposed.case.draft(action, parameters))
         })
     }
 
@@ -228,8 +235,10 @@ impl Desk<'_> {
         proposed: &Proposed<T>,
         action: impl Fn(&T, &State) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        self.sign(proposed.approve, &proposed.signing, |state| {
-            Ok(proposed.draft(action(&proposed.terms, state)?, Map::new()))
+        self.sign(proposed.case.approve, &proposed.case.signing, |state| {
+            Ok(proposed
+                .case
+                .draft(action(&proposed.terms, state)?, Map::new()))
         })
     }
 
@@ -239,7 +248,7 @@ impl Desk<'_> {
         signing: &PlanArgs,
         draft: impl Fn(&State) -> Result<ProposalDraft, CliError>,
     ) -> Result<ExitReason, CliError> {
-        signing.run(self.session, self.output, |state| {
+        signing.run(self.session, self.output, &|state| {
             let draft = draft(state)?;
             let is_stop = draft.action.is_stop();
             let intent = match approve {

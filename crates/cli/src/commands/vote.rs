@@ -58,7 +58,7 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     // The plan is made again if the ledger changes during the question.
     let said_none_is_open = Once::new();
-    vote.signing.run(session, output, |state| {
+    vote.signing.run(session, output, &|state| {
         let proposal = resolve::proposal(state, &vote.proposal)?;
         if proposal.ended.is_some()
             && state

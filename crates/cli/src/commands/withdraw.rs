@@ -27,7 +27,7 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    sign(&withdraw.signing, session, output, |state| {
+    sign(&withdraw.signing, session, output, &|state| {
         Ok(Intent::withdraw(
             resolve::proposal(state, &withdraw.proposal)?.id,
         ))

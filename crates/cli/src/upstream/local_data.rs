@@ -19,6 +19,7 @@ use crate::error::CliError;
 use althing::chain::line::Line;
 use althing::storage::files::{self, parent_of};
 use althing::storage::{LedgerFiles, Upstream};
+use althing::values::order::OrderBy as _;
 use althing::{Digest, Event, LedgerId};
 
 const VERSION: &str = "v1";
@@ -107,7 +108,7 @@ fn link_to_ledger(link: &Path, id: LedgerId) -> io::Result<Vec<PathBuf>> {
     };
     let mut separate = real_dirs(root)?;
     separate.retain(|dir| *dir != shared && (dir == link || id_in(&dir.join(VERSION)) == Some(id)));
-    separate.sort_by_cached_key(|dir| {
+    separate.order_by(|dir| {
         let last_used =
             fs::metadata(dir.join(VERSION).join("LOCK")).and_then(|lock| lock.modified());
         (has_data(dir), dir == link, last_used.ok())

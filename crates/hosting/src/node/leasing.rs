@@ -13,6 +13,7 @@ use crate::changes::Changes;
 use crate::protocol::leases::{KILLED, Lease, Point, Stop, Stored};
 use crate::store::leases::{self, MAX_LEASES};
 use crate::time::{difference, shifted};
+use althing::values::order::OrderBy as _;
 use althing::{GrantId, Subject, Timestamp};
 
 /// An enforcement point that has not ended.
@@ -154,7 +155,7 @@ impl EnforcementPoints<'_> {
         let stored = leases::load(self.node.dir(), self.node.ledger.now())?.into_iter();
         let open = stored.filter(|stored| stored.lease.end.is_none());
         let mut open: Vec<_> = open.map(OpenLease::of).collect();
-        open.sort_by_key(|lease| (!lease.lost, lease.subject.clone(), lease.started_at));
+        open.order_by(|lease| (!lease.lost, lease.subject.clone(), lease.started_at));
         Ok(open)
     }
 

@@ -12,6 +12,7 @@ use super::facts::Facts;
 use super::stops::{Obstacle, Pool};
 use althing::rules::state::ProposalState;
 use althing::rules::statement::StatementContent;
+use althing::values::order::OrderBy as _;
 use althing::{Command, Digest, Head, NodeId, ProposalStatus, Seconds, Signed, State, Timestamp};
 
 /// The maximum size of one request or reply.
@@ -130,7 +131,7 @@ impl SharedStops {
         recorded: impl Fn(&ProposalState) -> Vec<Command>,
     ) -> Vec<Command> {
         let mut complete = Vec::from_iter(self.stops.iter().filter(|stop| stop.is_complete));
-        complete.sort_by_key(|stop| !stop.is_urgent);
+        complete.order_by(|stop| !stop.is_urgent);
 
         let mut statements = Vec::new();
         for stop in complete {
@@ -202,7 +203,7 @@ fn is_after(vote: &ProposalState, common: u64) -> bool {
 
 /// Orders stops round-robin by proposer: every proposer's newest stop, then every proposer's second newest, and so on.
 fn round_robin_by_proposer(mut stops: Vec<SharedStop>) -> Vec<SharedStop> {
-    stops.sort_by_key(|stop| Reverse(stop.created_at));
+    stops.order_by(|stop| Reverse(stop.created_at));
     let mut counts = BTreeMap::<NodeId, usize>::new();
     let mut ranked = Vec::new();
     for stop in stops {
@@ -210,7 +211,7 @@ fn round_robin_by_proposer(mut stops: Vec<SharedStop>) -> Vec<SharedStop> {
         ranked.push((*count, stop));
         *count += 1;
     }
-    ranked.sort_by_key(|(turn, _)| *turn);
+    ranked.order_by(|(turn, _)| *turn);
     ranked.into_iter().map(|(_, stop)| stop).collect()
 }
 

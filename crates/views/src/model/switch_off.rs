@@ -16,6 +16,7 @@ use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle};
 use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::{Action, Grant, GrantId, ProposalId, ProposalStatus, State, Subject, Timestamp};
 
 /// Why a use may not go on.
@@ -72,7 +73,7 @@ pub(crate) fn passed_stops<'a>(state: &'a State, only: Option<&Subject>) -> Vec<
             .filter_map(|id| votes.get(id))
             .collect(),
     };
-    stops.sort_by_key(|stop| std::cmp::Reverse(stop.ended.as_ref().map(|end| end.entry)));
+    stops.order_by(|stop| std::cmp::Reverse(stop.ended.as_ref().map(|end| end.entry)));
     stops
 }
 
@@ -178,7 +179,7 @@ impl StoppedUse {
         let mut endings = Self::expired(state, index, only);
         endings.extend(stopped);
         endings.retain(|one| one.is_in_force && seen.insert(one.stopped.id));
-        endings.sort_by_key(|one| std::cmp::Reverse(one.decided_at));
+        endings.order_by(|one| std::cmp::Reverse(one.decided_at));
         endings
     }
 

@@ -19,6 +19,7 @@ use althing::authorization::Standings;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::{Action, Grant, GrantId, GrantKind, ProposalId, Seconds, State, Subject, Timestamp};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -147,7 +148,7 @@ impl<'a> Timeline<'a> {
                 });
             }
         }
-        events.sort_by_key(|event| event.at);
+        events.order_by(|event| event.at);
         Self {
             state,
             now,

@@ -24,6 +24,7 @@ use althing::receipts::confirmation::{COVERAGE, GroupOutcome, duration};
 use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{Action, ProposalId, ProposalStatus, Subject, Timestamp};
 
@@ -121,7 +122,7 @@ impl Report<'_> {
             .filter_map(|proposal| Some((proposal.ended.as_ref()?.at, proposal)));
         let mut decided: Vec<Decided<'_>> =
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
-        decided.sort_by_key(|(at, _)| *at);
+        decided.order_by(|(at, _)| *at);
         let mut systems = by_use(self.authorizer, &self.names, self.uses.as_ref(), last, None);
         mark_running(&mut systems, &self.unenforced_now, last);
         sort(state, &mut systems, "name", false);

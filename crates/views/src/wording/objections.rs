@@ -4,6 +4,7 @@ use super::names::Names;
 use crate::text::{escaped_lines, shortened};
 use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::{Decision, NodeId, State};
 
 /// What a line shows of a reason. The proposal's page has all of it.
@@ -145,7 +146,7 @@ pub(crate) fn reasons(name_of: &dyn Fn(NodeId) -> String, proposal: &ProposalSta
             }
         }
     }
-    reasons.sort_by_key(|reason| objections_first(Some(reason.decision)));
+    reasons.order_by(|reason| objections_first(Some(reason.decision)));
     reasons
 }
 

@@ -84,7 +84,10 @@ pub fn listed(names: impl Iterator<Item = String>) -> Option<String> {
 
 /// As [`listed`], with another word before the last name.
 pub fn joined(names: impl Iterator<Item = String>, joint: &str) -> Option<String> {
-    let mut names = Vec::from_iter(names);
+    join(Vec::from_iter(names), joint)
+}
+
+fn join(mut names: Vec<String>, joint: &str) -> Option<String> {
     if names.len() > 12 {
         let others = names.split_off(10).len();
         names.push(format!("{others} others"));

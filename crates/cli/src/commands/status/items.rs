@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use althing::authorization::{Block, VoteBrief};
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::{Action, NodeId, ProposalId, State, Timestamp};
 use althing_app::status::{Alert, PendingStop, RefusalView};
 use althing_hosting::internal::ConfirmedStop;
@@ -212,7 +213,7 @@ impl<'a> Stops<'a> {
     pub(super) fn rest(mut self) -> Text {
         // A stop that has not taken effect everywhere is never pushed out by newer ones that have.
         self.unshown
-            .sort_by_key(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
+            .order_by(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
 
         let mut list = Text::new();
         for stop in self.unshown.iter().take(SHOWN_ITEMS) {

@@ -12,6 +12,7 @@ use althing::receipts::confirmation::{PointCount, last_approval};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::{Action, GrantKind, ProposalId, ProposalStatus, Seconds, State, Timestamp};
 
 /// How long an installation keeps its confirmation of a stop up to date, and `status` shows it.
@@ -90,7 +91,7 @@ impl Stop {
         let ended = state.proposals.last_ended();
         let recent = ended.take_while(|(_, end)| Self::is_recent(end.at, state));
         let mut votes: Vec<_> = recent.map(|(vote, _)| vote).collect();
-        votes.sort_by_key(|vote| Reverse(vote.entry));
+        votes.order_by(|vote| Reverse(vote.entry));
         let recorded = votes.into_iter().filter_map(Self::recorded);
         Self::pending(authorizer).chain(recorded).collect()
     }

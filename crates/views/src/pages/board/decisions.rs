@@ -14,6 +14,7 @@ use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::{progress, words};
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::{NodeId, ProposalStatus};
 
 const HEADINGS: [&str; 7] = [
@@ -38,7 +39,7 @@ pub struct Decisions<'a> {
 
 /// Puts the votes that close soonest first, followed by those that ended last.
 pub fn sort(proposals: &mut [&ProposalState]) {
-    proposals.sort_by_key(|proposal| match &proposal.ended {
+    proposals.order_by(|proposal| match &proposal.ended {
         None => (false, proposal.deadline.as_micros()),
         Some(end) => (true, u64::MAX - end.entry),
     });

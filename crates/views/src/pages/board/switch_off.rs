@@ -9,6 +9,7 @@ use crate::pages::{LinkStyle, links, parts};
 use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
 use crate::wording::owners;
+use althing::values::order::OrderBy as _;
 
 /// A freeze of everything can leave a thousand uses to switch off. The next appear as these are recorded.
 const SHOWN: usize = 10;
@@ -16,7 +17,7 @@ pub const MAX_NOTE_CHARS: usize = 500;
 
 pub fn notices(names: &Names<'_>, stops: &[StoppedUse], may_record: bool) -> Markup {
     let mut stops = Vec::from_iter(stops);
-    stops.sort_by_key(|stop| !stop.needs_attention());
+    stops.order_by(|stop| !stop.needs_attention());
 
     html! {
         @for stop in stops.iter().take(SHOWN) {

@@ -15,6 +15,7 @@ use crate::pages::{LinkStyle, links, parts, table};
 use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
 use crate::wording::words;
+use althing::values::order::OrderBy as _;
 use althing::{Grant, GrantId, GrantKind};
 
 /// The inventory has the rest.
@@ -136,7 +137,7 @@ pub(super) fn others(state: &SettledState<'_>, page: &SystemPage<'_>) -> Markup 
     let own = page.row();
     let is_other = |row: &&System<'_>| own.is_none_or(|own| !std::ptr::eq(own, *row));
     let mut others = Vec::from_iter(page.rows.iter().filter(is_other));
-    others.sort_by_key(|row| row.status);
+    others.order_by(|row| row.status);
 
     let heading = match (own, &others[..]) {
         (_, []) => return Markup::default(),
