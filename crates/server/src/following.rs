@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use tokio::task::{block_in_place, spawn_blocking};
+use tokio::task::block_in_place;
 use tokio::time::sleep;
 
+use crate::blocking::blocking;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::ledger::signing::JournaledKey;
@@ -66,8 +67,7 @@ impl Service {
         work: impl FnOnce(&Node) -> Result<T, NodeError> + Send + 'static,
     ) -> Result<T, HttpError> {
         let node = Arc::clone(&self.node);
-        let done = spawn_blocking(move || work(&node)).await;
-        Ok(done.map_err(|error| HttpError::internal("server.panic", error))??)
+        Ok(blocking(move || work(&node)).await??)
     }
 
     /// Replaces the server's voting key if its member has rotated it.

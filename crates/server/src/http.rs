@@ -4,6 +4,7 @@
 
 pub(crate) mod connections;
 pub(crate) mod listen;
+pub(crate) mod methods;
 pub(crate) mod observe;
 pub(crate) mod parameters;
 pub(crate) mod public_url;

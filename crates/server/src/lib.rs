@@ -18,6 +18,7 @@
 
 mod api;
 mod auth;
+mod blocking;
 mod board;
 mod error;
 mod following;
@@ -41,8 +42,9 @@ use althing::storage::{FileStore, LockTimeout};
 use althing_hosting::internal::BackgroundReplay;
 use althing_hosting::internal::Serving;
 use althing_hosting::{CopyError, HostError, MachineKey, Node};
+use http::listen::Listener;
+use tokio::runtime::Runtime;
 
-#[doc(hidden)]
 #[doc(hidden)]
 pub use althing_app::invitations;
 pub use auth::access::{AccessMode, ProxyLogin, ProxyRule, TokenScope};
@@ -227,24 +229,51 @@ pub fn serve_node<E: From<ServeError>>(
     open: impl FnOnce(Serving) -> Result<Arc<Node>, E>,
     listening: impl FnOnce(SocketAddr),
 ) -> Result<(), E> {
-    // One core is left to the threads that write.
-    let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .worker_threads(cores.saturating_sub(1).max(1))
-        .enable_all()
-        .build()
-        .map_err(ServeError::from)?;
-    let ended = runtime.block_on(async {
-        let listener = http::listen::Listener::bind(&config, &options).await?;
-        let (news, serving) = service::LedgerNews::new(&config);
-        let node = open(serving)?;
-        let _replay = BackgroundReplay::start(&node, log_replay).map_err(ServeError::from)?;
-        let service = service::Service::start(config, &options, node, news)?;
-        Ok(listener.run(service, listening).await?)
-    });
-    // Threads that are still at something only read.
-    runtime.shutdown_background();
-    ended
+    let server = BoundServer::bind(config, options)?;
+    let (news, serving) = service::LedgerNews::new(&server.config);
+    let node = open(serving)?;
+    Ok(server.run(node, news, Box::new(listening))?)
+}
+
+/// A server that has its address. Its methods are not generic, so the server is not compiled again for each caller.
+struct BoundServer {
+    listener: Listener,
+    runtime: Runtime,
+    config: ServerConfig,
+    options: ServerOptions,
+}
+
+impl BoundServer {
+    fn bind(config: ServerConfig, options: ServerOptions) -> Result<Self, ServeError> {
+        // One core is left to the threads that write.
+        let cores = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
+        let runtime = tokio::runtime::Builder::new_multi_thread()
+            .worker_threads(cores.saturating_sub(1).max(1))
+            .enable_all()
+            .build()?;
+        Ok(Self {
+            listener: runtime.block_on(Listener::bind(&config, &options))?,
+            runtime,
+            config,
+            options,
+        })
+    }
+
+    fn run(
+        self,
+        node: Arc<Node>,
+        news: Arc<service::LedgerNews>,
+        listening: Box<dyn FnOnce(SocketAddr) + '_>,
+    ) -> Result<(), ServeError> {
+        let ended = self.runtime.block_on(async {
+            let _replay = BackgroundReplay::start(&node, log_replay)?;
+            let service = service::Service::start(self.config, &self.options, node, news)?;
+            self.listener.run(service, listening).await
+        });
+        // Threads that are still at something only read.
+        self.runtime.shutdown_background();
+        ended
+    }
 }
 
 fn log_replay(outcome: Result<althing::Head, &LedgerError>) {

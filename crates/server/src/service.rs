@@ -8,7 +8,6 @@ use std::time::Duration;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use tokio::sync::{Mutex, Semaphore, oneshot, watch};
-use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use crate::api::metrics::Metrics;
@@ -16,6 +15,7 @@ use crate::api::records::RecordDesk;
 use crate::auth::access::{AccessMode, Client};
 use crate::auth::expiring::TokenUses;
 use crate::auth::tokens::TokenFile;
+use crate::blocking::blocking;
 use crate::error::HttpError;
 use crate::http::shares::{FairShares, ShareGuard};
 use crate::pages::LoginCookies;
@@ -214,10 +214,9 @@ impl Service {
             return Ok(view);
         }
         let ledger = self.ledger.clone();
-        let read = timeout(NEWS, spawn_blocking(move || ledger.view())).await;
+        let read = timeout(NEWS, blocking(move || ledger.view())).await;
         let read = read.unwrap_or_else(|_| Ok(Err(LedgerError::Behind.into())));
-        let read = read.map_err(|error| HttpError::internal("server.panic", error))?;
-        read.map_err(|error| HttpError::busy(error.code(), error))
+        read?.map_err(|error| HttpError::busy(error.code(), error))
     }
 
     /// Asks the writer whether it could write.
@@ -292,7 +291,7 @@ impl Service {
             return Ok(authorizer);
         }
         let ledger = self.ledger.clone();
-        match timeout(NEWS, spawn_blocking(move || ledger.authorizer())).await {
+        match timeout(NEWS, blocking(move || ledger.authorizer())).await {
             Ok(Ok(read)) => read,
             _ => Err(Arc::new(LedgerError::Behind).into()),
         }
@@ -377,7 +376,8 @@ impl Asker {
         &self,
         work: impl FnOnce() -> Result<T, HttpError> + Send + 'static,
     ) -> Result<T, HttpError> {
-        self.run(&self.service.reads, work).await
+        let place = self.turn(&self.service.reads, 1).await?;
+        blocking(holding(place, work)).await?
     }
 
     /// As [`read`](Self::read), where it goes through the whole ledger.
@@ -385,7 +385,8 @@ impl Asker {
         &self,
         work: impl FnOnce() -> Result<T, HttpError> + Send + 'static,
     ) -> Result<T, HttpError> {
-        self.run(&self.service.long_reads, work).await
+        let place = self.turn(&self.service.long_reads, 1).await?;
+        blocking(holding(place, work)).await?
     }
 
     /// Everything that waits for a member or for everybody, and that ended behind an entry; for the member's own people also
@@ -446,20 +447,6 @@ impl Asker {
         self.turn(&self.service.bytes, bytes).await
     }
 
-    async fn run<T: Send + 'static>(
-        &self,
-        shares: &FairShares,
-        work: impl FnOnce() -> Result<T, HttpError> + Send + 'static,
-    ) -> Result<T, HttpError> {
-        let place = self.turn(shares, 1).await?;
-        let done = spawn_blocking(move || {
-            let _place = place;
-            work()
-        });
-        let done = done.await;
-        done.unwrap_or_else(|error| Err(HttpError::internal("server.panic", error)))
-    }
-
     async fn turn(&self, shares: &FairShares, count: usize) -> Result<ShareGuard, HttpError> {
         let patience = self.service.patience;
         let place = shares.take(&self.client.id, count, patience).await;
@@ -468,6 +455,14 @@ impl Asker {
             let message = format!("the server is overloaded: the request waited {seconds} s");
             HttpError::busy("limit.turn", message).hint("retry with fewer concurrent requests")
         })
+    }
+}
+
+/// Keeps the client's place until `work` is done, even if the client has gone.
+fn holding<T>(place: ShareGuard, work: impl FnOnce() -> T) -> impl FnOnce() -> T {
+    move || {
+        let _place = place;
+        work()
     }
 }
 

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use axum::handler::Handler;
-use axum::routing::{self, MethodRouter};
+use axum::routing::MethodRouter;
 use schemars::{JsonSchema, SchemaGenerator};
 use serde_json::{Map, Value, json};
 
 use crate::api::schemas::{self, Derive};
 use crate::auth::access::TokenScope;
+use crate::http::methods::{self, Responding};
 use crate::service::Service;
 use althing_views::View;
 
@@ -242,23 +243,23 @@ const PARAMETERS: [(&str, &str, &str); 54] = [
 ];
 
 /// A route that reads. Without a scope it is open to everybody.
-pub(crate) fn get<H: Handler<T, Arc<Service>>, T: 'static>(
+pub(crate) fn get<T>(
     name: &'static str,
     path: &'static str,
-    handler: H,
+    handler: impl Handler<T, Arc<Service>, Future = Responding>,
     scope: impl Into<Option<TokenScope>>,
 ) -> Endpoint {
-    Endpoint::new((name, path), "get", routing::get(handler), scope.into())
+    Endpoint::new((name, path), "get", methods::get(handler), scope.into())
 }
 
 /// A route that takes a body, or changes something.
-pub(crate) fn post<H: Handler<T, Arc<Service>>, T: 'static>(
+pub(crate) fn post<T>(
     name: &'static str,
     path: &'static str,
-    handler: H,
+    handler: impl Handler<T, Arc<Service>, Future = Responding>,
     scope: impl Into<Option<TokenScope>>,
 ) -> Endpoint {
-    let endpoint = Endpoint::new((name, path), "post", routing::post(handler), scope.into());
+    let endpoint = Endpoint::new((name, path), "post", methods::post(handler), scope.into());
     Endpoint {
         body: Some(json!({})),
         ..endpoint

@@ -253,7 +253,9 @@ fn paths(name: &str, parameters: &mut Parameters) -> Result<std::vec::IntoIter<S
 /// Records what a gate reports. Only the installation itself records its operators' actions.
 async fn record_events(asker: &Asker, body: RawBody) -> Result<ImportReport, HttpError> {
     let RawBody { bytes, room } = body;
-    let events: Result<Vec<RecordEvent>, _> = serde_json::Deserializer::from_slice(&bytes)
+    let text = str::from_utf8(&bytes);
+    let text = text.map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let events: Result<Vec<RecordEvent>, _> = serde_json::Deserializer::from_str(text)
         .into_iter()
         .collect();
     let events = events.map_err(|error| HttpError::bad_request("body.malformed", error))?;

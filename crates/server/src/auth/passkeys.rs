@@ -15,6 +15,7 @@ use zeroize::{Zeroize as _, Zeroizing};
 use crate::PublicUrl;
 use crate::error::HttpError;
 use althing::Digest;
+use althing::values::json;
 use althing_app::side_file::SideFile;
 
 /// The nonce of a founding in the browser starts with this, and is then the PRF's salt: the ledger had no id yet.
@@ -157,7 +158,7 @@ impl Credential {
         let key = UnparsedPublicKey::new(self.verifier()?, decode(&self.public_key)?);
         key.verify(&message, &decode(&assertion.signature)?).ok()?;
 
-        let client: ClientData = serde_json::from_slice(&client_data).ok()?;
+        let client: ClientData = json::from_bytes(&client_data).ok()?;
         // The operator may have moved the server to another port since.
         let is_own = client.origin == self.origin || url.origin() == Some(client.origin.as_str());
         let host = Digest::of(client.origin.parse::<Uri>().ok()?.host()?.as_bytes());

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use axum::extract::{DefaultBodyLimit, Path, State};
 use axum::middleware::from_fn;
 use axum::response::Response;
-use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
@@ -16,6 +15,7 @@ use crate::api::group::Answer;
 use crate::auth::passkeys::{Assertion, Credential, Passkeys};
 use crate::board::founding::{FoundingDesk, Seat};
 use crate::error::HttpError;
+use crate::http::methods::{get, post};
 use althing::ledger::clock::system_time;
 use althing::values::key::Signature;
 use althing::{Digest, PublicKey};
@@ -26,7 +26,7 @@ type Desk = State<Arc<FoundingDesk>>;
 
 pub(crate) fn router(desk: &Arc<FoundingDesk>) -> Router {
     let pages = Router::new()
-        .route("/join/{secret}", get(page).post(accept))
+        .route("/join/{secret}", get(page).merge(post(accept)))
         .route("/join/{secret}/passkey", post(register))
         .route("/join/{secret}/signature", post(sign))
         .route("/login/challenge", post(challenge))

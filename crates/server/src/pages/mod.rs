@@ -34,10 +34,11 @@ use axum::extract::{DefaultBodyLimit, Path, Request};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
-use axum::routing::{MethodRouter, get, post};
+use axum::routing::MethodRouter;
 
 use crate::auth::access::TokenScope;
 use crate::error::HttpError;
+use crate::http::methods::{get, post};
 use crate::http::parameters::{Parameters, Posted};
 use crate::http::routes::gated;
 use crate::service::{Asker, Service};
@@ -221,7 +222,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         )
         .route(
             "/request/{secret}",
-            get(requests::page).post(requests::submit),
+            get(requests::page).merge(post(requests::submit)),
         )
         .route("/objections", read(post(voting::objections)))
         .route(
@@ -276,7 +277,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         .route("/mail", posted(members::subscribe).merge(back("/nodes")))
         .route(
             "/join/{secret}",
-            get(join::page).post(join::accept).layer(one_key),
+            get(join::page).merge(post(join::accept)).layer(one_key),
         )
         .route(
             "/join/{secret}/passkey",
@@ -310,7 +311,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         .route(
             "/login",
             get(login::form)
-                .post(login::enter)
+                .merge(post(login::enter))
                 .layer(DefaultBodyLimit::max(4 << 10)),
         )
         .route("/logout", post(login::leave))

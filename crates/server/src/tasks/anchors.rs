@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
+use crate::blocking::blocking;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::Command;
@@ -130,8 +130,7 @@ async fn anchor_if_due(service: &Arc<Service>, is_shutdown: bool) -> Result<(), 
 
     let state = Arc::clone(&view.state);
     let log = records.clone();
-    let verified = spawn_blocking(move || log.verify(&state, &[node], None)).await;
-    let verified = verified.map_err(|error| HttpError::internal("records.anchor", error))?;
+    let verified = blocking(move || log.verify(&state, &[node], None)).await?;
     let tree = verified.map_err(not_verified)?.tree;
     if last.is_some_and(|last| tree.size <= last.size) {
         return Ok(());

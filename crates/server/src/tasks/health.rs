@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
 use crate::MailSettings;
+use crate::blocking::blocking;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::Ledger;
@@ -71,7 +71,7 @@ pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
 pub(crate) async fn repeat(mut work: impl FnMut() + Send + 'static) {
     loop {
         sleep(INTERVAL).await;
-        let done = spawn_blocking(move || {
+        let done = blocking(move || {
             work();
             work
         });

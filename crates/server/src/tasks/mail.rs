@@ -19,11 +19,11 @@ use std::sync::{Arc, mpsc};
 use std::thread::{self, Scope};
 use std::time::{Duration, Instant};
 
-use tokio::task::spawn_blocking;
 use tokio::time::{sleep, sleep_until};
 
 use self::letter::{Letter, News, Recipient};
 use self::message::Mail;
+use crate::blocking::blocking;
 use crate::board::drafts::Drafts;
 use crate::error::HttpError;
 use crate::service::Service;
@@ -86,7 +86,7 @@ pub(crate) async fn run(service: Arc<Service>, mail: MailSettings) {
     let mut news = service.news.head.subscribe();
     loop {
         news.borrow_and_update();
-        let round = spawn_blocking({
+        let round = blocking({
             let (mail, service) = (Arc::clone(&mail), Arc::clone(&service));
             move || mail.send_round(&service)
         });

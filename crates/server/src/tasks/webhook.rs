@@ -11,11 +11,11 @@ use aws_lc_rs::{hmac, rand};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
-use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use crate::api::history;
 use crate::api::submit::RecordedEntry;
+use crate::blocking::blocking;
 use crate::error::HttpError;
 use crate::service::Service;
 use crate::tasks::health;
@@ -363,7 +363,7 @@ pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
     let mut pause = first;
     loop {
         news.borrow_and_update();
-        let told = spawn_blocking({
+        let told = blocking({
             let (webhook, service) = (Arc::clone(&webhook), Arc::clone(&service));
             move || {
                 let told = webhook.tell_all(&service);

@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use tokio::task::spawn_blocking;
 use uuid::Uuid;
 
 use crate::auth::access::Client;
+use crate::blocking::blocking;
 use crate::service::Service;
 use althing::authorization::{Answer, Authorizer, Block, DroppedDecision, Question};
 use althing::ledger::clock::system_time;
@@ -189,7 +189,7 @@ pub(crate) async fn keep_gates(service: Arc<Service>) {
 
         let service = Arc::clone(&service);
         let stored =
-            spawn_blocking(move || service.gates.store(&service.node, &now, has_new_grounds)).await;
+            blocking(move || service.gates.store(&service.node, &now, has_new_grounds)).await;
         if !has_failed && let Ok(Err(error)) = &stored {
             tracing::warn!(%error, "the lease of a gate could not be stored");
         }

@@ -12,11 +12,11 @@ use flate2::read::MultiGzDecoder;
 use prost::Message;
 use serde::Serialize;
 use serde_json::value::RawValue;
-use tokio::task::spawn_blocking;
 
 use super::{form, options, otlp};
 use crate::api::description::{Endpoint, object, post};
 use crate::auth::access::TokenScope;
+use crate::blocking::blocking;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RawBody, bad};
 use crate::service::Asker;
@@ -155,7 +155,7 @@ async fn export(
         let event = RecordEvent::new(EventKind::BatchRefused, asker.service.ledger.now())
             .with_detail(error.code);
         let records = asker.service.records.records.clone();
-        if let Ok(Err(error)) = spawn_blocking(move || records.append_events(vec![event])).await {
+        if let Ok(Err(error)) = blocking(move || records.append_events(vec![event])).await {
             tracing::warn!(%error, "a refused batch of spans could not be counted");
         }
     }
@@ -199,7 +199,7 @@ async fn record(
     let desk = &asker.service.records;
     let records = desk.records.clone();
     let permit = Arc::clone(&desk.expanding).acquire_owned().await.ok();
-    let written = spawn_blocking(move || -> Result<_, HttpError> {
+    let written = blocking(move || -> Result<_, HttpError> {
         // The body takes its room until it is written, also if the client has gone.
         let _held = (room, permit);
         let body = if is_compressed {

@@ -4,7 +4,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode};
-use axum::routing::{get, post};
 use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -13,6 +12,7 @@ use serde_json::{Value, json};
 use crate::api::group::{self, Answer, find_proposal};
 use crate::auth::access::TokenScope::{Check, Read, Record, Submit};
 use crate::error::HttpError;
+use crate::http::methods::{get, post};
 use crate::http::parameters::{Parameters, RequestBody};
 use crate::http::routes::gated;
 use crate::service::{Asker, Service};
