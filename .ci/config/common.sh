@@ -89,7 +89,7 @@ in_other_tree() (
     mkdir -p "$cache/$1"
     export RUSTC_WORKSPACE_WRAPPER=$cache/$1/env
     ln -sf "$(command -v env)" "$RUSTC_WORKSPACE_WRAPPER"
-    # Nobody debugs these builds, and they are quicker without line tables.
+    # Nobody debugs these builds, and earlier releases ask for line tables, which take time.
     export CARGO_PROFILE_DEV_DEBUG=false
     cd "$2" || exit
     "${@:3}"
