@@ -52,6 +52,11 @@ FAULTS = {
     ),
 }
 
+# Shrinking reruns a scenario hundreds of times, so under a time budget it ends early. Its result still shows the fault.
+SHRINKER = Path("crates/simulator/src/shrink.rs")
+SHRINKING = "for _ in 0..MOST_RUNS {"
+SHRINKING_BRIEFLY = f"let begun = std::time::Instant::now(); {SHRINKING} if begun.elapsed().as_secs() >= 10 {{ break; }}"
+
 
 def althing(*arguments, planted="", exits=(0,)):
     """The program's output."""
@@ -96,7 +101,8 @@ def search(mode):
     seed = first
     cpu_seconds = 0
     while seed < end:
-        runs = min(5, end - seed)
+        # A seed of the host mode takes seconds, so five of them would overrun the budget.
+        runs = min(1 if mode == "host" else 5, end - seed)
         _, seconds = timed("simulate", "search", "--mode", mode, "--from", seed, "--runs", runs)
         cpu_seconds += seconds
         seed += runs
@@ -133,6 +139,7 @@ def places():
     """Each fault still has its place in the source. `.ci/run` checks this, so that a refactoring notices."""
     for name, (_, path, old, _) in FAULTS.items():
         assert Path(path).read_text().count(old) == 1, f"{path} no longer has the place for: {name}"
+    assert SHRINKER.read_text().count(SHRINKING) == 1, f"{SHRINKER} no longer has its loop"
 
 
 def plant():
@@ -142,6 +149,8 @@ def plant():
         source = Path(path).read_text()
         is_active = f'std::env::var("PLANTED").is_ok_and(|name| name == "{name}")'
         Path(path).write_text(source.replace(old, new.replace("PLANTED", is_active)))
+    if "ALTHING_SEARCH_SECONDS" in os.environ:
+        SHRINKER.write_text(SHRINKER.read_text().replace(SHRINKING, SHRINKING_BRIEFLY))
 
 
 def find(name):
