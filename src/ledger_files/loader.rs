@@ -8,10 +8,11 @@
 use std::fmt;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use super::history::{Start, replay_if_good, replay_on_all_cores};
 use super::progress::{OnProgress, Progress, Watched, Watcher};
-use super::snapshot::{Manifest, Rebuild, SnapshotDir, measure, reading_pages};
+use super::snapshot::{BackgroundWrite, Manifest, Rebuild, SnapshotDir, measure, reading_pages};
 use super::{LedgerError, LedgerView, SharedVerifier};
 use crate::chain::line::Head;
 use crate::replay::ReplayResult;
@@ -32,6 +33,8 @@ pub struct ViewLoader {
     dir: PathBuf,
     verifier: SharedVerifier,
     snapshot: Option<SnapshotDir>,
+    /// Shared by the clones, so the last one to be dropped waits for it.
+    background: Arc<BackgroundWrite>,
     is_read_only: bool,
     on_progress: Option<OnProgress>,
 }
@@ -44,6 +47,7 @@ impl ViewLoader {
             dir: dir.to_owned(),
             verifier,
             snapshot: None,
+            background: Arc::default(),
             is_read_only: false,
             on_progress: None,
         }
@@ -90,14 +94,15 @@ impl ViewLoader {
         }
     }
 
-    /// Replays every entry, and replaces the snapshot.
+    /// Replays every entry, and replaces the snapshot. A large snapshot is written in the background.
     pub fn replay(&self, checked: Option<Head>) -> Result<LedgerView, LedgerError> {
         let stamps = self.writable().and_then(|_| Stamps::of(&self.files()).ok());
         let verifier = self.verifier.as_ref();
         let view = self
             .watching(|watcher| LedgerView::open_watched(&self.dir, verifier, checked, watcher));
         match (&view, stamps) {
-            (Ok(view), Some(stamps)) => self.create(view, stamps),
+            (Ok(view), Some(stamps)) if is_small(view) => self.create(view, stamps),
+            (Ok(view), Some(stamps)) => self.create_in_background(view, stamps),
             // Bit rot changes no stamp, so the snapshot would hide it from other commands.
             (Err(LedgerError::Replay(_) | LedgerError::Open(_)), _) => self.discard(),
             _ => {}
@@ -112,7 +117,7 @@ impl ViewLoader {
     }
 
     fn resume_watched(&self, checked: Option<Head>, watcher: Watcher<'_>) -> Option<LedgerView> {
-        let snapshot = self.snapshot.as_ref()?;
+        let snapshot = self.snapshot()?;
         let manifest = snapshot.manifest()?;
         let pages = snapshot.open_pages(self.rebuild(&manifest)).ok()?;
         let mut replayed = manifest.replayed(&pages)?;
@@ -149,7 +154,7 @@ impl ViewLoader {
     /// Updates the snapshot after this process has reached `view`. To stay quick, it writes a whole new snapshot only
     /// for a small ledger.
     pub fn refresh(&self, view: &LedgerView) {
-        if view.bookmark().offset() <= SMALL_LEDGER_BYTES {
+        if is_small(view) {
             self.save(view);
         } else {
             self.try_advance_to(view);
@@ -199,7 +204,7 @@ impl ViewLoader {
         }
 
         // The file of pages only grows, so it is rewritten once more than half of it is obsolete.
-        let stored = self.snapshot.as_ref().and_then(|it| it.bytes().ok());
+        let stored = self.snapshot().and_then(|it| it.bytes().ok());
         let is_mostly_unused = stored.is_some_and(|stored| stored / 2 > bytes);
         if is_mostly_unused || !self.try_advance_to(view) {
             self.create(&LedgerView::new(replayed, view.bookmark().clone()), stamps);
@@ -220,6 +225,16 @@ impl ViewLoader {
         } else if let Some(snapshot) = self.writable() {
             let _ = reading_pages(|| snapshot.create(view, &self.files(), stamps));
         }
+    }
+
+    fn create_in_background(&self, view: &LedgerView, stamps: Stamps) {
+        // This clone must not wait for the thread that it runs on.
+        let loader = Self {
+            background: Arc::default(),
+            ..self.clone()
+        };
+        let view = view.clone();
+        self.background.start(move || loader.create(&view, stamps));
     }
 
     /// Returns a function that recomputes the snapshot's state by replay, for when one of its pages is damaged.
@@ -262,13 +277,23 @@ impl ViewLoader {
         outcome
     }
 
+    /// The snapshot, once this loader has finished writing it.
+    fn snapshot(&self) -> Option<&SnapshotDir> {
+        self.background.wait();
+        self.snapshot.as_ref()
+    }
+
     fn writable(&self) -> Option<&SnapshotDir> {
-        self.snapshot.as_ref().filter(|_| !self.is_read_only)
+        self.snapshot().filter(|_| !self.is_read_only)
     }
 
     fn files(&self) -> LedgerFiles {
         LedgerFiles::of_dir(&self.dir)
     }
+}
+
+fn is_small(view: &LedgerView) -> bool {
+    view.bookmark().offset() <= SMALL_LEDGER_BYTES
 }
 
 impl fmt::Debug for ViewLoader {

@@ -10,6 +10,7 @@
 //! The manifest is replaced after the pages are written, so a writer that is killed leaves either the previous snapshot
 //! or none. Nothing is synced, because anything that a power loss damages fails its hash check.
 
+mod background;
 mod lost;
 mod pages;
 
@@ -35,6 +36,7 @@ use crate::storage::{LedgerFiles, files, ownership};
 use crate::values::digest::Digest;
 use crate::values::merkle::MerkleAccumulator;
 use crate::values::time::Timestamp;
+pub(super) use background::BackgroundWrite;
 pub use lost::reading_pages;
 pub(super) use pages::{PageFile, Rebuild, measure};
 

@@ -510,3 +510,32 @@ fn killing_a_process_that_writes_a_snapshot_loses_nothing() {
         );
     }
 }
+
+#[test]
+fn a_large_snapshot_is_written_in_the_background_and_its_loader_waits_for_it() {
+    let dir = tempfile::tempdir().unwrap();
+    let dir = dir.path();
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    decide_models(&mut group, 4);
+    while group.bytes().len() <= 4 << 20 {
+        group.wait_days(1);
+        let mut proposal = group.draft(0, actions::authorize("padded"));
+        proposal
+            .parameters
+            .insert("notes".into(), "x".repeat(250_000).into());
+        let signed = group.signers[0].sign(proposal);
+        group.submit(&Command::Propose(signed)).unwrap();
+    }
+    drop(group.writer_in(&dir.join("group")));
+
+    // A command that ends at once still leaves a snapshot.
+    let view = loader(dir).open(None).unwrap();
+    assert_same(&loader(dir).resume(None).unwrap(), &view);
+
+    // The write must not bring back a snapshot that was discarded meanwhile.
+    let discarding = loader(dir);
+    discarding.replay(None).unwrap();
+    discarding.discard();
+    drop(discarding);
+    assert!(loader(dir).resume(None).is_none());
+}

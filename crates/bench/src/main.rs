@@ -12,6 +12,7 @@ mod builds;
 mod clients;
 mod cluster;
 mod enforcement;
+mod full_replay;
 mod growth;
 mod idle;
 mod inventory;
@@ -51,7 +52,7 @@ Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
 pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
-`start-up ENTRIES` sets the length of the long history, 100000 by default.
+`ledgers PROGRAM` also compares the replay with another build's. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -87,7 +88,7 @@ fn main() -> ExitCode {
 
 fn run() -> Outcome {
     let parts: &[Part] = &[
-        ("ledgers", start),
+        ("ledgers", full_replay::measure),
         ("start-up", start_up::measure),
         ("growth", growth::ledgers),
         ("cedar", growth::cedar),
@@ -116,44 +117,6 @@ fn run() -> Outcome {
     println!("| Althing | beside | takes |\n| --- | --- | --- |");
     let mut parts = parts.iter().filter(|(name, _)| wanted(name));
     parts.try_for_each(|(_, part)| part())
-}
-
-/// Starts the program on a long ledger without a snapshot, beside the time that it may take and a program that only hashes
-/// the same bytes.
-fn start() -> Outcome {
-    let dir = filled(10_000)?;
-    let (dir, memory) = (dir.path(), dir.path().join("state"));
-    // At the time of the last entry, so that no deadline has come.
-    let now = Ledger::open(dir)?.view()?.state.now;
-    let ask = || {
-        timed(|| {
-            output(&mut program::command(
-                dir,
-                &format!("authorization list --now {now}"),
-            )?)
-        })
-    };
-    ask()?;
-    for (name, is_known, limit) in [("checked before", true, 0.3), ("never checked", false, 0.6)] {
-        compare(
-            &mut [(
-                &format!("starts on a ledger of 10000 votes, signatures {name}"),
-                &mut || {
-                    if !is_known {
-                        fs::remove_dir_all(&memory)?;
-                    } else if memory.join("snapshots").exists() {
-                        fs::remove_dir_all(memory.join("snapshots"))?;
-                    }
-                    ask()
-                },
-            )],
-            &mut [
-                (&format!("the limit of {limit} s"), &mut || Ok(limit)),
-                (OPENSSL, &mut || openssl(dir)),
-            ],
-        )?;
-    }
-    Ok(())
 }
 
 const OPENSSL: &str = "`openssl dgst -sha256`";
