@@ -9,7 +9,8 @@ use std::fmt;
 
 use base64::Engine as _;
 use base64::display::Base64Display;
-use base64::engine::general_purpose::STANDARD as BASE64;
+
+use crate::values::base64::BASE64;
 
 /// The longest note that is read, in bytes: 10,000 of the longest signatures.
 pub const MAX_NOTE_BYTES: usize = 64 << 20;
@@ -241,7 +242,7 @@ impl NoteSignature {
 impl fmt::Display for NoteSignature {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let bytes = [self.key_id.as_slice(), &self.signature].concat();
-        let base64 = Base64Display::new(&bytes, &BASE64);
+        let base64 = Base64Display::new(&bytes, &*BASE64);
         write!(f, "{}{} {base64}", Self::PREFIX, self.name)
     }
 }

@@ -5,9 +5,9 @@ use std::str::FromStr;
 use std::sync::Arc;
 
 use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD as BASE64;
 use serde::{Deserialize, Serialize};
 
+use super::base64::BASE64;
 use super::digest::Digest;
 
 /// The signature algorithms of FIPS 204; nothing else is ever accepted under these names (KEY-1).

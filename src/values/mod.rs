@@ -3,6 +3,7 @@
 //! Constructors validate their input, so every value is well-formed.
 
 pub(crate) mod artifact_scope;
+pub(crate) mod base64;
 pub mod canonical;
 mod decimal;
 pub mod digest;
