@@ -34,17 +34,21 @@ pub(crate) struct Facts {
 }
 
 impl Facts {
-    fn read(dir: &Path) -> io::Result<Self> {
+    fn read(dir: &Path, earlier: Option<&Self>) -> io::Result<Self> {
         let names = markers::names(dir)?;
         let role = Role::of(&names);
         let found = names.iter().filter_map(|name| Marker::parse(name));
+        let note = |marker: Marker| {
+            let known = earlier.and_then(|facts| facts.lasting_note(marker));
+            known.unwrap_or_else(|| marker.note(dir))
+        };
         // An unreadable checkpoint proves no freshness, like a missing one.
         let checkpoint = || side_files::CHECKPOINT.read(dir).ok()?;
         Ok(Self {
             role,
             contacts: Contacts::load(dir),
             has_replicas: names.iter().any(|name| name == side_files::REPLICAS.name()),
-            markers: found.map(|marker| (marker, marker.note(dir))).collect(),
+            markers: found.map(|marker| (marker, note(marker))).collect(),
             checkpoint: matches!(role, Role::Replica | Role::ClusterNode)
                 .then(checkpoint)
                 .flatten(),
@@ -52,6 +56,15 @@ impl Facts {
                 .into_iter()
                 .find(|name| markers::is_newer_format(name)),
         })
+    }
+
+    /// A note that need not be read again. A pending stop's note only spells out the target that its name hashes.
+    fn lasting_note(&self, marker: Marker) -> Option<Note> {
+        let Marker::Pending(_) = marker else {
+            return None;
+        };
+        let (_, note) = self.markers.iter().find(|(known, _)| *known == marker)?;
+        note.target.is_some().then(|| note.clone())
     }
 }
 
@@ -109,7 +122,7 @@ impl FactsCache {
         }
 
         let stamp_seen = same.map_or(now, |cached| cached.stamp_seen);
-        let facts = Facts::read(dir)?;
+        let facts = Facts::read(dir, self.0.as_ref().map(|cached| &*cached.facts))?;
         let facts = match self.0.take() {
             Some(cached) if *cached.facts == facts => cached.facts,
             _ => Arc::new(facts),

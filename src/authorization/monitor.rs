@@ -20,6 +20,7 @@ use crate::chain::line::Head;
 use crate::chain::lines::LineReader;
 use crate::ledger_files::{LedgerError, LedgerView};
 use crate::rules::State;
+use crate::rules::tree_head::TreeHead;
 use crate::side_files;
 use crate::storage::backend::Storage;
 use crate::storage::{LedgerFiles, files};
@@ -50,6 +51,8 @@ pub(crate) struct Snapshot {
     /// Computed on the first question that involves a delegation.
     pub(super) revoked_agents: OnceLock<RevokedAgents>,
     head: Head,
+    /// The checkpoint's head and the Unix time of its signature, if that signature is valid.
+    vouched: Option<(TreeHead, u64)>,
     pub(super) facts: Arc<Facts>,
 }
 
@@ -117,23 +120,15 @@ impl Snapshot {
         }
     }
 
-    fn add_checkpoint<S: Storage>(
-        &mut self,
-        checkpoint: &Checkpoint,
-        view: &LedgerView,
-        files: &LedgerFiles<S>,
-        verifier: &dyn SignatureVerifier,
-    ) {
-        let head = checkpoint.head();
-        let signed_at = vouched_at(checkpoint, &view.state, verifier);
-        let Some(signed_at) = signed_at.filter(|_| head.origin.term == view.state.term) else {
+    fn add_checkpoint<S: Storage>(&mut self, view: &LedgerView, files: &LedgerFiles<S>) {
+        let Some((head, signed_at)) = self.vouched else {
             return;
         };
 
         // A checkpoint that is shorter than the ledger was verified when replication stored it. Verifying it again
         // would read the ledger after each new entry.
         if head.tree.size >= view.head.seq
-            && let Err(error) = verify_tree_head(head, view, files)
+            && let Err(error) = verify_tree_head(&head, view, files)
         {
             self.rollback.get_or_insert((error, None));
             return;
@@ -176,6 +171,19 @@ impl Snapshot {
     pub(crate) fn rollback(&self) -> Option<&HeadError> {
         self.rollback.as_ref().map(|(error, _)| error)
     }
+}
+
+/// The head of the stored checkpoint and the Unix time of its signature, if the host or the cluster signed it in this
+/// term.
+fn vouched_head(
+    facts: &Facts,
+    state: &State,
+    verifier: &dyn SignatureVerifier,
+) -> Option<(TreeHead, u64)> {
+    let checkpoint = Checkpoint::parse(facts.checkpoint.as_ref()?.as_bytes()).ok()?;
+    let signed_at = vouched_at(&checkpoint, state, verifier)?;
+    let head = *checkpoint.head();
+    (head.origin.term == state.term).then_some((head, signed_at))
 }
 
 /// Keeps the [`Snapshot`] of one open ledger.
@@ -250,6 +258,14 @@ impl Monitor {
             return Arc::clone(last);
         }
 
+        // A new block or stop should not wait for the same checkpoint to be parsed and verified again.
+        let vouched = match &known.snapshot {
+            Some(last) if last.head == view.head && last.facts.checkpoint == facts.checkpoint => {
+                last.vouched
+            }
+            _ => vouched_head(facts, &view.state, verifier),
+        };
+
         let mut snapshot = Snapshot {
             role: facts.role,
             confirmed_at: None,
@@ -263,6 +279,7 @@ impl Monitor {
             max_staleness: known.max_staleness,
             revoked_agents: OnceLock::new(),
             head: view.head,
+            vouched,
             facts: Arc::clone(facts),
         };
 
@@ -281,11 +298,7 @@ impl Monitor {
         snapshot.faults.order_by(|reported| reported.fault.rank());
         snapshot.blocks.order_by(|block| block.digest);
 
-        if let Some(text) = &facts.checkpoint
-            && let Ok(checkpoint) = Checkpoint::parse(text.as_bytes())
-        {
-            snapshot.add_checkpoint(&checkpoint, view, files, verifier);
-        }
+        snapshot.add_checkpoint(view, files);
         Arc::clone(known.snapshot.insert(Arc::new(snapshot)))
     }
 

@@ -147,10 +147,15 @@ pub fn open(path: &Path) -> io::Result<File> {
 /// # Errors
 /// As for [`open`], or if it is not UTF-8.
 pub fn read_if_there(path: &Path, most: u64) -> io::Result<Option<String>> {
-    match open(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        file => Ok(Some(io::read_to_string(file?.take(most))?)),
-    }
+    let file = match open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file?,
+    };
+    // A buffer of the right size takes one read, where a growing one takes a dozen.
+    let mut text = String::new();
+    text.try_reserve_exact(usize::try_from(file.metadata()?.len().min(most)).unwrap_or(0))?;
+    file.take(most).read_to_string(&mut text)?;
+    Ok(Some(text))
 }
 
 /// Opens an existing file for reading and appending.

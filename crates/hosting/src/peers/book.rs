@@ -55,7 +55,13 @@ impl AddressBook {
 
     /// The member whose server a replica with a token follows.
     pub(crate) fn upstream(dir: &Path) -> Option<NodeId> {
-        Some(Self::load(dir).upstream?.1.content().node)
+        // Every sync asks, so the members' announcements are not parsed.
+        #[derive(Deserialize)]
+        struct Upstream {
+            upstream: Option<(String, Signed<Announcement>)>,
+        }
+        let (_, announcement) = PEERS.load::<Upstream>(dir).ok()??.upstream?;
+        Some(announcement.content().node)
     }
 
     /// Forgets whose server this replica follows, unless that server is at `url`.

@@ -31,8 +31,10 @@ impl LedgerCopy {
         now: Timestamp,
     ) -> Result<Synced, CopyError> {
         let start = std::time::Instant::now();
-        let before = place::checkpoint(&self.dir, CHECKPOINT);
+        let before = CHECKPOINT.read(&self.dir).ok().flatten();
         let (view, mut checkpoint) = self.pull(host, now)?;
+        // Parsed only now, because a replica retries twice a second while the host is down.
+        let before = before.and_then(|text| Checkpoint::parse(text.as_bytes()).ok());
         // A long download must not make the host's signature look as if it came from the future.
         let now = from_seconds(seconds(now) + start.elapsed().as_secs());
         let cosigned = self.cosign(host, &mut checkpoint, before.as_ref(), &view, now);
