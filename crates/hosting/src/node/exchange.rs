@@ -11,12 +11,16 @@ use crate::peers::{AddressBook, Announcement, PeerRequest, StopFeed, SyncMessage
 use crate::protocol::election::newest_won;
 use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
 use crate::protocol::facts::Facts;
+use crate::protocol::queue::Queue;
 use crate::protocol::role::Reason;
+use crate::protocol::timers::head_start;
 use crate::replica::copy::check_not_future;
 use crate::store::installation::restored;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::place::{self, followed_host, is_same_url};
+use crate::store::queue;
 use crate::store::statements::sent;
+use crate::threads;
 use crate::time::{agree, seconds};
 use althing::authorization::quorum::{is_attested, vouched_at};
 use althing::authorization::{Fault, Role, host_signature};
@@ -345,6 +349,28 @@ impl Node {
                     .for_each(|signed| book.learn(signed, &view.state))
             });
         }
+    }
+
+    /// Denies what the new stops in a fetched message deny, and stores them only after a pause. Storing a stop and
+    /// telling every peer of it take far more work than the denial, and other members are still fetching it.
+    pub(super) fn deny_first(&self, message: &SyncMessage) {
+        let Some(view) = self.ledger.last_view() else {
+            return;
+        };
+        let facts = Facts::new(&view.state, self.ledger.now());
+        let receive = |queue: &mut Queue| queue.receive(&message.stops, &message.complete, facts);
+        let Some(denied) = queue::deny_new_stops(self.dir(), facts, &receive) else {
+            return;
+        };
+
+        threads::sleep(head_start(view.state.members.iter().count()));
+
+        // Store these verdicts rather than count again. The ledger may have moved on, and only a stored verdict lets
+        // its denial be removed later.
+        let view = self.ledger.last_view().unwrap_or(view);
+        let facts = Facts::new(&view.state, self.ledger.now());
+        queue::change_stops(self.dir(), facts, |queue| queue.stops.merge(&denied));
+        self.peers.mark_received();
     }
 
     pub(super) fn receive_stops(&self, statements: &[Command], complete: &[Digest]) {

@@ -248,11 +248,11 @@ impl Node {
             .server
             .as_ref()
             .map(|server| server.url.as_deref().unwrap_or_default());
+        let is_host = self.is_host();
         let mut peers: Vec<Peer> = Vec::new();
         for (member, url) in announced.chain(host).chain(former) {
-            let is_own = own.is_some_and(|own| {
-                is_same_url(own, url) || self.is_host() && member == state.host.node
-            });
+            let is_own = own
+                .is_some_and(|own| is_same_url(own, url) || is_host && member == state.host.node);
             if !is_own
                 && !peers
                     .iter()
@@ -377,6 +377,9 @@ impl Node {
                         lock(&self.peers.relays).insert((peer.member, peer.url.clone()));
                     }
                 })?;
+            if is_urgent && !reply.stops.is_empty() {
+                self.deny_first(&reply);
+            }
             self.unpack(&reply);
 
             let next = self.pack(&*self.ledger.view()?, Some(&reply), peer.member, is_urgent);

@@ -165,13 +165,7 @@ pub(crate) fn change_stops(dir: &Path, facts: Facts<'_>, change: impl Fn(&mut Qu
     let mut lock = Lock::attempt(dir, REPLICA_LOCK).ok().flatten();
     if lock.is_none() {
         // A denial must not wait while another process writes a checkpoint or an address.
-        let mut queue = load(dir);
-        let known = Vec::from_iter(queue.stops.complete().copied());
-        change(&mut queue);
-        if !queue.stops.complete().all(|hash| known.contains(hash)) {
-            let denials = queue.stops.settle(facts);
-            Installation::at(dir).set_pending(&denials.in_force, |_| false);
-        }
+        deny_new_stops(dir, facts, &change);
         // If the lock can't be taken, go on without it. A concurrent change may then be lost, but peers offer it again.
         lock = Lock::side_files(dir).ok();
     }
@@ -182,6 +176,25 @@ pub(crate) fn change_stops(dir: &Path, facts: Facts<'_>, change: impl Fn(&mut Qu
     stored.settle_stops(facts);
     drop(lock);
     stored.queue.stops != before
+}
+
+/// Makes the stops that `change` would complete deny, without taking a lock or storing their statements. If there are
+/// any, it returns the changed pending stops.
+pub(crate) fn deny_new_stops(
+    dir: &Path,
+    facts: Facts<'_>,
+    change: &dyn Fn(&mut Queue),
+) -> Option<Pool> {
+    let mut queue = load(dir);
+    let known = Vec::from_iter(queue.stops.complete().copied());
+    change(&mut queue);
+    if queue.stops.complete().all(|hash| known.contains(hash)) {
+        return None;
+    }
+
+    let denials = queue.stops.settle(facts);
+    Installation::at(dir).set_pending(&denials.in_force, |_| false);
+    Some(queue.stops)
 }
 
 /// Returns whether there are pending stops to judge against `state`.
@@ -230,4 +243,51 @@ pub(crate) fn migrate(dir: &Path, term: u64) -> io::Result<()> {
     change(dir, |queue| {
         queue.term.get_or_insert(term);
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use althing::testing::{StandInVerifier, TestGroup, actions};
+    use althing::{Command, Decision};
+
+    use super::*;
+
+    fn facts(group: &TestGroup) -> Facts<'_> {
+        Facts {
+            verifier: &StandInVerifier,
+            ..Facts::new(&group.state, group.now)
+        }
+    }
+
+    fn denials(dir: &Path) -> usize {
+        let names = files::list(dir).unwrap();
+        names.iter().filter(|it| it.contains(".pending.")).count()
+    }
+
+    #[test]
+    fn a_stop_denies_before_it_is_stored_and_leaves_nothing_if_the_ledger_records_it_meanwhile() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let mut group = TestGroup::of(&[1, 1, 1]);
+        group.pass(&[0, 1], actions::authorize("triage"));
+        let vote = group.propose(0, actions::revoke("triage"));
+        let ballots = [0, 1].map(|by| Command::Vote(group.ballot(by, vote, Decision::Approve)));
+        let deny = |ballots: &[Command]| {
+            let facts = facts(&group);
+            deny_new_stops(dir, facts, &|queue| queue.receive(ballots, &[], facts))
+        };
+
+        assert_eq!(deny(&ballots[..1]), None);
+        assert_eq!(denials(dir), 0);
+
+        let denied = deny(&ballots).unwrap();
+        assert_eq!(denials(dir), 1);
+        assert!(stops(dir).is_empty());
+
+        for ballot in &ballots {
+            group.submit(ballot).unwrap();
+        }
+        change_stops(dir, facts(&group), |queue| queue.stops.merge(&denied));
+        assert_eq!(denials(dir), 0);
+    }
 }
