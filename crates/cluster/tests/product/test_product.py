@@ -119,8 +119,11 @@ class Product(GroupTest):
         for member in b, c:
             member.vote(admit_p)
         self.assertIn("would halt the cluster", b.get(f"/proposals/{admit_q}")[1])
+        # With the same title or with `--approve`, this would join the vote that four members began.
+        admit_q = b.run("propose add-node q.claim --title Again")["proposal_id"]
+        for member in b, a:
+            member.vote(admit_q)
         # Three of five would pass it when its time is over.
-        admit_q = propose([b, a], "add-node q.claim")
         self.assertEqual(c.vote(admit_q, DENIED)["error"]["code"], "cluster.would-halt")
         self.assertEqual(c.run("status")["kept"], [])
 
