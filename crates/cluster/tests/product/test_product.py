@@ -33,7 +33,7 @@ class Product(GroupTest):
 
         for path in "/", "/readyz", "/nodes", "/verify", "/v1/gate?kind=model&subject=triage", "/v1/checkpoint":
             self.assertEqual(c.get(path)[0], 200, path)
-        wait_for("a page without a host", lambda: "hosts the ledger" not in c.get("/nodes")[1])
+        wait_for("a page without a host", lambda: "hosts the history" not in c.get("/nodes")[1])
         for gauge in "quorum 1", "peers 3", "missing_validators 0", "round ", "height ":
             wait_for(gauge, lambda gauge=gauge: f"\nalthing_cluster_{gauge}" in c.get("/metrics")[1])
         statement = d.attempt("propose authorize-model posted --title Test --out -").stdout
