@@ -188,7 +188,8 @@ impl Relay {
             return;
         }
         if self.lock.is_none() {
-            self.lock = Lock::attempt(dir, PEERS_LOCK).ok().flatten();
+            let taken = Lock::attempt(dir, PEERS_LOCK).ok().flatten();
+            self.lock = taken.inspect(Lock::untouch);
         }
         if let Some(lock) = &self.lock
             && self.links.is_in_touch()

@@ -21,7 +21,7 @@ use crate::protocol::exchange::{SharedStops, Summary};
 use crate::protocol::links::Peer;
 use crate::protocol::role::Reason;
 use crate::protocol::statements::proposal_of;
-use crate::store::place::{followed_host, is_node_running, is_same_url};
+use crate::store::place::{Lock, followed_host, is_node_running, is_same_url};
 use crate::time::difference;
 use crate::transport::connection::{Connection, HostError};
 use crate::{keyring, lock, transport};
@@ -173,11 +173,7 @@ impl Node {
 
     /// Returns whether a background process keeps this directory in touch with its peers.
     pub(crate) fn is_polled(&self) -> bool {
-        let touched = PEERS_LOCK
-            .path(self.dir())
-            .metadata()
-            .and_then(|found| found.modified());
-        touched.is_ok_and(|touched| touched.elapsed().is_ok_and(|age| age < POLLER_SILENCE))
+        Lock::is_active(self.dir(), PEERS_LOCK, POLLER_SILENCE)
     }
 
     pub(super) fn followed_url(&self) -> Option<String> {

@@ -1,11 +1,11 @@
 //! A ledger directory's role in the group: the host that it follows, whether it is in a cluster, and its stored
 //! checkpoints. The locks between the processes that share the directory are here too.
 
-use std::fs::File;
+use std::fs::{File, TryLockError};
 use std::io;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
@@ -188,6 +188,28 @@ impl Lock {
         let _ = crate::time::touch(&self.0);
     }
 
+    /// Withdraws the last [touch](Self::touch), which may be that of an earlier holder.
+    pub(crate) fn untouch(&self) {
+        // If this fails, the touch expires by itself.
+        let _ = self.0.set_modified(UNIX_EPOCH);
+    }
+
+    /// Returns whether the lock is held, and has been touched within `limit`. A holder that has exited leaves its last
+    /// touch behind, so the time alone proves nothing.
+    pub(crate) fn is_active(dir: &Path, file: SideFile, limit: Duration) -> bool {
+        let Ok(file) = files::open(&file.path(dir)) else {
+            return false;
+        };
+        let touched = file.metadata().and_then(|found| found.modified());
+        if !touched.is_ok_and(|touched| touched.elapsed().is_ok_and(|age| age < limit)) {
+            return false;
+        }
+
+        // As a `Lock`, the file is released again if this attempt takes it.
+        let probe = Self(file);
+        matches!(probe.0.try_lock_shared(), Err(TryLockError::WouldBlock))
+    }
+
     fn acquire(dir: &Path, file: SideFile) -> io::Result<Self> {
         let attempt = || Self::attempt(dir, file).transpose();
         if let Some(outcome) =
@@ -204,5 +226,32 @@ impl Drop for Lock {
     fn drop(&mut self) {
         // Closing is not enough: a child process that is just being started shares the descriptor.
         let _ = self.0.unlock();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use althing::side_files::PEERS_LOCK;
+
+    use super::*;
+
+    #[test]
+    fn a_lock_is_active_only_while_the_holder_that_touched_it_has_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let is_active = || Lock::is_active(dir.path(), PEERS_LOCK, Duration::from_secs(3_600));
+        let take = || Lock::attempt(dir.path(), PEERS_LOCK).unwrap().unwrap();
+        assert!(!is_active());
+
+        let first = take();
+        first.touch();
+        assert!(is_active());
+        drop(first);
+        assert!(!is_active());
+
+        let second = take();
+        second.untouch();
+        assert!(!is_active());
+        second.touch();
+        assert!(is_active());
     }
 }
