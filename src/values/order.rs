@@ -1,7 +1,7 @@
 //! A stable sort whose code all callers share. Not part of the stable API.
 //!
-//! The standard library compiles its whole sort again for each call of `sort_by_key`, which adds up to a twentieth of
-//! Althing's code. Here only the keys are computed by generic code, and one function sorts their positions.
+//! The standard library compiles its whole sort again for each call of `sort_by_key`, and Althing has dozens of
+//! them. Here only the keys are computed by generic code, and one function sorts their positions.
 
 use std::cmp::Ordering;
 
