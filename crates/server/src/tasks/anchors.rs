@@ -130,7 +130,8 @@ async fn anchor_if_due(service: &Arc<Service>, is_shutdown: bool) -> Result<(), 
 
     let state = Arc::clone(&view.state);
     let log = records.clone();
-    let verified = blocking(move || log.verify(&state, &[node], None)).await?;
+    let verified = blocking(move || log.verify(&state, &[node], None)).await;
+    let verified = verified.map_err(|error| HttpError::internal("records.anchor", error.detail))?;
     let tree = verified.map_err(not_verified)?.tree;
     if last.is_some_and(|last| tree.size <= last.size) {
         return Ok(());
