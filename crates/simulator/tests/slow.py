@@ -55,7 +55,10 @@ FAULTS = {
 # Shrinking reruns a scenario hundreds of times, so under a time budget it ends early. Its result still shows the fault.
 SHRINKER = Path("crates/simulator/src/shrink.rs")
 SHRINKING = "for _ in 0..MOST_RUNS {"
-SHRINKING_BRIEFLY = f"let begun = std::time::Instant::now(); {SHRINKING} if begun.elapsed().as_secs() >= 10 {{ break; }}"
+SHRINKING_BRIEFLY = """
+    let begun = std::time::Instant::now();
+    for _ in (0..MOST_RUNS).take_while(|_| begun.elapsed().as_secs() < 10) {
+"""
 
 
 def althing(*arguments, planted="", exits=(0,)):
