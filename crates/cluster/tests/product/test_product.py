@@ -64,6 +64,7 @@ class Product(GroupTest):
         for member in members:
             member.hears()
             self.assertEqual(member.run("status")["dropped_statements"], [])
+        for member in members:
             member.stop()
             member.run("cluster verify")
 
