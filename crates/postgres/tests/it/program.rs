@@ -78,7 +78,8 @@ fn local_data_follows_the_ledger_not_the_url() {
     found(&cluster.new_dir(), &url);
     assert_eq!(run(&home, &url, "token list").status.code(), Some(10));
     ok(&home, &url, "verify --forget");
-    assert_eq!(ok(&home, &url, "token list"), "no tokens\n");
+    let listed = ok(&home, &url, "token list --json");
+    assert!(listed.contains(r#""tokens":[]"#), "{listed}");
     assert_has_local_data(&home, &cluster.url_of("moved"));
 }
 
