@@ -136,7 +136,7 @@ impl CommandReport for HostReport {
             ),
         ]);
         let next = if self.has_begun {
-            "The failover is complete: that member is now the host.".to_owned()
+            "That is more than half, so that member is now the host at that address.".to_owned()
         } else {
             format!(
                 "More than half is needed. Keep `althing serve` running there, and have the other members run `althing host sign {}`.",
