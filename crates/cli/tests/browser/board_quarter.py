@@ -242,6 +242,8 @@ def a_monthly_meeting_renews(board):
     board.vote(["asa", "ben"], olga.url)
     says(board.phones["ben"], "It stays open because", ".outlook")
     board.inspect_wide(board.phones["ben"], "enough-approvals")
+    # A vote's first notice includes its reminder, so it has to go out before the reminder is due.
+    board.mail.await_mail(["wang", "emil"], "Waiting for your vote", "Renew Bed planner")
     board.go_to_day(58.5)
     board.mail.await_mail(["wang", "emil"], "Reminder to vote", "Renew Bed planner")
     board.go_to_day(60.25)
