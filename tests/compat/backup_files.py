@@ -13,9 +13,9 @@ SNAPSHOTS = ".local/state/althing/snapshots"
 EARLY = "did:example:early"
 
 
-def found_alone(program: Path, home: Path) -> Machine:
+def found_alone(program: Path, home: Path, moment: str = WRITTEN) -> Machine:
     """Founds a group of only ada, which grants the model."""
-    host = Machine(program, home, clock_at(WRITTEN))
+    host = Machine(program, home, clock_at(moment))
     host.run("key new ada --algorithm ML-DSA-44")
     host.run("init --name Clinic --founder ada")
     tour.decide(host, f"authorize-model {tour.MODEL}")

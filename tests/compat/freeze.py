@@ -8,8 +8,10 @@ import tempfile
 from functools import partial
 from pathlib import Path
 
+import attention_files
 import backup_files
 import board_files
+import completeness_files
 import contact_files
 import folder_files
 import history_files
@@ -19,12 +21,15 @@ import local_files
 import receipt_files
 import request_files
 import secretary_files
+import setup_files
 import signer_files
 import stop_files
 import surface
+import term_files
 import text_log_files
 import timely_files
 import tour
+import use_files
 import verdict_files
 import warning_files
 from database import database, tool
@@ -32,9 +37,11 @@ from machine import RELEASES, RESUMED, WRITTEN, Machine, clock_at, free_port, re
 
 # The parts that need only the program, by the directory that they fill.
 SCENARIOS = {
+    "attention": [attention_files.failing_webhook, attention_files.stopped_server, attention_files.unretired_original],
     "backups": [backup_files.archive, backup_files.unfinished_restore, backup_files.caches],
     "board": [board_files.board, board_files.notifications],
     "cluster-term": [stop_files.cluster_term],
+    "completeness": [completeness_files.gaps, completeness_files.anchors, completeness_files.optional_amount],
     "contacts": [contact_files.contacts],
     "history": [history_files.tombstones, history_files.lifted_block],
     "imports": [import_files.imports],
@@ -45,8 +52,10 @@ SCENARIOS = {
     "secretary": [secretary_files.secretary],
     "signer": [signer_files.signer],
     "stops": [stop_files.pending, stop_files.omission, stop_files.leases],
+    "terms": [term_files.term, term_files.forwarded_expiry, term_files.refused_token],
     "text-logs": [text_log_files.text_log],
     "timely": [timely_files.timely],
+    "uses": [use_files.second_use, use_files.renewal, use_files.owners],
     "verdicts": [verdict_files.verdicts],
     "warnings": [warning_files.undelivered_mail, warning_files.expiring_tokens],
 }
@@ -88,6 +97,11 @@ def local(args: argparse.Namespace, work: Path, out: Path) -> None:
     for scenario in (local_files.operator, local_files.faults, local_files.migration):
         scenario(args.althing, args.source, work, work / "saved")
     shutil.copytree(work / "saved", out / "local")
+
+
+def python(args: argparse.Namespace, work: Path, out: Path) -> None:
+    setup_files.unfinished_setup(args.althing, args.source, work, work / "saved")
+    shutil.copytree(work / "saved", out / "python")
 
 
 def scenarios(args: argparse.Namespace, work: Path, out: Path, part: str) -> None:
@@ -134,7 +148,7 @@ def authorize_in_cluster(node, member, model):
 
 
 if __name__ == "__main__":
-    parts = {part.__name__: part for part in (files, local, postgres, cluster)}
+    parts = {part.__name__: part for part in (files, local, python, postgres, cluster)}
     parts |= {part: partial(scenarios, part=part) for part in SCENARIOS}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("commit")

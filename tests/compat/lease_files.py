@@ -7,17 +7,28 @@ from pathlib import Path
 import tour
 from backup_files import found_alone
 from machine import Machine, clock_at, free_port, wait_for
-from stop_files import save
+from stop_files import UNEXPIRED, save
 
 LEASES = f"{tour.LEDGER}/leases-v1"
 # By this time, every lease from the start of a scenario is lost.
 LATER = "2025-02-01T01:30:00Z"
 
 
-def kill_a_wrapper(machine: Machine) -> None:
-    with machine.background(tour.wrapped(tour.MODEL)):
+def kill_a_wrapper(machine: Machine, options: str = UNEXPIRED) -> None:
+    with machine.background(tour.wrapped(tour.MODEL, options)):
         wait_for(lambda: machine.run("leases")["leases"], "the lease")
         machine.run("status")
+
+
+def kill_a_wrapper_on_a_replica(program: Path, work: Path, options: str = UNEXPIRED) -> tuple[Machine, Machine]:
+    """Returns a host and its replica, which follows it with a token. They share a clock."""
+    host = found_alone(program, work / "server")
+    replica = Machine(program, work / "fleet", host.env)
+    token = host.run("token create fleet --scope read --scope record")["secret"]
+    with host.serve("--access tokens", free_port()) as server:
+        replica.run(f"join {server.url} --token {token}")
+        kill_a_wrapper(replica, options)
+    return host, replica
 
 
 def renew(file: Path, moment: str) -> None:
@@ -64,16 +75,10 @@ def gate(program: Path, work: Path, saved: Path) -> None:
 
 def fleet(program: Path, work: Path, saved: Path) -> None:
     """A replica with a token has reported a lost lease to its server, whose operator has cleared it."""
-    host = found_alone(program, work / "server")
-    replica = Machine(program, work / "fleet", host.env)
-    token = host.run("token create fleet --scope read --scope record")["secret"]
-    port = free_port()
-    with host.serve("--access tokens", port) as server:
-        replica.run(f"join {server.url} --token {token}")
-        kill_a_wrapper(replica)
+    host, replica = kill_a_wrapper_on_a_replica(program, work)
 
     host.env.update(clock_at(LATER))
-    with host.serve("--access tokens", port):
+    with host.serve("--access tokens", replica.port_in("host.json")):
         replica.run("status")
         assert host.run("leases --clear lost")["cleared"] == 1
     save(saved, server=host, fleet=replica)

@@ -17,6 +17,8 @@ LOST = "did:example:lost"
 OMITTED = "did:example:omitted"
 SPOOLED = "did:example:spooled"
 STOP = f"stop {tour.MODEL} --reason Incident"
+# With this term, the lease of a dead wrapper has not yet expired when the fixtures are read.
+UNEXPIRED = "--tolerance 86400"
 
 
 def save(saved: Path, **machines: Machine) -> None:
@@ -126,7 +128,7 @@ def leases(program: Path, work: Path, saved: Path) -> None:
     host.run(f"receipt create --stop {stop} --as ada --out stopped.json")
 
     wrapper.env = clock | {"ALTHING_URL": f"http://127.0.0.1:{(port := free_port())}"}
-    with host.serve(port=port) as server, wrapper.background(tour.wrapped(SPOOLED)) as process:
+    with host.serve(port=port) as server, wrapper.background(tour.wrapped(SPOOLED, UNEXPIRED)) as process:
         wait_for(lambda: SPOOLED in json.dumps(host.run("leases")), "the remote lease")
         server.process.kill()
         server.process.wait()
@@ -134,7 +136,7 @@ def leases(program: Path, work: Path, saved: Path) -> None:
         process.wait()
     (wrapper.home / "port").write_text(str(port))
 
-    with host.background(tour.wrapped(LOST)):
+    with host.background(tour.wrapped(LOST, UNEXPIRED)):
         wait_for(lambda: LOST in json.dumps(host.run("leases")), "the lease")
     save(saved, enforcer=host, wrapper=wrapper)
 

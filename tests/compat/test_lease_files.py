@@ -21,13 +21,21 @@ def open_leases(host):
     return host.run("leases")["leases"]
 
 
-def test_the_lease_of_a_killed_wrapper_never_expires_and_can_be_cleared_despite_its_lock(restored):
+@pytest.mark.parametrize("restored", ["e7c9851"], indirect=True)
+def test_a_lease_with_a_lock_and_no_term_never_expires(restored):
     host = restored("killed")
     (lease,) = (host.home / LEASES).glob("*.open")
     renew(lease, WRITTEN)
     assert [(lease["lost"], lease["expires_at"]) for lease in open_leases(host)] == [(True, None)]
-
     assert any((host.home / LEASES).glob("*.lock"))
+
+
+def test_the_lease_of_a_killed_wrapper_is_lost_and_can_be_cleared(restored):
+    host = restored("killed")
+    (lease,) = (host.home / LEASES).glob("*.open")
+    renew(lease, WRITTEN)
+    assert [lease["lost"] for lease in open_leases(host)] == [True]
+
     assert host.run("leases --clear lost")["cleared"] == 1
     assert open_leases(host) == []
 

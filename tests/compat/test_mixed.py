@@ -16,7 +16,8 @@ from stop_files import STOP, found_four
 
 RELEASED = Path(os.environ["ALTHING_RELEASED"])
 OLD = RELEASED / "althing"
-IS_0_1_0 = "0.1.0" in subprocess.check_output([OLD, "--version"], text=True)
+OLD_VERSION = subprocess.check_output([OLD, "--version"], text=True).split()[1]
+IS_0_1_0 = OLD_VERSION == "0.1.0"
 both_ways = pytest.mark.parametrize("programs", [(OLD, CURRENT), (CURRENT, OLD)], ids=["old-host", "new-host"])
 
 
@@ -114,7 +115,7 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
 
 def lose_a_wrapper(machine):
     """Kills a wrapper, and makes its lease look a minute old."""
-    with machine.background(tour.wrapped(tour.MODEL).replace(" -- ", " --tolerance 600 -- ", 1)):
+    with machine.background(tour.wrapped(tour.MODEL, "--tolerance 600")):
         wait_for(lambda: machine.run("leases")["leases"], "the lease")
         machine.run("status")
     age_leases(machine, 60)
@@ -204,7 +205,7 @@ def test_an_old_server_takes_the_expiry_of_a_lease_from_a_replica_with_a_token(g
         assert host.run("leases")["leases"] == []
 
 
-@with_confirmations
+@pytest.mark.skipif(OLD_VERSION not in ("0.1.1", "0.1.2", "0.1.3"), reason="only these take leases without a term")
 @pytest.mark.parametrize("programs", [(CURRENT, OLD)], ids=["new-host"])
 def test_the_lease_of_an_old_wrapper_never_expires(group):
     host, client = group
@@ -285,10 +286,10 @@ def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp
     home = restore(RELEASES / RELEASED.name / "host", tmp_path / "host")
     old, new = (Machine(program, home, clock_at(RESUMED)) for program in (OLD, CURRENT))
     # The frozen ledgers state no facts, so the release adds some, and then changes them.
-    for owner in "Ward", "Theatre":
-        (home / "systems.csv").write_text(f"name,owner,purpose,risk\nSepsis,{owner},Warning,high\n")
+    for purpose in "Warning", "Triage":
+        (home / "systems.csv").write_text(f"name,owner,purpose,risk\nSepsis,Ward,{purpose},high\n")
         old.run("inventory import systems.csv --as ada --approve")
-        if owner == "Ward":
+        if purpose == "Warning":
             old.run("vote urn:model:Sepsis approve --as bea")
 
     def rows(host, query=""):
@@ -296,6 +297,6 @@ def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp
             return list(csv.reader(io.StringIO(server.ask(f"/inventory.csv{query}"))))
 
     released = rows(old)
-    assert len(released) > 4 and any({"Ward", "Theatre", "approved"} <= set(row) for row in released)
+    assert len(released) > 4 and any({"Warning", "Triage", "approved"} <= set(row) for row in released)
     assert rows(new) == released
     assert [row[: len(released[0])] for row in rows(new, "?by=use")] == released

@@ -110,6 +110,7 @@ def run(program, source, work):
         plans(host)
         file_lists(host, server)
         uses(host, server)
+        refusals(host, server)
         replica.run("host withdraw-address")
     import_with_signer(host, "hsm")
     host.run("key list")
@@ -204,8 +205,11 @@ def local_controls(host: Machine, server: Server) -> None:
     for path in (f"/v1/check?{QUERY}", f"/v1/why?{QUERY}", "/v1/status", "/v1/instance", "/inventory.csv", "/metrics"):
         server.ask(path)
     server.ask(f"/v1/gate?{QUERY}", status=403)
+    host.run(f"status {MODEL}")
     server.ask("/v1/blocks/remove", block)
-    (host.home / "systems.csv").write_text("name,owner,purpose,risk\nSepsis,Ward,Warning,high\n")
+    for path in ("/v1/blocks", "/v1/blocks/remove"):
+        server.ask(path, {"subject": "did:example:unknown", "reason": "Typo"})
+    (host.home / "systems.csv").write_text("name,owner,purpose,risk,review date\nSepsis,Ward,Warning,high,TBD\n")
     for line in [
         "override --end",
         f"block {MODEL}",
@@ -221,9 +225,9 @@ def local_controls(host: Machine, server: Server) -> None:
         host.run(line)
 
 
-def wrapped(model: str) -> str:
+def wrapped(model: str, options: str = "") -> str:
     """A command that runs until it is stopped."""
-    return f"run {model} --kind model -- /bin/sleep 600"
+    return f"run {model} --kind model {options} -- /bin/sleep 600"
 
 
 def stop_a_command(host: Machine, model: str, signers: list[str]) -> str:
@@ -250,7 +254,7 @@ def stops(host: Machine, server: Server) -> None:
     host.run(f"receipt create --stop {stop} --as ada --as bea --out stopped.json")
     host.run("receipt show stopped.json --members members.json")
     host.run(f"stop {model} --revoke --reason Withdrawn --as ada", 3)
-    for line in ("grants list", "members list", "members show cid"):
+    for line in ("grants list", f"grants {model}", f"log {model}", "members list", "members show cid"):
         host.run(line)
     for path in ("/v1/status", "/v1/stops", "/metrics"):
         server.ask(path)
@@ -277,7 +281,8 @@ def plans(host: Machine) -> None:
     model = "did:example:planned"
     propose = f"propose authorize-model {model} --title Title --approve --as ada"
     vote = f"vote {model} approve --reason Tested --as bea"
-    for line in (f"{propose} --dry-run", propose, f"{vote} --dry-run", vote, f"status {model}"):
+    narrower = f"{propose} --scope environment=test --dry-run"
+    for line in (f"{propose} --dry-run", propose, narrower, f"{vote} --dry-run", vote, propose, f"status {model}"):
         host.run(line)
     host.run(f"stop {model} --reason Incident --as ada --dry-run")
 
@@ -303,10 +308,20 @@ def uses(host: Machine, server: Server) -> None:
     system = "urn:model:Sepsis"
     for member in ("ada", "bea"):
         host.run(f"vote {system} approve --as {member}")
-    for path in ("/v1/authorizations", "/inventory.csv?by=use"):
+    for path in ("/v1/authorizations", "/inventory.csv?by=use", "/inventory.csv?risk=high"):
         server.ask(path)
     decide(host, f"revoke-model {system}")
     host.run("status --as ada")
+    host.run(f"status {system}")
+    server.ask("/v1/status")
+
+
+def refusals(host: Machine, server: Server) -> None:
+    """Starts a model that was revoked, and one that was never approved."""
+    for model in ("urn:model:Sepsis", "did:example:refused"):
+        host.run(f"run {model} --kind model --context environment=prod -- /bin/true", 3)
+    for line in ("status --as ada", "status urn:model:Sepsis"):
+        assert host.run(line)["refused"]
     server.ask("/v1/status")
 
 
@@ -331,7 +346,7 @@ def import_with_signer(machine: Machine, name: str) -> None:
 
 
 def operations(program: Path, work: Path) -> list:
-    """An installation with failing mail, an expiring token and a silent replica moves. Returns the transcript."""
+    """A host with failing notifications, an expiring token and a silent replica moves. Returns the transcript."""
     clock = clock_at(WRITTEN)
     host, fleet, successor = (Machine(program, work / name, clock) for name in ("moving", "fleet", "moved"))
     host.run("key new ada --algorithm ML-DSA-44")
@@ -340,14 +355,17 @@ def operations(program: Path, work: Path) -> list:
     token = host.run("token create fleet --scope read --scope record --expires 2025-02-01T10:00:00Z")["secret"]
 
     clock.update(clock_at("2025-02-01T09:00:00Z"))
-    with host.serve("--access tokens --mail board@clinic.example --sendmail /bin/false") as server:
+    failing = f"--mail board@clinic.example --sendmail /bin/false --webhook http://127.0.0.1:{free_port()}/"
+    with host.serve(f"--access tokens {failing}") as server:
         server.token = token
+        wait_for((host.home / LEDGER / "webhook.json").exists, "the server's first look")
         fleet.run(f"join {server.url} --token {token}")
         fleet.run(f"run {MODEL} --kind model -- /bin/true")
         wait_for(lambda: fleet.attempt("status") and replica_ids(host), "the replica to be listed")
         decide(host, f"revoke-model {MODEL}")
-        for warning in ("mail_failures", "expiring_tokens"):
+        for warning in ("mail_failures", "webhook_failure", "expiring_tokens"):
             wait_for(lambda warning=warning: json.loads(host.attempt("status").stdout)[warning], warning)
+        server.ask("/v1/status")
         for line in ("status", "token list", "leases", f"leases --clear {replica_ids(host)[0]}"):
             host.run(line)
 
@@ -376,9 +394,13 @@ def backups(host: Machine) -> None:
 def tools(host, source):
     host.run(f"{RECORD} --dry-run", stdin='{"patient":"kept","input":1}\n')
     host.run(f"token revoke {host.run('token list')['tokens'][0]['id']}")
+    newest = host.run(RECORD, stdin='{"patient":"kept","input":1}\n')["last_hash"]
     for line in [
         "log",
         "export --format audit-json",
+        "export --records audit",
+        "records verify --ledger audit --member ada",
+        f"records find --ledger audit --hash {newest}",
         "verify --explain",
         "policy lint",
         "replay --without bea",

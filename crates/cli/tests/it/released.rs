@@ -11,7 +11,9 @@ use serde_json::Value;
 
 use crate::harness::{Place, Ran, TRIAGE};
 
-const RELEASES: [&str; 5] = ["6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851"];
+const RELEASES: [&str; 6] = [
+    "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01",
+];
 
 /// Two hours after the fixtures were written.
 const NOW: &str = "2025-02-01T03:00:00Z";
