@@ -16,6 +16,7 @@ use crate::rules::kind::Decision;
 use crate::rules::state::ProposalState;
 use crate::rules::statements::hash_of;
 use crate::rules::{Command, Refusal, State};
+use crate::values::id::ProposalId;
 use crate::values::time::Timestamp;
 
 pub use hosting::has_own_server;
@@ -116,6 +117,18 @@ impl Hazard {
             code: refusal.code(),
             message: refusal.to_string(),
             hint,
+        }
+    }
+
+    /// The lifting of a freeze that is in force here, but that the ledger does not show.
+    pub(crate) fn unrecorded_freeze(freeze: ProposalId) -> Self {
+        Self {
+            code: Refusal::NotFrozen.code(),
+            message: format!(
+                "the freeze {} is in force, but can't be lifted until it is in the ledger",
+                freeze.short()
+            ),
+            hint: "propose this again once `althing status` shows the freeze in the ledger, which takes a running host",
         }
     }
 

@@ -36,6 +36,10 @@ pub enum Wish {
         reason: Prose,
         revokes: bool,
     },
+    /// The freeze of everything, unless that is in force.
+    FreezeEverything {
+        reason: Prose,
+    },
     /// One particular stop, even if its subject is stopped already.
     JoinStop {
         draft: ProposalDraft,
@@ -108,7 +112,10 @@ impl Intent {
     pub const fn is_stop(&self) -> bool {
         matches!(
             self.wish,
-            Wish::Stop { .. } | Wish::JoinStop { .. } | Wish::IdenticalStops
+            Wish::Stop { .. }
+                | Wish::FreezeEverything { .. }
+                | Wish::JoinStop { .. }
+                | Wish::IdenticalStops
         )
     }
 }

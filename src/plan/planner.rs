@@ -48,6 +48,9 @@ pub trait StopCounter {
     /// What is left to decide for a subject to be frozen or revoked.
     fn left_to_decide(&self, kind: GrantKind, subject: &Subject, revokes: bool) -> Vec<Action>;
 
+    /// What is left to decide for everything to be frozen.
+    fn freeze_of_everything(&self) -> Option<Action>;
+
     /// The open vote to approve instead of proposing `action`.
     fn vote_to_join(&self, state: &State, action: &Action, member: NodeId) -> Option<ProposalId>;
 
@@ -205,6 +208,16 @@ impl<'a> Planner<'a> {
                     self.name_open_revocations(plan, &subject);
                 }
                 return Ok(votes);
+            }
+            Wish::FreezeEverything { reason } => {
+                let Some(action) = self.stops.freeze_of_everything() else {
+                    return Ok(Vec::new());
+                };
+                let mut draft = Proposal::builder(action)
+                    .title("Freeze everything")
+                    .build()?;
+                draft.description = reason.clone();
+                self.join_stop(plan, &draft, reason)?
             }
             Wish::IdenticalStops => return Ok(Vec::new()),
         };

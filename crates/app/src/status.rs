@@ -24,6 +24,7 @@ use althing::authorization::{Block, DroppedDecision, Health, Role};
 use althing::records::{
     Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
 };
+use althing::rules::state::ProposalState;
 use althing::{NodeId, Subject};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, Replication};
 use althing_hosting::{NodeError, NodeReport};
@@ -60,7 +61,7 @@ pub struct Inquiry<'a> {
 pub struct Status<'a> {
     pub situation: &'a Situation<'a>,
     pub member: Option<NodeId>,
-    is_out_of_touch: bool,
+    pub is_out_of_touch: bool,
     pub timeline: Timeline<'a>,
     pub notices: Vec<Notice>,
     pub conflicts: Vec<EvidenceSummary>,
@@ -69,8 +70,8 @@ pub struct Status<'a> {
     pub not_switched_off: Vec<StoppedUse>,
     pub confirmations: Vec<ConfirmedStop>,
     overdue_stops: Vec<OverdueStop>,
-    pending_stops: Vec<PendingStop>,
-    health: Health,
+    pub pending_stops: Vec<PendingStop>,
+    pub health: Health,
     dropped: Vec<DroppedDecision>,
     pub own: OwnFacts<'a>,
 }
@@ -104,12 +105,21 @@ impl<'a> Status<'a> {
             names,
             ..
         } = situation;
+        let mut report = node.report()?;
+        let pending_stops = PendingStop::all(node, &report);
+
         let timeline = Timeline::for_notices(state);
         let mut notices = timeline.notices(names);
         notices.retain(|notice| notice.is_shown_to(inquiry.member));
+        // The ledger still shows the vote on a pending stop as open, but nobody has to vote on it any more.
+        for stop in pending_stops.iter().filter(|stop| stop.is_in_force()) {
+            notices.retain(|notice| {
+                let vote = state.proposals.get(notice.proposal_id);
+                !vote.is_some_and(|vote| stop.is_ahead_of(vote))
+            });
+        }
 
         let confirmations = EnforcementPoints::of(node).recent_stops(authorizer);
-        let mut report = node.report()?;
         let own = match inquiry.access {
             Access::Own => OwnFacts::of(situation, &inquiry, &confirmations),
             Access::Foreign => {
@@ -126,7 +136,7 @@ impl<'a> Status<'a> {
             notices,
             conflicts: open_conflicts(state, names),
             not_switched_off: situation.not_switched_off(),
-            pending_stops: PendingStop::all(node, &report),
+            pending_stops,
             node: report,
             blocks: blocks::visible(authorizer, inquiry.access),
             overdue_stops: OverdueStop::among(&confirmations, situation),
@@ -143,6 +153,11 @@ impl<'a> Status<'a> {
             Some(records) => Refusal::all(self.situation.authorizer, records, only),
             None => Vec::new(),
         }
+    }
+
+    /// Whether a pending stop knows more about `vote` than the ledger does, so that the ledger's count would mislead.
+    pub fn is_outdated(&self, vote: &ProposalState) -> bool {
+        self.pending_stops.iter().any(|stop| stop.is_ahead_of(vote))
     }
 
     /// Whether the unrecorded statements are merely waiting. Otherwise the host has answered and left them out.

@@ -48,6 +48,8 @@ pub struct CliSession {
     has_synced: Cell<bool>,
     /// What went wrong in the last sync.
     trouble: RefCell<Option<String>>,
+    /// False if the command's report shows a failed sync, so that a warning would say it twice.
+    warns_of_failed_sync: Cell<bool>,
     keys: KeyStore,
     memory: StateDirectory,
     /// True if something could not be remembered.
@@ -85,6 +87,7 @@ impl CliSession {
             node: OnceCell::new(),
             has_synced: Cell::new(false),
             trouble: RefCell::default(),
+            warns_of_failed_sync: Cell::new(true),
             keys: match &global.journal {
                 Some(dir) => KeyStore::new(keys).with_journal_dir(dir),
                 None => KeyStore::new(keys),

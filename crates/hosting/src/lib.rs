@@ -69,6 +69,7 @@ pub use transport::http::HttpHost;
 pub mod internal {
     pub use crate::changes::Changes;
     pub use crate::driver::worker::BackgroundWorker;
+    pub use crate::node::StopSummary;
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{

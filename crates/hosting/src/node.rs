@@ -9,6 +9,19 @@
 //!
 //! A ballot passes through [`actions`], [`submit`], [`gate`] and [`record`], which is a good order to read them in.
 //!
+//! # The order of the locks
+//!
+//! A thread that holds one of [`Node`]'s mutexes may take only those further down this list:
+//!
+//! 1. `follower` or `sender`, which are held during a request to the host;
+//! 2. `changing`;
+//! 3. `receiver` or `collecting`;
+//! 4. `heads`;
+//! 5. `gate`;
+//! 6. `pins`, `snapshot` and the caches in `peers`, `freshness`, `rotations` and `confirming`.
+//!
+//! The file locks, which other processes share, are either only tried or have a timeout, so they can't deadlock.
+//!
 //! # Opening and reporting
 //!
 //! | module | job |
@@ -42,6 +55,7 @@
 //! | [`election`] | stands for host, signs for a candidate, and resumes hosting |
 //! | [`restoring`] | collects the replicas' reports that end a host's wait after a restore |
 //! | [`freshness`] | tracks for how long the host could have missed a revocation |
+//! | [`reliance`] | tracks whether this process, or another one of the directory, has recently reached the group |
 //! | [`key_health`] | reports a replica whose keys or token no longer let it receive stops |
 //!
 //! # Peers and the cluster
@@ -86,6 +100,7 @@ mod outcomes;
 mod parts;
 mod receipts;
 mod record;
+mod reliance;
 mod report;
 mod requests;
 mod restoring;
@@ -116,7 +131,9 @@ use althing::side_files::CLUSTER;
 use althing::storage::Upstream;
 use althing::{Context, Digest, Head, Ledger, SubjectName, Subscription, Timestamp};
 
-pub use actions::{AlsoSigned, Committed, Plans, StopOutcome, StopRequest, Submission};
+pub use actions::{
+    AlsoSigned, Committed, Plans, StopOutcome, StopRequest, StopSummary, Submission,
+};
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, set_original};
 pub use database::{fetch_database, open_copy};

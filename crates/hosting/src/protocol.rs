@@ -11,6 +11,7 @@
 //! | [`stops`] | which freezes and revocations deny before they are recorded, and what ends that |
 //! | [`exchange`] | which statements go into a message of limited size |
 //! | [`links`], [`timers`] | when to talk to which peer |
+//! | [`reliance`] | when one process of a directory relies on another to fetch the decisions |
 //! | [`election`] | who has won a failover, and what an installation does about it |
 //! | [`restore`] | when the wait after a restore ends |
 //! | [`leases`], [`clocks`] | which running work a stop applies to, and how soon that work ended |
@@ -22,6 +23,7 @@ pub(crate) mod facts;
 pub(crate) mod leases;
 pub(crate) mod links;
 pub(crate) mod queue;
+pub(crate) mod reliance;
 pub(crate) mod restore;
 pub(crate) mod role;
 pub(crate) mod start;

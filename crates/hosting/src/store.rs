@@ -3,6 +3,7 @@
 //! Several processes share a directory, so these facts live in files. This folder loads and saves them, and leaves the
 //! decisions to `protocol`. It does not use `node` or `driver`.
 
+pub(crate) mod claim;
 pub(crate) mod confirmations;
 pub(crate) mod installation;
 pub(crate) mod invitations;

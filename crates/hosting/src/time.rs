@@ -1,7 +1,7 @@
 //! File timestamps, by which the processes of a directory notice changes and see that another is alive. The clock
 //! arithmetic of `protocol::clocks` is re-exported here.
 
-use std::fs::File;
+use std::fs::{File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
@@ -18,7 +18,12 @@ pub(crate) fn touch(file: &File) -> io::Result<()> {
 
 /// The time since a file was touched. After the clock was set back, that is the size of the step.
 pub(crate) fn age(path: &Path) -> Option<Duration> {
-    let touched = path.symlink_metadata().ok()?.modified().ok()?;
+    since_touch(&path.symlink_metadata().ok()?)
+}
+
+/// As [`age`], for a file that has been examined already.
+pub(crate) fn since_touch(file: &Metadata) -> Option<Duration> {
+    let touched = file.modified().ok()?;
     Some(touched.elapsed().unwrap_or_else(|ahead| ahead.duration()))
 }
 

@@ -8,7 +8,9 @@ use crate::plan::dormant::is_dormant;
 use crate::plan::prospect::check_approval;
 use crate::plan::wider::is_disowned;
 use crate::plan::{Consequences, PlanStep, Prospect, StatementDraft, crossing, past_of};
+use crate::rules::action::Action;
 use crate::rules::event::Event;
+use crate::rules::grants::CheckReason;
 use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::rules::statements::{Ballot, Withdrawal, hash_of, id_of};
@@ -51,7 +53,7 @@ impl Planner<'_> {
 
         let accepted = apply(&mut self.ledger, &command, self.now);
         if !is_for_file {
-            accepted?;
+            accepted.map_err(|refusal| self.explain(refusal, &draft.action))?;
         }
         guarded?;
         match_urn(&draft.action)?;
@@ -76,6 +78,21 @@ impl Planner<'_> {
             approval: approval.cloned(),
         });
         Ok((id, step))
+    }
+
+    /// The rules know only the ledger, so they say "not frozen" of a freeze that is pending.
+    fn explain(&self, refusal: Refusal, action: &Action) -> PlanError {
+        let (Refusal::NotFrozen, Action::LiftFreeze { target }) = (&refusal, action) else {
+            return refusal.into();
+        };
+        let pending = self.local.map(Authorizer::pending).unwrap_or_default();
+        let freeze = pending
+            .iter()
+            .find(|stop| stop.reason == CheckReason::Frozen && stop.target == *target);
+        match freeze {
+            Some(freeze) => Hazard::unrecorded_freeze(freeze.proposal).into(),
+            None => refusal.into(),
+        }
     }
 
     /// These come before signing, because the journal dates each of a member's ballots after the last.

@@ -109,11 +109,14 @@ impl Status<'_> {
         let dropped = node.dropped_statements.iter();
         alerts.extend(dropped.map(|it| Alert::DroppedStatement(it)));
         for sent in &node.outbox {
-            alerts.push(if self.is_keeping() {
-                Alert::Kept(sent, self.health.role())
-            } else {
-                Alert::Missing(sent)
-            });
+            // A pending stop's own alert already says that it is not in the ledger.
+            let mut stops = self.pending_stops.iter();
+            let is_of_stop = stops.any(|stop| stop.includes(&sent.command));
+            if !self.is_keeping() {
+                alerts.push(Alert::Missing(sent));
+            } else if !is_of_stop {
+                alerts.push(Alert::Kept(sent, self.health.role()));
+            }
         }
 
         // The records.

@@ -2,9 +2,11 @@
 
 use serde::Serialize;
 
-use althing::Subject;
 use althing::authorization::VoteBrief;
-use althing_hosting::{Node, NodeReport, StopProgress};
+use althing::rules::state::ProposalState;
+use althing::rules::statements::{hash_of, id_of};
+use althing::{Command, Subject};
+use althing_hosting::{Node, NodeReport, StopProgress, StopState};
 use althing_views::wording::names::Names;
 use althing_views::wording::reasons;
 
@@ -37,6 +39,30 @@ impl PendingStop {
 
     pub fn covers(&self, subject: &Subject) -> bool {
         ["*", subject.as_str()].contains(&self.progress.subject.as_str())
+    }
+
+    /// Whether it has enough approvals, stops the whole subject, and only waits for the host.
+    pub fn is_in_force(&self) -> bool {
+        self.progress.state == StopState::Pending && self.progress.remaining_grants.is_empty()
+    }
+
+    /// Whether it knows more about `vote` than the ledger does: it has further ballots on that vote, or it is an
+    /// identical stop that is already in force.
+    pub fn is_ahead_of(&self, vote: &ProposalState) -> bool {
+        let action = &vote.content.action;
+        let is_twin = action.kind() == self.progress.kind
+            && action.subject().as_ref() == Some(&self.progress.subject);
+        vote.ended.is_none() && (vote.id == self.progress.proposal || is_twin && self.is_in_force())
+    }
+
+    /// Whether `command` is its proposal or one of its ballots.
+    pub(super) fn includes(&self, command: &Command) -> bool {
+        let hash = match command {
+            Command::Propose(signed) => hash_of(&signed.statement),
+            Command::Vote(signed) => signed.content().proposal,
+            _ => return false,
+        };
+        id_of(&hash) == self.progress.proposal
     }
 
     /// "Stopped; not in the ledger yet", or who still has to approve.

@@ -168,9 +168,7 @@ pub fn read_token(path: &Path) -> Result<Zeroizing<String>, CliError> {
 
 fn explain(error: CopyError) -> CliError {
     let hint = match &error {
-        CopyError::Host(HostError::Unreachable { problem, .. })
-            if problem.contains("certificate") =>
-        {
+        CopyError::Host(error) if error.is_certificate_refused() => {
             "for a private CA, set ALTHING_CA_FILE or SSL_CERT_FILE to its certificate"
         }
         CopyError::Host(HostError::Unreachable { .. } | HostError::Malformed { .. }) => {

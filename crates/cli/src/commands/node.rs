@@ -9,10 +9,13 @@ use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use althing::rules::Refusal;
 use althing::values::slug::Slug;
+use althing_hosting::Reach;
+use althing_hosting::internal::SyncOptions;
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, bold, dim, escaped, fields, plural};
 use althing_views::moment::MomentViews as _;
 use althing_views::nodes::{NodeList, NodeView};
+use althing_views::wording::words::joined;
 
 /// Look at the members.
 #[derive(Debug, Subcommand)]
@@ -96,6 +99,18 @@ impl CommandReport for NodeView {
     }
 }
 
+fn warn_of_unreached(reach: &Reach, session: &CliSession) {
+    let Some(members) = joined(reach.not_reached.iter().cloned(), "or") else {
+        return;
+    };
+    let mut warning = format!("if the host is down, a stop would not reach {members}");
+    // A member whose server has failed is a peer already.
+    if reach.not_reached.len() > reach.problems.len() {
+        warning += ". If they run models, they need a server: althing serve --url URL";
+    }
+    session.warn(&escaped(&warning));
+}
+
 /// Runs `althing members`.
 pub fn run(
     command: Option<&NodeCommand>,
@@ -104,7 +119,18 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     match command.unwrap_or(&NodeCommand::List(PastArgs::default())) {
         NodeCommand::List(past) => {
+            let gives_advice = !past.is_given() && !output.is_json();
+            if gives_advice {
+                // Only a fresh exchange with every peer shows whom a stop would reach.
+                session.sync_once(SyncOptions {
+                    is_brief: true,
+                    asks_everyone: true,
+                })?;
+            }
             output.show(&NodeList::of(&session.state(*past)?.settled()))?;
+            if gives_advice && let Some(reach) = session.node()?.report()?.reach {
+                warn_of_unreached(&reach, session);
+            }
         }
         NodeCommand::Show(show) => {
             let found = session.state(show.past)?;

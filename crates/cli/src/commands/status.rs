@@ -42,6 +42,9 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    if status.name.is_none() && !output.is_json() {
+        session.leave_trouble_to_report();
+    }
     let node = session
         .confirming_node()
         .map_err(|error| with_blocks(error, session))?;
@@ -96,6 +99,10 @@ pub fn run(
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
     let cluster = (ClusterRole::of(node).cluster_status().transpose())
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
+    let mut not_reached = Vec::new();
+    if !status.pending_stops.is_empty() {
+        not_reached = Replication::of(node).not_reached(&status.node);
+    }
     let checkpoint = status.node.checkpoint.as_ref();
     output.show(&StatusReport {
         status: &status,
@@ -106,6 +113,7 @@ pub fn run(
                 .into_iter()
                 .flat_map(|member| Plans::of(node).unsigned_stops(member)),
         ),
+        not_reached,
         document: status.document(since, leases.unwrap_or_default()),
         seen: checkpoint.and_then(|signed| SeenHead::of(&view.state, signed)),
         trouble,

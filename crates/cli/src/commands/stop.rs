@@ -1,5 +1,7 @@
 //! `althing stop`: stop a model or agent for the whole group.
 
+use std::str::FromStr;
+
 use clap::Args;
 use serde::Serialize;
 
@@ -11,14 +13,18 @@ use crate::session::CliSession;
 use althing::authorization::{Permission, Standings};
 use althing::keys::StoredSecret;
 use althing::ledger::signing::JournaledKey;
+use althing::names::NameError;
+use althing::plan::{Intent, Wish};
+use althing::rules::action::FreezeTarget;
 use althing::values::label::Prose;
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_app::situation::Situation;
-use althing_hosting::internal::{Plans, SyncOptions};
-use althing_hosting::{StopOutcome, StopRequest};
+use althing_hosting::StopRequest;
+use althing_hosting::internal::{Plans, StopSummary, SyncOptions};
 use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::wording::owners;
 use althing_views::wording::plan::WordedPlan;
+use althing_views::wording::words::joined;
 
 /// Arguments of `stop`.
 #[derive(Debug, Args)]
@@ -30,8 +36,8 @@ This approves the open freeze, or proposes one and approves it. It works while t
 Exit code 0 means stopped, and 3 that more members have to run the same command."
 ))]
 pub struct StopArgs {
-    /// The model or agent.
-    subject: SubjectName,
+    /// The model or agent, or '*' to freeze everything.
+    subject: StopTarget,
     /// Your reason, visible to everyone who can read the ledger.
     #[arg(long, value_name = "TEXT")]
     reason: Prose,
@@ -46,10 +52,43 @@ pub struct StopArgs {
     signer: Option<String>,
 }
 
+#[derive(Debug, Clone)]
+enum StopTarget {
+    Everything,
+    Named(SubjectName),
+}
+
+impl FromStr for StopTarget {
+    type Err = NameError;
+
+    fn from_str(text: &str) -> Result<Self, NameError> {
+        match text {
+            "*" => Ok(Self::Everything),
+            name => name.parse().map(Self::Named),
+        }
+    }
+}
+
+impl StopArgs {
+    fn intent(&self) -> Result<Intent, CliError> {
+        let reason = self.reason.clone();
+        match (self.subject.clone(), self.revoke) {
+            (StopTarget::Named(name), true) => Ok(StopRequest::revoke(name, reason).into()),
+            (StopTarget::Named(name), false) => Ok(StopRequest::freeze(name, reason).into()),
+            (StopTarget::Everything, false) => Ok(Wish::FreezeEverything { reason }.into()),
+            (StopTarget::Everything, true) => {
+                let message = "a revocation names one model or agent, so --revoke can't take '*'";
+                let hint = "freeze everything first, with `althing stop '*' --reason TEXT`, and then revoke each one";
+                Err(CliError::usage("usage", message).hint(hint))
+            }
+        }
+    }
+}
+
 #[derive(Serialize)]
 struct StopReport {
     #[serde(flatten)]
-    outcome: StopOutcome,
+    outcome: StopSummary,
     plan: WordedPlan,
     #[serde(skip)]
     text: Text,
@@ -64,31 +103,33 @@ impl CommandReport for StopReport {
 }
 
 /// Whether the subject is stopped, and what to do next.
-fn result(outcome: &StopOutcome, revokes: bool, state: Option<&State>) -> Text {
-    let subject = outcome.subject();
-    let (name, argument) = match state {
-        Some(state) => (
+fn result(outcome: &StopSummary, revokes: bool, state: Option<&State>) -> Text {
+    let (name, argument) = match (&outcome.subject, state) {
+        (FreezeTarget::Everything, _) => ("Everything".to_owned(), layout::shell_word("*")),
+        (FreezeTarget::Subject(subject), Some(state)) => (
             layout::name(state, subject),
             layout::argument(state, subject),
         ),
-        None => (
+        (FreezeTarget::Subject(subject), None) => (
             layout::bare_name(subject),
             layout::shell_word(subject.as_str()),
         ),
     };
     let revoke = format!("althing stop {argument} --revoke --reason TEXT");
-    let sentence = bold(&escaped(&outcome.to_string()));
-    let frozen_until = outcome.frozen_until().map(layout::time);
+    let sentence = bold(&escaped(&outcome.sentence));
+    let frozen_until = outcome.frozen_until.map(layout::time);
+    let votes = || outcome.stops.iter().map(|stop| stop.proposal);
 
     let mut text = Text::new();
-    if outcome.is_stopped() {
-        let ids = Vec::from_iter(outcome.votes().map(|(id, _)| format!(" ({})", id.short())));
+    if outcome.stopped {
+        let ids = Vec::from_iter(votes().map(|id| format!(" ({})", id.short())));
         text.line(match frozen_until {
             Some(end) => format!("{sentence} {name} is frozen until {end}{}.", ids.concat()),
             None if revokes => format!("{sentence} {name} is revoked."),
             None => sentence,
         });
-        if let (Some(state), Some(end)) = (state, outcome.frozen_until())
+        if let (Some(state), Some(end)) = (state, outcome.frozen_until)
+            && let FreezeTarget::Subject(subject) = &outcome.subject
             && is_allowed_at(state, subject, end)
         {
             text.line(format!(
@@ -103,9 +144,7 @@ fn result(outcome: &StopOutcome, revokes: bool, state: Option<&State>) -> Text {
                 "Meanwhile an earlier freeze denies it here, until {end}."
             ));
         }
-        let votes = outcome
-            .votes()
-            .filter_map(|(id, _)| state?.proposals.get(id));
+        let votes = votes().filter_map(|id| state?.proposals.get(id));
         let open = votes.filter(|vote| vote.ended.is_none());
         if let Some(deadline) = open.map(|vote| vote.deadline).min() {
             let command = match revokes {
@@ -117,15 +156,20 @@ fn result(outcome: &StopOutcome, revokes: bool, state: Option<&State>) -> Text {
                 layout::time(deadline)
             ));
         }
-        text.line(format!(
-            "To stop it on this installation now: althing block {argument}"
-        ));
+        text.line(match outcome.subject {
+            FreezeTarget::Everything => {
+                "To stop a model on this installation now: althing block NAME".to_owned()
+            }
+            FreezeTarget::Subject(_) => {
+                format!("To stop it on this installation now: althing block {argument}")
+            }
+        });
     }
 
-    if !outcome.not_reached().is_empty() {
+    if let Some(members) = joined(outcome.not_reached.iter().cloned(), "or") {
         text.warning(format!(
             "It may not have reached {} yet. Repeat this command until it has, or ask them to run `althing block`.",
-            escaped(&outcome.not_reached().join(", "))
+            escaped(&members)
         ));
     }
     text
@@ -145,6 +189,7 @@ pub fn run(
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
     session.expect_online()?;
+    let intent = stop.intent()?;
     let key_name = session.key_name(stop.signer.as_deref())?;
     // Typing a passphrase takes time, so it comes before the news from the others.
     let key = match stop.dry_run {
@@ -155,23 +200,19 @@ pub fn run(
         is_brief: true,
         asks_everyone: true,
     })?;
-    let request = match stop.revoke {
-        true => StopRequest::revoke(stop.subject.clone(), stop.reason.clone()),
-        false => StopRequest::freeze(stop.subject.clone(), stop.reason.clone()),
-    };
 
     let Some(mut key) = key else {
-        return planning::dry_run(&key_name, &request.into(), session, output);
+        return planning::dry_run(&key_name, &intent, session, output);
     };
 
-    let plan = planning::agree(&key, &request.into(), session)?;
+    let plan = planning::agree(&key, &intent, session)?;
     let mut is_stopped = false;
-    if let Some(outcome) = session.commit(&mut key, &plan.plan)?.stop {
-        for warning in outcome.warnings() {
+    if let Some(outcome) = session.commit(&mut key, &plan.plan)?.stop_summary {
+        for warning in &outcome.warnings {
             session.warn(&escaped(warning));
         }
-        is_stopped = outcome.is_stopped();
-        let subject = outcome.subject().clone();
+        is_stopped = outcome.stopped;
+        let target = outcome.subject.clone();
         // The stop has been sent, so a ledger that can't be read only makes the text shorter.
         let node = session.unsynced_node().ok();
         let state = node.and_then(|node| Plans::of(node).known_votes(session.now()).ok());
@@ -183,21 +224,21 @@ pub fn run(
         });
 
         // The stop has been sent, so nothing may fail it now. `althing status` reports a ledger that can't be read.
-        for warning in unenforced_uses(&subject, session).unwrap_or_default() {
+        for warning in unenforced_uses(&target, session).unwrap_or_default() {
             session.warn(&escaped(&warning));
         }
     }
     Ok(super::check::exit(is_stopped))
 }
 
-/// A warning for each stopped use of the subject that may still be running.
-fn unenforced_uses(subject: &Subject, session: &CliSession) -> Result<Vec<String>, CliError> {
+/// A warning for each stopped use of the target that may still be running.
+fn unenforced_uses(target: &FreezeTarget, session: &CliSession) -> Result<Vec<String>, CliError> {
     let node = session.unsynced_node()?;
     let authorizer = node.authorizer()?;
     let situation = Situation::now(node, &authorizer).for_terminal();
 
     let mut stopped = situation.not_switched_off();
-    stopped.retain(|stop| stop.stopped.subject == *subject);
+    stopped.retain(|stop| target.covers(&stop.stopped.subject));
     let warnings = Vec::from_iter(
         stopped
             .iter()

@@ -10,10 +10,14 @@ use althing::ledger::{ClockError, LedgerOptions, LedgerView};
 use althing::plan::Plan;
 use althing::records::RecordLog;
 use althing::replay::UncheckedSignatures;
+use althing::side_files::HOST_TOKEN;
 use althing::{Command, Entry, LedgerError, Timestamp};
-use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions};
-use althing_hosting::{Committed, Node, NodeBuilder, NodeError, SyncReport};
+use althing_hosting::internal::{EnforcementPoints, Replication, SyncOptions, ledger_dir};
+use althing_hosting::{Committed, CopyError, Node, NodeBuilder, NodeError, SyncReport};
 use althing_views::layout::{self, escaped};
+
+const MISSING_SETTINGS: &str = "this process may lack ALTHING_KEYS, for the member's keys, or ALTHING_CA_FILE, for a \
+    private CA; MCP clients and service managers pass on only the variables that their configuration names";
 
 impl CliSession {
     /// A node with the global options.
@@ -155,10 +159,13 @@ impl CliSession {
         match Replication::of(node).sync_with(options) {
             Ok(synced) => self.report_sync(node, &synced),
             Err(error) => {
-                self.warn(&format!(
-                    "{}; using the local replica",
-                    escaped(&error.to_string())
-                ));
+                if self.warns_of_failed_sync.get() {
+                    let cause = escaped(&error.to_string());
+                    self.warn(&format!("{cause}; using the local replica"));
+                }
+                if may_lack_settings(node, &error) {
+                    self.warn(MISSING_SETTINGS);
+                }
                 self.trouble.replace(Some(error.to_string()));
             }
         }
@@ -195,7 +202,12 @@ impl CliSession {
         Ok(())
     }
 
-    /// What went wrong in the last sync. It has been printed as a warning.
+    /// Prints no warning of a failed sync, because the command shows the [trouble](Self::trouble) itself.
+    pub fn leave_trouble_to_report(&self) {
+        self.warns_of_failed_sync.set(false);
+    }
+
+    /// What went wrong in the last sync.
     pub fn trouble(&self) -> Option<String> {
         self.trouble.borrow().clone()
     }
@@ -255,6 +267,17 @@ impl CliSession {
         );
         failure
     }
+}
+
+/// Whether a sync has failed in a way that the member's usual environment would prevent.
+fn may_lack_settings(node: &Node, error: &NodeError) -> bool {
+    let NodeError::Copy(CopyError::Host(error)) = error else {
+        return false;
+    };
+    let view = node.ledger().last_view();
+    let has_key = view.is_some_and(|view| node.own_member(&view.state).is_some());
+    let has_token = HOST_TOKEN.exists(ledger_dir(node));
+    error.is_certificate_refused() || error.is_login_refused() && !has_key && !has_token
 }
 
 fn is_time(head: Timestamp, now: Timestamp) -> bool {

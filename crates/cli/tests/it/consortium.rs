@@ -5,6 +5,7 @@ mod cursors;
 mod following;
 mod hearing;
 mod proving;
+mod relying;
 mod restoring;
 mod stopping;
 

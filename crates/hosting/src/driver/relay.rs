@@ -181,7 +181,7 @@ impl Relay {
     }
 
     /// Takes the poller's lock if it is free, and keeps it fresh. Commands skip the peers while the lock is fresh, so
-    /// it is touched only once all peers have been asked, and only while all their stops are stored.
+    /// it is touched only while a peer answers, and only while all the peers' stops are stored.
     fn claim_directory(&mut self) {
         let dir = self.node.dir();
         if self.node.is_alone() {
@@ -191,10 +191,15 @@ impl Relay {
             let taken = Lock::attempt(dir, PEERS_LOCK).ok().flatten();
             self.lock = taken.inspect(Lock::untouch);
         }
+        if !self.links.is_in_touch() {
+            return;
+        }
+
+        self.node.note_success();
         if let Some(lock) = &self.lock
-            && self.links.is_in_touch()
             && !queue::has_unsaved(dir)
         {
+            lock.mark(self.member().is_some());
             lock.touch();
         }
     }

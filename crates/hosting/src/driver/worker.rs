@@ -1,33 +1,26 @@
 //! The background work of a directory with enforcement points: following the host, recording stops and confirming them.
 //!
 //! One of the processes that share the directory does this work for all, so an additional wrapper costs almost nothing.
-//! That process holds a claim, which it renews by touching a file every second. If it exits, hangs or is paused,
-//! another takes over. Two workers at once do no harm.
+//! That process holds a [`Claim`], which it renews every second. If it exits, hangs or is paused, another takes over.
+//! So does a process that reaches the group while the holder can't. Two workers at once do no harm.
 
-use std::fs::File;
 use std::io;
-use std::os::unix::fs::MetadataExt as _;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+
+use uuid::Uuid;
 
 use super::follower::Follower;
 use crate::node::cosigning::CheckpointKeeper;
 use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
+use crate::protocol::reliance::{Fitness, pause_before_attempt};
 use crate::protocol::timers::head_start;
+use crate::store::claim::Claim;
 use crate::store::leases::RENEWAL;
 use crate::threads::{StopSignal, Threads};
-use crate::time::{age, stamp, touch};
-use althing::Seconds;
+use crate::time::stamp;
 use althing::authorization::Installation;
-use althing::side_files::{ATTENDANT, CONFIRMATIONS, LEASES, PENDING_STOPS};
-use althing::storage::files;
-
-/// The silence after which another process takes over.
-const SILENCE: Duration = Duration::from_secs(3);
-
-/// The age of the host's last signature at which this process also follows the host, in case the worker is failing to.
-/// A healthy host signs at least once a minute.
-const LAG: Seconds = Seconds::FIVE_MINUTES;
+use althing::side_files::{CONFIRMATIONS, LEASES, PENDING_STOPS};
 
 /// How often the directory is examined for new leases and stops.
 const TICK: Duration = Duration::from_millis(100);
@@ -37,6 +30,11 @@ const IDLE: Duration = Duration::from_secs(60);
 
 /// How long the confirmation of a pending stop waits, while that stop is still on its way to other members.
 const HEAD_START: Duration = Duration::from_millis(500);
+
+const BRIEFLY: SyncOptions = SyncOptions {
+    is_brief: true,
+    asks_everyone: false,
+};
 
 type Warn = Arc<dyn Fn(&NodeError) + Send + Sync>;
 
@@ -52,23 +50,69 @@ impl Work {
     }
 }
 
+/// This process's attempts to reach the group, while the holder of the claim can't be relied on.
+#[derive(Default)]
+struct Attempts {
+    failed: u32,
+    due: Option<Instant>,
+    /// The sync that is under way. It has a thread of its own, because waiting for it could delay a denial.
+    syncing: Option<Threads>,
+}
+
+impl Attempts {
+    /// Starts a sync if one is due. Returns whether one has just ended.
+    fn advance(&mut self, node: &Arc<Node>) -> bool {
+        if let Some(syncing) = &self.syncing {
+            if !syncing.have_ended() {
+                return false;
+            }
+            self.syncing = None;
+            self.failed = self.failed.saturating_add(1);
+            return true;
+        }
+
+        let due = *self.due.get_or_insert_with(|| {
+            let [jitter, ..] = Uuid::new_v4().into_bytes();
+            Instant::now() + pause_before_attempt(self.failed, jitter)
+        });
+        if Instant::now() < due {
+            return false;
+        }
+
+        let node = Arc::clone(node);
+        let mut syncing = Threads::default();
+        // The outcome shows in the node's fitness and health. If no thread can be started, the next tick tries again.
+        let started = syncing.spawn("sync", move |_| drop(node.sync_with(BRIEFLY)));
+        if started.is_ok() {
+            self.due = None;
+            self.syncing = Some(syncing);
+        }
+        false
+    }
+
+    /// Starts over with the shortest pause. A sync that is under way is left to end by itself.
+    fn reset(&mut self) {
+        self.failed = 0;
+        self.due = None;
+        self.syncing.take_if(|syncing| syncing.have_ended());
+    }
+}
+
 /// This process's share of the work. Call [`tick`](Self::tick) every second while it returns true, and every few
 /// seconds otherwise.
 pub struct BackgroundWorker {
     node: Arc<Node>,
     warn: Warn,
-    claim: Option<File>,
+    claim: Option<Claim>,
     work: Option<Work>,
     /// Work that was handed over and has been told to end. Waiting for it could delay a denial.
     ending: Vec<Work>,
-    age_checked_at: Instant,
-    /// True if the ledger was too old at that time.
-    is_lagging: bool,
+    attempts: Attempts,
 }
 
 impl BackgroundWorker {
-    /// Starts the work unless another process is doing it. `warn` is called once for each failure to record or confirm,
-    /// when it first appears.
+    /// Starts the work unless another process is doing it at least as well. `warn` is called once for each failure to
+    /// record or confirm, when it first appears.
     pub fn start(node: &Arc<Node>, warn: impl Fn(&NodeError) + Send + Sync + 'static) -> Self {
         let mut worker = Self {
             node: Arc::clone(node),
@@ -76,25 +120,22 @@ impl BackgroundWorker {
             claim: None,
             work: None,
             ending: Vec::new(),
-            age_checked_at: Instant::now(),
-            is_lagging: false,
+            attempts: Attempts::default(),
         };
+        // A wrapper has just synced, which counts as its first attempt.
+        if Claim::holder(node.dir()).is_some_and(|holder| holder < node.fitness()) {
+            worker.take_claim();
+        }
         worker.tick();
         worker
     }
 
-    /// Starts the work if no other process is doing it, and hands it over if one is. Returns whether this process has
-    /// to do the work.
+    /// Starts the work if no other process can be relied on to do it, and hands it over if one can. Returns whether
+    /// this process is working or trying to.
     pub fn tick(&mut self) -> bool {
-        if self.age_checked_at.elapsed() > RENEWAL {
-            let age = (self.node.authorizer().ok()).and_then(|now| now.health().host_age());
-            self.age_checked_at = Instant::now();
-            self.is_lagging = age > Some(LAG);
-        }
-
         // A server always follows, and the cache of a database is only as fresh as each process knows it to be.
         let is_server = self.node.instance().is_some();
-        let is_needed = self.claim() || is_server || self.node.is_cache() || self.is_lagging;
+        let is_needed = self.claim() || is_server || self.node.is_cache();
 
         self.ending
             .retain(|work| !work.threads().all(Threads::have_ended));
@@ -104,7 +145,7 @@ impl BackgroundWorker {
             // The next tick tries again.
             self.work = self.begin(is_server).ok();
         }
-        is_needed
+        is_needed || self.attempts.syncing.is_some()
     }
 
     fn begin(&self, is_server: bool) -> Result<Work, NodeError> {
@@ -130,32 +171,44 @@ impl BackgroundWorker {
 
     /// Takes or renews the claim on the work. Returns false only if another process has a current claim.
     fn claim(&mut self) -> bool {
-        if let Some(file) = self.claim.as_ref().filter(|_| self.holds_claim()) {
-            let _ = touch(file);
+        self.claim.take_if(|claim| !claim.is_held());
+        if let Some(claim) = &self.claim {
+            claim.renew(self.node.fitness());
+            self.attempts.reset();
             return true;
         }
 
-        self.claim = None;
-        if self.is_claimed() {
+        let Some(holder) = Claim::holder(self.node.dir()) else {
+            return self.take_claim();
+        };
+        if self.can_rely_on(holder) {
+            self.attempts.reset();
             return false;
         }
 
-        let path = ATTENDANT.path(self.node.dir());
-        let _ = files::remove_if_there(&path);
-        match files::create_new(&path, 0o600) {
-            Ok(file) => drop(touch(self.claim.insert(file))),
-            Err(error) => return error.kind() != io::ErrorKind::AlreadyExists,
+        // A process that is working anyway already knows whether it reaches the group.
+        let has_tried = self.work.is_some() || self.attempts.advance(&self.node);
+        if has_tried && self.node.fitness() > holder {
+            return self.take_claim();
         }
-        true
+        false
     }
 
-    fn holds_claim(&self) -> bool {
-        let own = self.claim.as_ref().and_then(|file| file.metadata().ok());
-        own.is_some_and(|own| own.nlink() > 0)
+    /// Returns whether this process could do no better than the holder of the claim.
+    fn can_rely_on(&self, holder: Fitness) -> bool {
+        // The first test spares an idle wrapper the search for its keys.
+        holder == Fitness::BEST || holder >= self.node.fitness().after_success()
     }
 
-    fn is_claimed(&self) -> bool {
-        age(&ATTENDANT.path(self.node.dir())).is_some_and(|age| age < SILENCE)
+    /// Returns false only if another process was quicker. Where no claim can be stored, every process works.
+    fn take_claim(&mut self) -> bool {
+        match Claim::take(self.node.dir(), self.node.fitness()) {
+            Ok(claim) => {
+                self.claim = Some(claim);
+                true
+            }
+            Err(error) => error.kind() != io::ErrorKind::AlreadyExists,
+        }
     }
 
     /// Hands the work over before this process exits, or else finishes what is left of it.
@@ -164,37 +217,25 @@ impl BackgroundWorker {
         // the claim.
         let was_working = self.work.is_some();
         self.hand_over();
-        self.release();
+        self.claim = None;
 
-        if was_working || !self.is_claimed() {
-            // A stop often arrives a moment before its entry, and the time to stop can be measured only for a recorded
-            // stop. So sync once more.
-            if self
-                .node
-                .authorizer()
-                .is_ok_and(|now| !now.pending().is_empty())
-            {
-                let options = SyncOptions {
-                    is_brief: true,
-                    asks_everyone: false,
-                };
-                let _ = self.node.sync_with(options);
-            }
-            let confirmed = EnforcementPoints::of(&self.node).confirm();
-            confirmed.err().iter().for_each(&*self.warn);
+        let holder = Claim::holder(self.node.dir());
+        if !was_working && holder.is_some_and(|holder| holder >= self.node.fitness()) {
+            return;
         }
-    }
 
-    fn release(&mut self) {
-        if self.holds_claim() {
-            let _ = ATTENDANT.remove(self.node.dir());
+        // A stop often arrives a moment before its entry, and the time to stop can be measured only for a recorded
+        // stop. So sync once more.
+        if self
+            .node
+            .authorizer()
+            .is_ok_and(|now| !now.pending().is_empty())
+        {
+            // The confirmation does not depend on it.
+            let _ = self.node.sync_with(BRIEFLY);
         }
-    }
-}
-
-impl Drop for BackgroundWorker {
-    fn drop(&mut self) {
-        self.release();
+        let confirmed = EnforcementPoints::of(&self.node).confirm();
+        confirmed.err().iter().for_each(&*self.warn);
     }
 }
 

@@ -25,7 +25,7 @@ use althing::{Command, Decision, LedgerError, NodeId, ProposalBuilder, ProposalI
 
 pub use committed::{AlsoSigned, Committed, Submission};
 pub use stop::StopRequest;
-pub use stop_outcome::StopOutcome;
+pub use stop_outcome::{StopOutcome, StopSummary};
 
 /// What Althing's own programs do with plans, besides [`Node::prepare`] and [`Node::commit`].
 #[derive(Debug, Clone, Copy)]

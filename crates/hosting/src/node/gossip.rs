@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use serde_json::value::to_raw_value;
 
@@ -21,7 +21,7 @@ use crate::protocol::exchange::{SharedStops, Summary};
 use crate::protocol::links::Peer;
 use crate::protocol::role::Reason;
 use crate::protocol::statements::proposal_of;
-use crate::store::place::{Lock, followed_host, is_node_running, is_same_url};
+use crate::store::place::{followed_host, is_same_url};
 use crate::time::difference;
 use crate::transport::connection::{Connection, HostError};
 use crate::{keyring, lock, transport};
@@ -29,7 +29,7 @@ use althing::authorization::Role;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::rules::statement::StatementContent;
-use althing::side_files::{PEERS, PEERS_LOCK};
+use althing::side_files::PEERS;
 use althing::{Digest, NodeId, Signed, SigningKey, State, Statement};
 
 /// The timeout for a peer while a user is waiting for the result.
@@ -37,9 +37,6 @@ pub(super) const TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The maximum number of requests in one exchange. A long history takes several exchanges.
 const MAX_ROUNDS: usize = 6;
-
-/// The age at which the poller's lock counts as abandoned. A process that polls the peers touches it every second.
-const POLLER_SILENCE: Duration = Duration::from_secs(3);
 
 type MachineKeys = Arc<Vec<(NodeId, SigningKey)>>;
 
@@ -59,6 +56,8 @@ pub(super) struct Peers {
     /// The summary, and the tag of the stop feed.
     news: Mutex<Option<(Summary, Digest)>>,
     has_received: AtomicBool,
+    /// When this process last got an answer from the host or a peer.
+    pub(super) succeeded_at: Mutex<Option<Instant>>,
     /// The term that each member last reported, which is not verified.
     pub(super) terms: Mutex<BTreeMap<NodeId, u64>>,
 }
@@ -171,11 +170,6 @@ impl Node {
         !PEERS.exists(self.dir()) && self.is_host()
     }
 
-    /// Returns whether a background process keeps this directory in touch with its peers.
-    pub(crate) fn is_polled(&self) -> bool {
-        Lock::is_active(self.dir(), PEERS_LOCK, POLLER_SILENCE)
-    }
-
     pub(super) fn followed_url(&self) -> Option<String> {
         followed_host(self.dir()).ok()?
     }
@@ -211,7 +205,7 @@ impl Node {
             Role::ClusterNode => {
                 self.server.is_some()
                     || self.peers.is_relaying.load(SeqCst)
-                    || !is_node_running(self.dir())
+                    || !self.has_attesting_node()
             }
             _ => false,
         };
@@ -308,6 +302,7 @@ impl Node {
         let answer = outcome.as_ref().map(|message| message.visitors.clone());
         lock(&self.peers.answers).insert(peer.clone(), answer.map_err(ToString::to_string));
         if let (Ok(SyncMessage { summary, .. }), Some(view)) = (&outcome, self.ledger.last_view()) {
+            self.note_success();
             lock(&self.peers.terms).insert(peer.member, summary.term);
             self.note_contact(peer.member, summary.term);
 
@@ -469,6 +464,7 @@ impl Node {
     pub(crate) fn receive_feed(&self, url: &str, feed: StopFeed) -> Result<Digest, NodeError> {
         let complete: Vec<_> = feed.statements.iter().filter_map(proposal_of).collect();
         self.receive_stops(&feed.statements, &complete);
+        self.note_success();
 
         let view = self.ledger.view()?;
         if let Some(upstream) = feed

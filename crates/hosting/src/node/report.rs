@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::gate::is_overdue;
-use super::parts::Replication;
+use super::parts::{ClusterRole, Replication};
 use super::{Node, NodeError};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{describe, is_recorded};
@@ -70,6 +70,12 @@ impl Replication<'_> {
             &self.node.replica().copy,
             &self.node.ledger.view()?.state,
         )?)
+    }
+
+    /// The names of the members whom a stop that is not in the ledger may not have reached, as of the last exchanges.
+    #[must_use]
+    pub fn not_reached(&self, report: &NodeReport) -> Vec<String> {
+        self.node.not_reached(report, true)
     }
 
     /// Returns whether `cursor` is an entry of the current history.
@@ -186,6 +192,45 @@ impl Node {
             note_remaining_grants(stop, &authorizer);
         }
         stops
+    }
+
+    /// The names of the members whom a stop may not have reached, as of the last exchanges.
+    pub(super) fn not_reached(&self, report: &NodeReport, is_unrecorded: bool) -> Vec<String> {
+        let everyone = || vec!["the other members".to_owned()];
+        if !is_unrecorded {
+            // What a command records on the host stays there if neither the host's server nor a peer is up.
+            return match &report.reach {
+                Some(reach) if self.is_host() && !reach.problems.is_empty() => {
+                    reach.not_reached.clone()
+                }
+                _ => Vec::new(),
+            };
+        }
+
+        match (ClusterRole::of(self).cluster_status(), &report.reach) {
+            (Some(Ok(cluster)), _) => cluster.quorum.missing,
+            (Some(Err(_)), _) => everyone(),
+            // `Reach` assumes that the host is down, and leaves it out. Its models still have to stop.
+            (None, Some(reach)) => {
+                let host = self.silent_host().into_iter();
+                host.chain(reach.not_reached.iter().cloned()).collect()
+            }
+            (None, None) if self.is_host() => Vec::new(),
+            // Without a member's machine key, this installation has no peers to tell.
+            (None, None) => everyone(),
+        }
+    }
+
+    /// The name of the host, if this is a replica and the host's server did not answer the last exchange.
+    fn silent_host(&self) -> Option<String> {
+        let state = &self.ledger.last_view()?.state;
+        let has_answered = lock(&self.peers.answers)
+            .iter()
+            .any(|(peer, answer)| peer.member == state.host.node && answer.is_ok());
+        if self.is_host() || has_answered {
+            return None;
+        }
+        Some(state.members.name_of(state.host.node))
     }
 
     fn reach(&self, state: &State) -> Option<Reach> {

@@ -137,6 +137,7 @@ impl Node {
         self.check_not_moved()?;
         Ok(self.with(replica, |replica| {
             let warning = replica.sync(self.now())?.warning;
+            self.note_success();
             Ok(SyncReport {
                 warning,
                 has_switched: replica.copy.has_switched,

@@ -384,13 +384,14 @@ impl Links {
         times.into_iter().filter(|at| *at > now).min()
     }
 
-    /// Returns whether every peer has been asked at least once.
+    /// Returns whether every peer has been asked at least once, and one of them is being polled.
     pub(crate) fn is_in_touch(&self) -> bool {
         if self.links.is_empty() {
             return self.feed.tag.is_some();
         }
-        let mut links = self.links.values();
-        links.all(|link| link.theirs.is_some() || link.has_failed)
+        let has_answered = |link: &Link| link.theirs.is_some();
+        let has_been_asked = |link: &Link| has_answered(link) || link.has_failed;
+        self.links.values().all(has_been_asked) && self.links.values().any(has_answered)
     }
 
     /// Returns whether some peer is not being polled.

@@ -244,7 +244,17 @@ impl HostError {
         self.code() == "access.token-invalid"
     }
 
-    pub(crate) fn is_login_refused(&self) -> bool {
+    /// Returns whether the server's certificate was not accepted.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_certificate_refused(&self) -> bool {
+        matches!(self, Self::Unreachable { problem, .. } if problem.contains("certificate"))
+    }
+
+    /// Returns whether the server wants another key or token.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn is_login_refused(&self) -> bool {
         matches!(self.code().split_once('.'), Some(("session" | "access", _)))
     }
 }

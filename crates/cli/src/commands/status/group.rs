@@ -7,13 +7,13 @@ use serde::Serialize;
 use super::items::{self, SHOWN_ITEMS, Stops};
 use crate::commands::leases::running_here;
 use crate::output::CommandReport;
-use althing::ProposalId;
+use althing::authorization::{Fault, Role};
 use althing::keys::MlDsaVerifier;
 use althing::rules::State;
-use althing::values::time::Timestamp;
+use althing::values::time::{Timestamp, elapsed};
+use althing::{ProposalId, ProposalKind};
 use althing_app::situation::Situation;
-use althing_app::status::{Status, StatusDocument};
-use althing_hosting::NodeReport;
+use althing_app::status::{Alert, Status, StatusDocument};
 use althing_hosting::internal::ClusterStatus;
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim, escaped};
@@ -21,9 +21,7 @@ use althing_views::model::notices::Topic;
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
 use althing_views::stops::StopReport;
 use althing_views::terminal::{self, Detail};
-use althing_views::wording::completeness;
 use althing_views::wording::progress::last_renewal;
-use althing_views::wording::words::joined;
 
 /// Decisions need no action, so fewer of them are printed.
 const SHOWN_DECISIONS: usize = 5;
@@ -47,6 +45,9 @@ pub(super) struct StatusReport<'a> {
     /// The stops that are identical to one that the member has approved, and lack its approval.
     #[serde(skip)]
     pub(super) unsigned_stops: Vec<ProposalId>,
+    /// The members whom the pending stops may not have reached.
+    #[serde(skip)]
+    pub(super) not_reached: Vec<String>,
     #[serde(flatten)]
     pub(super) document: StatusDocument<'a>,
     /// The last head that the host signed; `None` if nobody follows the ledger.
@@ -63,27 +64,22 @@ impl CommandReport for StatusReport<'_> {
 
     fn text(&self) -> String {
         let Situation { state, names, .. } = self.status.situation;
-        let member = self.status.member;
-        let warnings = self.warnings();
-
-        let mut text = Text::new();
-        let alerts = self.status.alerts();
-        for alert in alerts.iter().filter(|alert| !alert.has_section()) {
-            text.append(items::alert(*alert, state, names, member));
+        let mut text = Text::of(escaped(&self.headline()));
+        if let Some(ClusterStatus { height, quorum, .. }) = &self.cluster {
+            text.line(format!("Cluster at height {height}: {quorum}"));
         }
-        if alerts.is_empty() {
-            let is_calm =
-                warnings.is_empty() && self.trouble.is_none() && !self.has_doubtful_stop();
-            text.line(if is_calm {
-                NOTHING_WAITS
-            } else {
-                "No vote is waiting."
-            });
+
+        let alerts = self.status.alerts();
+        let attention = self.attention(&alerts);
+        if !attention.is_empty() {
+            text.gap().heading("Needs attention").indented(attention);
+        } else if alerts.is_empty() && !self.has_doubtful_stop() {
+            text.line(NOTHING_WAITS);
         }
 
         let mut stops = Stops::new(state, names, &self.status.confirmations, &self.unenforced);
-        for section in self.document.sections() {
-            text.gap().append(self.section(&section, &mut stops));
+        for (heading, body) in self.lists(&mut stops) {
+            text.gap().heading(heading).indented(body);
         }
         text.gap().append(stops.rest());
         text.gap()
@@ -91,29 +87,109 @@ impl CommandReport for StatusReport<'_> {
         text.gap().append(self.enforcement());
         text.gap()
             .append(items::refused(state, &self.document.refused));
-
-        text.gap().append(warnings);
-        if let Some(account) = &self.status.own.completeness {
-            text.line(dim(&completeness::summary(account)));
-        }
-        if let Some(seen) = &self.seen {
-            text.line(dim(&seen.text()));
-        }
-        if let Some(ClusterStatus { height, quorum, .. }) = &self.cluster {
-            text.line(dim(&format!("Cluster at height {height}: {quorum}")));
-        }
         text.to_string()
     }
 }
 
 impl StatusReport<'_> {
+    /// The group, the reader, and how current the rest of the screen is.
+    fn headline(&self) -> String {
+        let Situation { state, names, .. } = self.status.situation;
+        let health = &self.status.health;
+        let entry = self.status.situation.authorizer.view().head.seq;
+
+        let group = match self.status.member {
+            Some(member) => format!("{}, as {}", state.name, names.person(member)),
+            None => state.name.to_string(),
+        };
+        if !self.status.is_out_of_touch && health.problem().is_none() {
+            return format!("{group}. Up to date at entry {entry}.");
+        }
+        match health.host_age() {
+            Some(age) if self.outage().is_some() => format!(
+                "{group}. At entry {entry}, as of {} ago; the host, {}, does not answer.",
+                elapsed(age.get()),
+                names.person(state.host.node)
+            ),
+            _ => format!("{group}. At entry {entry}."),
+        }
+    }
+
+    /// Why the host could not be reached, if that is the worst that is wrong with this installation.
+    fn outage(&self) -> Option<&str> {
+        let health = &self.status.health;
+        let is_unreachable = health.role() == Role::Replica
+            && health.state() == Fault::Unreachable.name()
+            && health.override_until().is_none();
+        if !is_unreachable {
+            return None;
+        }
+        self.trouble.as_deref()
+    }
+
+    /// What needs attention, and has no list of its own.
+    fn attention(&self, alerts: &[Alert<'_>]) -> Text {
+        let Situation { state, names, .. } = self.status.situation;
+        let mut text = Text::new();
+        for alert in alerts.iter().filter(|alert| !alert.has_section()) {
+            match (alert, self.outage()) {
+                (Alert::PendingStop(stop), _) if stop.is_in_force() => {}
+                (Alert::Unhealthy(_), Some(cause)) => {
+                    text.warning("Recent decisions may be missing. If the host stays down: althing host stand");
+                    text.indented(Text::of(dim(&escaped(cause))));
+                }
+                _ => {
+                    text.append(items::alert(*alert, state, names, self.status.member));
+                }
+            }
+        }
+
+        // The health does not show every failure of this command's sync, for example in a read-only directory.
+        if let Some(trouble) = &self.trouble
+            && self.status.health.problem().is_none()
+        {
+            text.warning(escaped(trouble));
+        }
+        text.append(self.warnings());
+        text
+    }
+
     fn has_doubtful_stop(&self) -> bool {
         let mut confirmations = self.status.confirmations.iter();
         confirmations.any(|stop| stop.members.needs_attention())
             || self.document.stops.iter().any(|stop| stop.unstopped > 0)
     }
 
-    fn section(&self, section: &StatusSection, stops: &mut Stops<'_>) -> Text {
+    /// The lists with their headings. The stops that are not in the ledger yet come first.
+    fn lists(&self, stops: &mut Stops<'_>) -> Vec<(&'static str, Text)> {
+        let state = &self.status.situation.state;
+        let mut unrecorded = |are_freezes: bool| {
+            let pending = self.status.pending_stops.iter().filter(|stop| {
+                let is_freeze = stop.progress.kind == ProposalKind::EmergencyFreeze;
+                stop.is_in_force() && is_freeze == are_freezes
+            });
+            stops.unrecorded(pending, &self.not_reached)
+        };
+        let mut lists = vec![("Revoked", unrecorded(false)), (FROZEN, unrecorded(true))];
+
+        for mut section in self.document.sections() {
+            section.items.retain(|item| {
+                let vote = items::proposal_of(state, item);
+                !vote.is_some_and(|vote| self.status.is_outdated(vote))
+            });
+            let (title, body) = self.section(&section, stops);
+            match lists.iter_mut().find(|(heading, _)| *heading == title) {
+                Some((_, list)) => {
+                    list.append(body);
+                }
+                None => lists.push((title, body)),
+            }
+        }
+        lists.retain(|(_, body)| !body.is_empty());
+        lists
+    }
+
+    fn section(&self, section: &StatusSection, stops: &mut Stops<'_>) -> (&'static str, Text) {
         let Situation { state, names, .. } = self.status.situation;
         let member = self.status.member;
         let (title, most, lister) = match section.title {
@@ -153,9 +229,7 @@ impl StatusReport<'_> {
             body.line(format!("and {more} more; {lister} lists all"));
         }
 
-        let mut text = Text::new();
-        text.heading(title).indented(body);
-        text
+        (title, body)
     }
 
     fn expiring(&self, shown: &[StatusItem]) -> Text {
@@ -255,7 +329,15 @@ impl StatusReport<'_> {
     }
 
     fn warnings(&self) -> Text {
-        let mut text = peer_warnings(&self.status.node);
+        let node = &self.status.node;
+        let mut text = Text::new();
+        for problem in node.reach.iter().flat_map(|reach| &reach.problems) {
+            text.warning(escaped(&format!("A stop may not reach {problem}")));
+        }
+        if !node.outdated_replicas.is_empty() {
+            let replicas = escaped(&node.outdated_replicas.join(", "));
+            text.warning(format!("These replicas may need an upgrade: {replicas}."));
+        }
         for id in &self.unsigned_stops {
             let id = id.short();
             text.warning(format!(
@@ -264,28 +346,6 @@ impl StatusReport<'_> {
         }
         text
     }
-}
-
-fn peer_warnings(node: &NodeReport) -> Text {
-    let mut text = Text::new();
-    if let Some(reach) = &node.reach {
-        if let Some(members) = joined(reach.not_reached.iter().cloned(), "or") {
-            let mut warning = format!("If the host is down, a stop would not reach {members}.");
-            // A member whose server has failed is a peer already.
-            if reach.not_reached.len() > reach.problems.len() {
-                warning += " The remedy there: althing serve --url URL";
-            }
-            text.warning(escaped(&warning));
-        }
-        for problem in &reach.problems {
-            text.warning(escaped(problem));
-        }
-    }
-    if !node.outdated_replicas.is_empty() {
-        let replicas = escaped(&node.outdated_replicas.join(", "));
-        text.warning(format!("These replicas may need an upgrade: {replicas}."));
-    }
-    text
 }
 
 /// A head, and who has signed it.
@@ -317,18 +377,5 @@ impl SeenHead {
             of: members.len(),
             is_settled: endorsement.is_settled(),
         })
-    }
-
-    fn text(&self) -> String {
-        let at = self
-            .signed_at
-            .map_or_else(String::new, |at| format!(" on {}", layout::time(at)));
-        let settled = if self.is_settled {
-            ""
-        } else {
-            " A receipt needs more than half of the weight."
-        };
-        let (entries, seen, of) = (self.entries, self.members.len(), self.of);
-        format!("Entry {entries}, seen by {seen} of {of} members{at}.{settled}")
     }
 }

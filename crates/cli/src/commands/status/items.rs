@@ -17,7 +17,7 @@ use althing_views::terminal::{Detail, quotes};
 use althing_views::wording::members::confirmations_beside;
 use althing_views::wording::names::Names;
 use althing_views::wording::refusals;
-use althing_views::wording::words::capitalized;
+use althing_views::wording::words::{capitalized, joined};
 
 /// The most items that are printed under one heading.
 pub(super) const SHOWN_ITEMS: usize = 20;
@@ -207,6 +207,40 @@ impl<'a> Stops<'a> {
             }
             None => Text::new(),
         }
+    }
+
+    /// The stops that are in force but not in the ledger yet, in the form of [`freeze`]. `not_reached` names the members
+    /// who may not have heard of them, which says more than their confirmations do.
+    pub(super) fn unrecorded<'s>(
+        &mut self,
+        stops: impl Iterator<Item = &'s PendingStop>,
+        not_reached: &[String],
+    ) -> Text {
+        let mut text = Text::new();
+        for PendingStop { progress, vote } in stops {
+            let name = self.names.identifier(&progress.subject);
+            let what = match progress.denies_until {
+                Some(until) => format!("{name}, until {}", layout::time(until)),
+                None => name,
+            };
+            let mut item = Text::of(escaped(&format!("{what}. Not in the ledger yet.")));
+            if let Some(vote) = vote {
+                let subject = Some(progress.subject.clone());
+                item.append(quotes::debate(self.names, subject, vote, Detail::Brief));
+            }
+
+            let is_still_running = (self.unshown.iter())
+                .any(|stop| stop.proposal == progress.proposal && stop.is_still_running());
+            let confirmations = self.take(progress.proposal);
+            if is_still_running || not_reached.is_empty() {
+                item.append(confirmations);
+            }
+            if let Some(members) = joined(not_reached.iter().cloned(), "or") {
+                item.line(escaped(&format!("It may not have reached {members}.")));
+            }
+            text.hanging(id_label(self.state, progress.proposal), item);
+        }
+        text
     }
 
     /// The stops that were not taken, under a heading.

@@ -48,6 +48,7 @@ pub(super) fn run(
     output.show(&SubjectReport {
         leases,
         status: status.of_subject(kind, &subject),
+        group: status,
         state,
         names,
     })?;
@@ -92,6 +93,8 @@ struct SubjectReport<'a> {
     #[serde(flatten)]
     status: SubjectStatus<'a>,
     #[serde(skip)]
+    group: &'a Status<'a>,
+    #[serde(skip)]
     state: &'a SettledState<'a>,
     #[serde(skip)]
     names: &'a Names<'a>,
@@ -105,6 +108,7 @@ impl CommandReport for SubjectReport<'_> {
     fn text(&self) -> String {
         let Self {
             status,
+            group,
             state,
             names,
             leases,
@@ -147,7 +151,9 @@ impl CommandReport for SubjectReport<'_> {
 
         let mut votes = Text::new();
         for brief in &status.standing.open_votes {
-            if let Some(vote) = state.proposals.get(brief.proposal) {
+            if let Some(vote) = state.proposals.get(brief.proposal)
+                && !group.is_outdated(vote)
+            {
                 let item = terminal::open_vote(state, names, vote, None);
                 votes.hanging(items::id_label(state, vote.id), item);
             }

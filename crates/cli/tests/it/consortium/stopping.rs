@@ -4,15 +4,17 @@ use std::fs;
 use std::process::Stdio;
 
 use rustix::process::{Pid, Signal, kill_process};
+use serde_json::json;
 
 use super::Year;
 use super::following::{eventually, group};
+use crate::harness::Says as _;
 use crate::operations::contents;
 
 const CHECK: &str = "check urn:m:x";
 
 /// The host `a` and the members `b`, `c` and `d`, who have granted `urn:m:x`. Besides the host, only `b` has a server.
-fn four_members() -> Year {
+pub(super) fn four_members() -> Year {
     let group = Year::begin(&["a", "b", "c", "d"]);
     found_four(&group);
     group
@@ -50,7 +52,7 @@ pub(super) fn found_four(group: &Year) {
     }
 }
 
-fn signal_host(group: &Year, signal: Signal) {
+pub(super) fn signal_host(group: &Year, signal: Signal) {
     let server = group.one("a").server.borrow();
     kill_process(Pid::from_child(server.as_ref().unwrap()), signal).unwrap();
 }
@@ -121,6 +123,66 @@ fn the_deciding_stop_on_the_hosts_machine_reaches_peers_while_its_server_is_down
     group.run("c", "stop urn:m:x --reason Incident").exits(3);
     group.ok("a", "stop urn:m:x --reason Confirmed");
     eventually(|| group.run("d", CHECK).code == 3);
+}
+
+#[test]
+fn a_freeze_that_the_host_has_missed_has_one_answer() {
+    let group = group();
+    group.run("b", "stop urn:m:x --reason Drift").exits(3);
+    assert!(!group.ok("c", "status").stdout.says("would not reach"));
+    assert!(group.ok("c", "members").stderr.says("would not reach b"));
+    group.stop("a");
+
+    let stop = group.json("c", "stop urn:m:x --reason Agreed");
+    assert_eq!(stop["not_reached"], json!(["a", "b"]));
+
+    let status = group.json("c", "status");
+    let attention = status["attention"].as_array().unwrap().iter();
+    let kinds = Vec::from_iter(attention.map(|alert| alert["kind"].as_str().unwrap()));
+    assert_eq!(kinds, ["unhealthy", "pending_stop"]);
+    assert_eq!(status["kept"].as_array().unwrap().len(), 1);
+
+    let shown = group.ok("c", "status");
+    assert_eq!(shown.stderr, "");
+    let screen = shown.stdout;
+    assert!(screen.says("the host, a, does not answer"), "{screen}");
+    assert_eq!(screen.times_said("can't be reached"), 1, "{screen}");
+    assert!(screen.says("Not in the ledger yet."), "{screen}");
+    assert!(screen.says("It may not have reached a or b."), "{screen}");
+    for screen in [screen, group.ok("c", "status urn:m:x").stdout] {
+        assert!(!screen.says("Not frozen"), "{screen}");
+    }
+
+    let lift = group.run("c", "propose lift-freeze urn:m:x --title Over");
+    assert!(lift.stderr.says("is in force"), "{lift:?}");
+    assert!(lift.stderr.says("freeze.none"), "{lift:?}");
+}
+
+#[test]
+fn a_stop_of_everything_freezes_every_model_once_even_without_the_host() {
+    const STOP: &str = "stop '*' --reason Incident";
+    let group = four_members();
+    group.run("b", &format!("{STOP} --revoke")).exits(2);
+    group.stop("a");
+
+    let first = group.run("b", &format!("{STOP} --json")).exits(3).json();
+    assert_eq!(first["subject"], "*");
+    group.ok("c", CHECK);
+
+    let second = group.json("c", STOP);
+    assert_eq!(second["stops"][0]["state"], "pending");
+    assert_eq!(
+        second["stops"][0]["proposal"],
+        first["stops"][0]["proposal"]
+    );
+    assert!(second["frozen_until"].is_string());
+    group.run("d", CHECK).exits(3);
+
+    group.serve("a");
+    eventually(|| group.json("d", "status")["freezes"][0].is_object());
+    let again = group.json("d", STOP);
+    assert_eq!(again["stopped"], true);
+    assert_eq!(again["stops"], json!([]));
 }
 
 #[test]

@@ -10,12 +10,10 @@ use althing::{Action, GrantTerms, KeyAlgorithm, Policy};
 fn the_status_of_a_model_has_every_reason_and_who_asked() {
     let place = Place::founded();
     place.pass("authorize-model fraud --version 1");
-    assert!(
-        place
-            .ok("status")
-            .stdout
-            .starts_with("Nothing needs attention.")
-    );
+    let calm = place.ok("status").stdout;
+    let lines = Vec::from_iter(calm.lines());
+    assert!(lines[0].contains(". Up to date at entry "), "{calm}");
+    assert_eq!(lines[1], "Nothing needs attention.");
     place.ok("stop fraud --reason 'Declines every card' --as dan");
     place.propose("authorize-model fraud --version 2 --approve");
     place.ok("vote fraud reject --reason 'Not tested on refunds' --as cid");

@@ -35,11 +35,28 @@ fn account(place: &Place) -> (Value, bool) {
         "{verified}"
     );
 
-    let text = place.ok("status").stdout;
-    let summary = text.lines().find(|line| line.starts_with("Records: "));
     let report = place.run("report --since 2020-01-01 --out -").stdout;
-    assert!(report.contains(summary.unwrap()), "{summary:?}");
+    let summary = report.split("Records: ").nth(1).unwrap();
+    let summary = summary.split('.').next().unwrap();
+    let labels = [
+        ("anchored", "anchored"),
+        ("not_anchored", "not yet anchored"),
+        ("waiting", "waiting"),
+        ("refused", "refused"),
+        ("skipped", "skipped"),
+        ("missing", "missing"),
+        ("lost", "lost"),
+        ("pruned", "pruned"),
+    ];
+    for (field, label) in labels {
+        let count = status["completeness"][field].as_u64().unwrap();
+        assert!(
+            count == 0 || summary.contains(&format!("{count} {label}")),
+            "{field}: {summary}"
+        );
+    }
 
+    let text = place.ok("status").stdout;
     let mut counts = status["completeness"].as_object().unwrap().clone();
     counts.retain(|_, count| count.as_u64().is_some_and(|count| count > 0));
     let needs_attention = status["needs_attention"] == true;

@@ -45,15 +45,25 @@ impl Node {
         plan: &Plan,
         log: Log<'_>,
     ) -> Result<Committed, NodeError> {
-        let Wish::Stop {
-            subject, revokes, ..
-        } = &plan.intent.wish
-        else {
-            return Ok(self.submit_plan(key, plan, log)?.0);
-        };
-        let (mut committed, outcome) = self.submit_stop(key, plan, subject, *revokes, log)?;
-        committed.stop = Some(outcome);
-        Ok(committed)
+        match &plan.intent.wish {
+            Wish::Stop {
+                subject, revokes, ..
+            } => {
+                let (mut committed, outcome) =
+                    self.submit_stop(key, plan, subject, *revokes, log)?;
+                committed.stop_summary = Some(outcome.summary.clone());
+                committed.stop = Some(outcome);
+                Ok(committed)
+            }
+            Wish::FreezeEverything { .. } => {
+                let (mut committed, votes) = self.submit_plan(key, plan, log)?;
+                let stop = votes.first().and_then(|hash| self.stop_progress(hash));
+                let summary = self.freeze_of_everything(stop, &committed.also_signed)?;
+                committed.stop_summary = Some(summary);
+                Ok(committed)
+            }
+            _ => Ok(self.submit_plan(key, plan, log)?.0),
+        }
     }
 
     /// Submits a plan's steps and then its extras, so that no extra can delay or fail a stop. Also returns the hashes
@@ -120,7 +130,7 @@ impl Node {
             Err(error) => {
                 let is_on_its_way = match plan.intent.wish {
                     // A stop travels to the peers, whatever the host says.
-                    Wish::Stop { .. } => {
+                    Wish::Stop { .. } | Wish::FreezeEverything { .. } => {
                         self.stop_progress(&signed.vote).is_some()
                             && (error.is_kept() || self.is_pending(id))
                     }

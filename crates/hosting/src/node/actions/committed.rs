@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::StopOutcome;
+use super::{StopOutcome, StopSummary};
 use crate::node::NodeError;
 use althing::plan::Purpose;
 use althing::{Command, Entry, ProposalId};
@@ -25,6 +25,9 @@ pub struct Committed {
     pub also_signed: Vec<AlsoSigned>,
     /// For a [`StopRequest`](crate::StopRequest), how far the stop has come.
     pub stop: Option<StopOutcome>,
+    /// The same, also for the freeze of everything. It is not stable API.
+    #[doc(hidden)]
+    pub stop_summary: Option<StopSummary>,
 }
 
 impl Committed {

@@ -6,27 +6,40 @@ use serde::Serialize;
 
 use super::AlsoSigned;
 use crate::node::report::{NodeReport, remaining_grants};
-use crate::node::{ClusterRole, Node, NodeError};
-use crate::protocol::stops::{StopProgress, StopState, stops_to_sign};
+use crate::node::{Node, NodeError};
+use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
 use althing::authorization::{NextChange, Standing};
 use althing::rules::action::{FreezeTarget, Matter};
 use althing::rules::grants::CheckReason;
 use althing::{Action, GrantKind, ProposalId, ProposalKind, Seconds, Subject, Timestamp};
 
+const RECORDED: &str = "Stopped, and in the ledger.";
+const AS_OF_LAST_SYNC: &str = "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.";
+const ENDED: &str = "Not stopped: the vote has ended. Run this command again.";
+
 /// How far a stop has come. It displays as one sentence, and serializes as `althing stop --json` prints it.
 #[derive(Debug, Serialize)]
 pub struct StopOutcome {
+    #[serde(skip)]
     subject: Subject,
-    stopped: bool,
-    sentence: String,
-    frozen_until: Option<Timestamp>,
-    stops: Vec<StopProgress>,
+    #[serde(flatten)]
+    pub(super) summary: StopSummary,
+}
+
+/// How far the stop of one subject, or the freeze of everything, has come.
+#[doc(hidden)]
+#[derive(Debug, Clone, Serialize)]
+pub struct StopSummary {
+    pub subject: FreezeTarget,
+    pub stopped: bool,
+    pub sentence: String,
+    pub frozen_until: Option<Timestamp>,
+    pub stops: Vec<StopProgress>,
     /// When a revoked subject is allowed again unless members act.
     returns: Option<NextChange>,
     also_signed: Vec<AlsoSigned>,
-    #[serde(skip)]
-    not_reached: Vec<String>,
-    warnings: Vec<String>,
+    pub not_reached: Vec<String>,
+    pub warnings: Vec<String>,
 }
 
 impl StopOutcome {
@@ -39,36 +52,39 @@ impl StopOutcome {
     /// Returns whether enough members have signed. This installation then denies the subject, recorded or not.
     #[must_use]
     pub const fn is_stopped(&self) -> bool {
-        self.stopped
+        self.summary.stopped
     }
 
     /// For a freeze, when the last one that covers the subject ends.
     #[must_use]
     pub const fn frozen_until(&self) -> Option<Timestamp> {
-        self.frozen_until
+        self.summary.frozen_until
     }
 
     /// The votes that the member has approved.
     pub fn votes(&self) -> impl Iterator<Item = (ProposalId, ProposalKind)> {
-        self.stops.iter().map(|stop| (stop.proposal, stop.kind))
+        self.summary
+            .stops
+            .iter()
+            .map(|stop| (stop.proposal, stop.kind))
     }
 
     /// The names of the members whom the stop may not have reached yet.
     #[must_use]
     pub fn not_reached(&self) -> &[String] {
-        &self.not_reached
+        &self.summary.not_reached
     }
 
     /// What else the member should be told.
     #[must_use]
     pub fn warnings(&self) -> &[String] {
-        &self.warnings
+        &self.summary.warnings
     }
 }
 
 impl fmt::Display for StopOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.sentence)
+        f.write_str(&self.summary.sentence)
     }
 }
 
@@ -120,17 +136,24 @@ impl Node {
         let least = stops.iter().min_by_key(|stop| stop.state);
         let sentence = match least {
             None if stopped && authorizer.health().problem().is_some() => {
-                "Stopped as of this replica's last sync, so nothing was signed. Run this command again when it can sync.".to_owned()
+                AS_OF_LAST_SYNC.to_owned()
             }
-            _ if stopped && left.is_empty() => "Stopped, and in the ledger.".to_owned(),
-            Some(least) if revokes && least.state == StopState::Collecting && frozen_until(&standing).is_some() => {
+            _ if stopped && left.is_empty() => RECORDED.to_owned(),
+            Some(least)
+                if revokes
+                    && least.state == StopState::Collecting
+                    && frozen_until(&standing).is_some() =>
+            {
                 format!("Frozen, but not revoked yet. {}.", least.needed())
             }
             Some(least) if revokes && least.state == StopState::Collecting && has_only_votes => {
-                format!("Denied now, but a vote to allow it is open, which this revocation would end. {}.", least.needed())
+                format!(
+                    "Denied now, but a vote to allow it is open, which this revocation would end. {}.",
+                    least.needed()
+                )
             }
             Some(least) if stopped || least.state == StopState::Collecting => least.to_string(),
-            _ => "Not stopped: the vote has ended. Run this command again.".to_owned(),
+            _ => ENDED.to_owned(),
         };
 
         let mut warnings = Vec::from_iter(also_signed.iter().map(ToString::to_string));
@@ -158,7 +181,7 @@ impl Node {
         }
 
         let is_unrecorded = !report.pending_stops.is_empty() && !left.is_empty();
-        Ok(StopOutcome {
+        let summary = StopSummary {
             frozen_until: if revokes {
                 None
             } else {
@@ -166,32 +189,59 @@ impl Node {
             },
             returns,
             also_signed: also_signed.to_vec(),
-            not_reached: self.not_reached(report, is_unrecorded),
-            subject,
+            not_reached: self.not_reached(&report, is_unrecorded),
+            subject: FreezeTarget::Subject(subject.clone()),
             stopped,
             sentence,
             stops,
             warnings,
-        })
+        };
+        Ok(StopOutcome { subject, summary })
     }
 
-    fn not_reached(&self, report: NodeReport, is_unrecorded: bool) -> Vec<String> {
-        if is_unrecorded {
-            match ClusterRole::of(self).cluster_status() {
-                Some(Ok(cluster)) => return cluster.quorum.missing,
-                Some(Err(_)) => return vec!["the other members".to_owned()],
-                None => {}
+    /// Works out what to tell a member who has just approved `stop`, a vote to freeze everything.
+    pub(super) fn freeze_of_everything(
+        &self,
+        stop: Option<StopProgress>,
+        also_signed: &[AlsoSigned],
+    ) -> Result<StopSummary, NodeError> {
+        let report = self.report()?;
+        let authorizer = self.authorizer()?;
+        let state = &authorizer.view().state;
+        let now = authorizer.now();
+
+        let stop = stop.map(|stop| match complete_twin(&stop, &report, now) {
+            Some(twin) if stop.state == StopState::Collecting => twin.clone(),
+            _ => stop,
+        });
+        let is_recorded = freeze_to_sign(FreezeTarget::Everything, state, now).is_none();
+        let is_complete = (stop.as_ref()).is_some_and(|stop| stop.state != StopState::Collecting);
+        let sentence = match &stop {
+            None if is_recorded && authorizer.health().problem().is_some() => {
+                AS_OF_LAST_SYNC.to_owned()
             }
-        }
-        match report.reach {
-            // What a command records on the host stays there if neither the host's server nor a peer is up.
-            Some(reach) if is_unrecorded || self.is_host() && !reach.problems.is_empty() => {
-                reach.not_reached
-            }
-            // Without a member's machine key, this installation has no peers to tell.
-            None if is_unrecorded && !self.is_host() => vec!["the other members".to_owned()],
-            _ => Vec::new(),
-        }
+            _ if is_recorded => RECORDED.to_owned(),
+            Some(stop) => stop.to_string(),
+            None => ENDED.to_owned(),
+        };
+
+        let mut freezes = state.grants.freezes(now.max(state.now));
+        let recorded = freezes.find(|(target, _)| **target == FreezeTarget::Everything);
+        let recorded_until = recorded.map(|(_, freeze)| freeze.until);
+        let pending_until = stop.as_ref().and_then(|stop| stop.denies_until);
+
+        let is_unrecorded = !report.pending_stops.is_empty() && !is_recorded;
+        Ok(StopSummary {
+            subject: FreezeTarget::Everything,
+            stopped: is_recorded || is_complete,
+            sentence,
+            frozen_until: recorded_until.max(pending_until),
+            stops: Vec::from_iter(stop),
+            returns: None,
+            also_signed: also_signed.to_vec(),
+            not_reached: self.not_reached(&report, is_unrecorded),
+            warnings: also_signed.iter().map(ToString::to_string).collect(),
+        })
     }
 }
 

@@ -230,3 +230,12 @@ fn a_recorded_stop_holds_the_confirmations_back_by_the_size_of_the_group() {
     });
     assert_eq!(published, [false, true]);
 }
+
+#[test]
+fn a_process_is_in_touch_only_while_one_peer_answers() {
+    let mut links = agreed(false);
+    for (number, is_in_touch) in [(1, true), (2, true), (3, false)] {
+        links.handle(Input::PollEnded(peer(number)), at(2_000));
+        assert_eq!(links.is_in_touch(), is_in_touch, "{number}");
+    }
+}

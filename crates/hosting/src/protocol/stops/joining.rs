@@ -25,21 +25,28 @@ pub(crate) fn stops_to_sign(
     if revokes {
         return revocations(kind, subject, state);
     }
-    if is_frozen_for_a_day(subject, state, now) {
-        return Vec::new();
-    }
-    vec![Action::EmergencyFreeze {
-        target: FreezeTarget::Subject(subject.clone()),
-        duration_seconds: Seconds::days(3),
-    }]
+    let target = FreezeTarget::Subject(subject.clone());
+    Vec::from_iter(freeze_to_sign(target, state, now))
 }
 
-/// A freeze that is about to end leaves the members no time to decide, so it does not count as a stop.
-fn is_frozen_for_a_day(subject: &Subject, state: &State, now: Timestamp) -> bool {
+/// The freeze that the group still has to decide for `wanted` to be frozen. A freeze that is about to end leaves the
+/// members no time to decide, so it does not count as a stop.
+pub(crate) fn freeze_to_sign(
+    wanted: FreezeTarget,
+    state: &State,
+    now: Timestamp,
+) -> Option<Action> {
     let now = now.max(state.now);
-    let mut freezes = state.grants.freezes(now);
-    freezes.any(|(target, freeze)| {
-        target.covers(subject) && freeze.until > now.saturating_add(Seconds::DAY)
+    let is_frozen_for_a_day = state.grants.freezes(now).any(|(target, freeze)| {
+        let applies = *target == wanted || *target == FreezeTarget::Everything;
+        applies && freeze.until > now.saturating_add(Seconds::DAY)
+    });
+    if is_frozen_for_a_day {
+        return None;
+    }
+    Some(Action::EmergencyFreeze {
+        target: wanted,
+        duration_seconds: Seconds::days(3),
     })
 }
 

@@ -1,11 +1,12 @@
 //! What a plan needs to know about stops.
 
 use super::count::{Approval, Count, Membership};
-use super::joining::{stop_to_join, stops_to_sign, unsigned_twins};
+use super::joining::{freeze_to_sign, stop_to_join, stops_to_sign, unsigned_twins};
 use super::pool::Pool;
 use super::stored::minority_freezes;
 use crate::protocol::facts::Facts;
 use althing::plan::{Prospect, StopCounter};
+use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, NodeId, ProposalId, State, Subject};
 
@@ -18,6 +19,10 @@ pub(crate) struct KnownStops<'a> {
 impl StopCounter for KnownStops<'_> {
     fn left_to_decide(&self, kind: GrantKind, subject: &Subject, revokes: bool) -> Vec<Action> {
         stops_to_sign(kind, subject, revokes, self.facts.state, self.facts.now)
+    }
+
+    fn freeze_of_everything(&self) -> Option<Action> {
+        freeze_to_sign(FreezeTarget::Everything, self.facts.state, self.facts.now)
     }
 
     fn vote_to_join(&self, state: &State, action: &Action, member: NodeId) -> Option<ProposalId> {
