@@ -1,0 +1,227 @@
+"""Builds a plan's group as the manual describes it, up to the point where the first model could start."""
+
+import shutil
+import socket
+import subprocess
+from pathlib import Path
+
+import processes
+from database import Database
+from history import History
+from installation import Installation, Programs
+from layout import DATABASE, HOST, Machine
+from network import LOOPBACK, Network
+from processes import SetupError, wait_for
+
+from plan import FRESHNESS_LIMIT, Plan
+
+SUBJECT = "triage"
+BYSTANDER = "bystander"
+
+
+class Deployment:
+    def __init__(self, plan: Plan, programs: Programs, directory: Path, logs: Path, history: History) -> None:
+        self.plan = plan
+        self.history = history
+        self._programs = programs
+        self._directory = directory
+        self._logs = logs
+
+        self.network = Network(any(fault.is_cut for fault in plan.faults), self._owner_of)
+        self.addresses = {each.name: self.network.address(each.name) for each in plan.machines if each.has_server}
+        self.certificates = directory if plan.has("wrapper-without-ca-file") else None
+        self.installations: dict[str, Installation] = {}
+        self.servers: dict[str, subprocess.Popen[bytes]] = {}
+        self.databases: list[Database] = []
+        self.key_names = {member: member for member in plan.members}
+        """The name of each member's current key."""
+        self.member_ids: dict[str, str] = {}
+        self.ledger_id = ""
+        self.grants: dict[str, str] = {}
+        self.tokens: dict[str, str] = {}
+        """For each server, the token of its clients."""
+
+    def __getitem__(self, name: str) -> Installation:
+        return self.installations[name]
+
+    def url(self, server: str, is_local: bool = False) -> str:
+        address = self.addresses[server]
+        scheme = "https" if self.certificates else "http"
+        return f"{scheme}://{LOOPBACK}:{address.private if is_local else address.public}"
+
+    def _owner_of(self, socket_name: str) -> str | None:
+        for installation in list(self.installations.values()):
+            if any(socket_name in processes.open_files(pid).values() for pid in installation.pids()):
+                return installation.name
+        return None
+
+    def add(self, machine: Machine) -> Installation:
+        installation = Installation(machine, self._directory / machine.name, self._logs, self._programs, self.history)
+        if self.certificates:
+            installation.environment["ALTHING_CA_FILE"] = str(self.certificates / "ca.pem")
+        if machine.store == "database":
+            hosts = ",".join(f"{LOOPBACK}:{database.address.public}" for database in self.databases)
+            installation.environment["ALTHING_LEDGER"] = f"postgres://althing@{hosts}/postgres?connect_timeout=2"
+        self.installations[machine.name] = installation
+        return installation
+
+    def build(self, database_template: Path) -> None:
+        if self.certificates:
+            _make_certificates(self.certificates)
+        if self.plan.machine(HOST).store == "database":
+            self._start_databases(database_template)
+        for machine in self.plan.machines:
+            self.add(machine)
+
+        self._found()
+        self._start_servers()
+        self._make_tokens()
+        for machine in self.plan.machines:
+            if not machine.has_server:
+                self._connect(self[machine.name])
+
+    def _start_databases(self, template: Path) -> None:
+        has_standby = self.plan.has("fail-killed-database-over", "fail-frozen-database-over")
+        for name in ["primary", "standby"] if has_standby else ["primary"]:
+            log = self._logs / f"{DATABASE}.{name}.log"
+            self.databases.append(Database(template, self._directory / name, self.network.address(DATABASE), log))
+        if has_standby:
+            self.databases[1].follow(self.databases[0])
+        for database in self.databases:
+            database.start()
+
+    def _found(self) -> None:
+        """Founds the group and passes the grants with all keys in one place, and then hands the keys out."""
+        host = self[HOST]
+        all_keys = self._directory / "founders"
+        host.environment["ALTHING_KEYS"] = str(all_keys)
+        members = self.plan.members
+        for member in members:
+            self.member_ids[member] = host.must("key", "new", member)["did"]
+        founders = [f"--founder={member}" for member in members]
+        self.ledger_id = host.must("init", "--name", "Hospitals", "--url", self.url(HOST), *founders)["ledger"]
+
+        limit = ["--fresh-within", f"{FRESHNESS_LIMIT}s"] if self.plan.limit == "grant" else []
+        for grant in ([f"authorize-{self.plan.subject_kind}", SUBJECT, *limit], ["authorize-model", BYSTANDER]):
+            proposal = host.must("propose", *grant, "--title", "Grant", "--approve", "--as", HOST)
+            self.grants[grant[1]] = proposal["proposal_id"]
+            for member in members[1 : len(members) // 2 + 1]:
+                host.must("vote", proposal["proposal_id"], "approve", "--as", member)
+
+        host.environment["ALTHING_KEYS"] = str(host.keys)
+        for machine in self.plan.machines:
+            if machine.upstream is None:
+                can_vote = machine.name == self.plan.voter(machine.member) or machine.store == "node"
+                self[machine.name].copy_key(all_keys, machine.member, can_vote)
+        shutil.rmtree(all_keys)
+
+    def _start_servers(self) -> None:
+        others = [name for name in self.addresses if name != HOST]
+        self.start_server(HOST)
+        for name in others:
+            self[name].must("join", self.url(HOST))
+
+        if self.plan.deployment == "cluster":
+            self._convert_to_cluster()
+        else:
+            for name in others:
+                self.start_server(name)
+        for name in self.addresses:
+            self.wait_until_healthy(name)
+
+    def _make_tokens(self) -> None:
+        asked = [entrance.server for entrance in self.plan.entrances]
+        followed = [machine.upstream for machine in self.plan.machines]
+        for name in self.addresses:
+            if name in asked or name in followed:
+                scopes = ["--scope=check", "--scope=read", "--scope=record"]
+                self.tokens[name] = self[name].must("token", "create", "clients", *scopes)["secret"]
+
+    def _convert_to_cluster(self) -> None:
+        self.servers[HOST].terminate()
+        self.servers[HOST].wait()
+        nodes = {name: self.network.address(name) for name in self.addresses}
+        for name, address in nodes.items():
+            peers = [f"--peer={LOOPBACK}:{other.public}" for other in nodes.values() if other != address]
+            self[name].must("cluster", "setup", f"--listen={LOOPBACK}:{address.private}", *peers)
+            self.start_server(name)
+
+    def _connect(self, installation: Installation) -> None:
+        machine = installation.machine
+        if machine.upstream is None:
+            if machine.store == "replica":
+                installation.must("join", self.url(HOST))
+            self.wait_until_healthy(machine.name)
+        elif machine.store == "token":
+            (installation.directory / "token").write_text(self.tokens[machine.upstream])
+            installation.must("join", self.url(machine.upstream), "--token-file", "token")
+        else:
+            installation.environment |= self.client_settings(machine.name, machine.upstream)
+            del installation.environment["ALTHING_LEDGER"]
+
+    def client_settings(self, client: str, server: str) -> dict[str, str]:
+        return {"ALTHING_URL": self.url(server, is_local=client == server), "ALTHING_TOKEN": self.tokens[server]}
+
+    def operator_settings(self, name: str) -> dict[str, str | None]:
+        """The variables for a machine's server and entrances."""
+        is_limited = self.plan.limit == "operator" and name == self.plan.watched
+        return {"ALTHING_MAX_STALENESS": f"{FRESHNESS_LIMIT}s"} if is_limited else {}
+
+    def start_server(self, name: str) -> None:
+        installation = self[name]
+        port = self.addresses[name].private
+        command = [installation.althing, "serve", f"--listen={LOOPBACK}:{port}", "--access=tokens"]
+        command.append(f"--url={self.url(name)}")
+        if self.certificates:
+            command += [f"--tls-cert={self.certificates}/server.pem", f"--tls-key={self.certificates}/server.key"]
+        server = installation.start("server", command, self.operator_settings(name))
+        self.servers[name] = server
+
+        def listens() -> bool:
+            if server.poll() is not None:
+                raise SetupError(f"the server on {name} exited with {server.returncode}")
+            with socket.socket() as probe:
+                return probe.connect_ex((LOOPBACK, port)) == 0
+
+        wait_for(f"the server on {name}", listens)
+
+    def wait_until_healthy(self, name: str) -> None:
+        """A machine that has not yet learned its peers' addresses would be cut off by faults that should spare it."""
+        peers = set(self.addresses) - {HOST, self[name].machine.member}
+
+        def is_healthy() -> bool:
+            status = self[name].run("status").json
+            reach = status.get("reach")
+            knows_peers = reach is None or peers <= set(reach["reached"])
+            return knows_peers and status.get("health", {}).get("state") == "ok"
+
+        wait_for(f"{name} to be healthy", is_healthy, 0.5)
+
+    def wait_until_listed(self, name: str) -> str:
+        """Waits until a member's server counts its further replica, and returns that replica's id, if it has one."""
+        machine = self.plan.machine(name)
+        if machine.name == machine.member or machine.store not in ("replica", "token"):
+            return ""
+        listed: list[dict[str, str]] = []
+
+        def is_listed() -> bool:
+            listed[:] = self[machine.member].must("leases")["machines"]
+            return bool(listed)
+
+        wait_for(f"{machine.member} to list {name}", is_listed, 0.3)
+        return listed[0]["id"]
+
+    def end(self) -> None:
+        for database in self.databases:
+            database.kill()
+        processes.end_descendants()
+
+
+def _make_certificates(directory: Path) -> None:
+    """A private certificate authority, and one certificate for all servers."""
+    request = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+    authority = ["-keyout", "ca.key", "-out", "ca.pem", "-subj", "/CN=authority", "-addext", "keyUsage=keyCertSign"]
+    server = ["-keyout", "server.key", "-out", "server.pem", "-subj", "/CN=server", "-CA", "ca.pem", "-CAkey", "ca.key"]
+    server += ["-addext", f"subjectAltName=IP:{LOOPBACK}", "-addext", "basicConstraints=CA:FALSE"]
+    for options in (authority, server):
+        subprocess.run([*request, *options], cwd=directory, check=True, capture_output=True)

@@ -1,0 +1,254 @@
+"""Asks each kind of entrance whether the subject may run.
+
+No probe reads wording. A warning is the JSON field `warning`, or any output on standard error that a healthy entrance
+did not print.
+"""
+
+import json
+import math
+import select
+import ssl
+import subprocess
+import sys
+import time
+from abc import ABC, abstractmethod
+from http.client import HTTPConnection, HTTPException, HTTPSConnection
+from pathlib import Path
+
+import processes
+from deployment import BYSTANDER, SUBJECT, Deployment
+from history import Answer, Life, Verdict
+from installation import parse
+from network import LOOPBACK
+from oracle import HANG
+from processes import wait_for
+
+from plan import TOLERANCE, Entrance
+
+PROGRAMS = Path(__file__).parent / "programs"
+PYTHON = [sys.executable, "-S"]
+DENIED = 3
+
+
+class Model:
+    """`althing run` around a process that logs its own life."""
+
+    wrapper: subprocess.Popen[bytes]
+
+    def __init__(self, deployment: Deployment, machine: str, subject: str) -> None:
+        self._deployment = deployment
+        self._installation = deployment[machine]
+        self._subject = subject
+        self._life_log = self._installation.log(f"{subject}.life")
+        self._life_log.touch()
+        self.log = self._installation.log(subject)
+
+    def start(self, changes: dict[str, str | None] | None = None) -> None:
+        plan = self._deployment.plan
+        model = [*PYTHON, str(PROGRAMS / "model.py"), str(self._life_log)]
+        if self._subject == BYSTANDER:
+            options = [f"--tolerance={3 * TOLERANCE}"]
+        else:
+            options = [f"--tolerance={TOLERANCE}", f"--grace={plan.grace}", *["--resume"] * plan.resumes]
+            # The model is the child of a start script, and inherits its handling of SIGTERM.
+            trap = "trap '' TERM; " if plan.drains else ""
+            model = ["sh", "-c", f'{trap}"$@"; exit', "sh", *model]
+
+        command = [self._installation.althing, "run", self._subject, *options, "--", *model]
+        settings = self._deployment.operator_settings(self._installation.name) | (changes or {})
+        self.wrapper = self._installation.start(self._subject, command, settings)
+
+    def wait_until_alive(self) -> None:
+        def is_alive() -> bool:
+            if self.wrapper.poll() is not None:
+                raise processes.SetupError(f"the wrapper exited with {self.wrapper.returncode}; see {self.log.name}")
+            return self.is_alive()
+
+        wait_for(f"{self._subject} to start on {self._installation.name}", is_alive)
+
+    def _beats(self) -> dict[int, list[float]]:
+        beats: dict[int, list[float]] = {}
+        for line in self._life_log.read_text().split("\n")[:-1]:
+            pid, at = line.split()
+            beats.setdefault(int(pid), []).append(float(at))
+        return beats
+
+    def is_alive(self) -> bool:
+        return any(map(processes.is_alive, self._beats()))
+
+    def lives(self) -> list[Life]:
+        is_bystander = self._subject == BYSTANDER
+        return [
+            Life(times[0], times[-1], self._installation.name, is_bystander, survived=processes.is_alive(pid))
+            for pid, times in self._beats().items()
+        ]
+
+
+class Probe(ABC):
+    def __init__(self, deployment: Deployment, entrance: Entrance) -> None:
+        self.deployment = deployment
+        self.entrance = entrance
+        self.installation = deployment[entrance.machine]
+        self.settings = deployment.operator_settings(entrance.machine)
+        self.log = self.installation.log(entrance.kind)
+        self._healthy_log_size = math.inf
+
+    def start(self) -> None:  # noqa: B027
+        """Starts the entrance's lasting process, if it has one."""
+
+    @abstractmethod
+    def _ask(self) -> tuple[Verdict, bool]:
+        """The verdict, and whether it came with a warning."""
+
+    def ask(self) -> Answer:
+        began = time.monotonic()
+        verdict, warns = self._ask()
+        answer = Answer(began, time.monotonic(), self.entrance, verdict, warns and verdict == "yes")
+        self.deployment.history.append(answer)
+        return answer
+
+    def wait_for_yes(self) -> None:
+        wait_for(f"{self.entrance} to say yes", lambda: self.ask().verdict == "yes", 0.5)
+        self._healthy_log_size = self._log_size()
+
+    def _log_size(self) -> int:
+        return self.log.stat().st_size if self.log.exists() else 0
+
+    def _has_warned(self) -> bool:
+        return self._log_size() > self._healthy_log_size
+
+
+class RunProbe(Probe):
+    """A wrapper says yes for as long as its model lives."""
+
+    def __init__(self, deployment: Deployment, entrance: Entrance) -> None:
+        super().__init__(deployment, entrance)
+        self.model = Model(deployment, entrance.machine, SUBJECT)
+        self.log = self.model.log
+
+    def start(self) -> None:
+        self.model.start()
+
+    def wait_for_yes(self) -> None:
+        self.model.wait_until_alive()
+        super().wait_for_yes()
+
+    def _ask(self) -> tuple[Verdict, bool]:
+        if self.model.is_alive():
+            return "yes", self._has_warned()
+        return "no" if self.model.wrapper.poll() == DENIED else "no answer", False
+
+
+class CheckProbe(Probe):
+    def _ask(self) -> tuple[Verdict, bool]:
+        result = self.installation.run("check", SUBJECT, changes=self.settings)
+        verdicts: dict[int | None, Verdict] = {0: "yes", DENIED: "no"}
+        return verdicts.get(result.code, "no answer"), bool(result.stderr or result.json.get("warning"))
+
+
+class HttpProbe(Probe):
+    """The gate or /v1/check, as a proxy or a program on the server's own machine asks them."""
+
+    def _ask(self) -> tuple[Verdict, bool]:
+        deployment = self.deployment
+        port = deployment.addresses[self.entrance.machine].private
+        connection = HTTPConnection(LOOPBACK, port, timeout=3)
+        if deployment.certificates:
+            context = ssl.create_default_context(cafile=deployment.certificates / "ca.pem")
+            connection = HTTPSConnection(LOOPBACK, port, timeout=3, context=context)
+
+        token = deployment.tokens[self.entrance.machine]
+        is_gate = self.entrance.kind == "gate"
+        path = f"/v1/{'gate' if is_gate else 'check'}?kind={deployment.plan.subject_kind}&subject={SUBJECT}"
+        headers = {"X-Althing-Token": token} if is_gate else {"Authorization": f"Bearer {token}"}
+        try:
+            connection.request("GET", path, headers=headers)
+            response = connection.getresponse()
+            body = parse(response.read())
+        except (OSError, HTTPException):
+            return "no answer", False
+        finally:
+            connection.close()
+
+        if response.status == 200 and (is_gate or body.get("allowed") is True):
+            return "yes", bool(body.get("warning"))
+        return "no" if response.status == (403 if is_gate else 200) else "no answer", False
+
+
+class PipeProbe(Probe):
+    """A lasting process that answers each line with a line."""
+
+    process: subprocess.Popen[bytes]
+
+    def _exchange(self, line: str) -> str:
+        """Returns an empty string if the process has ended or does not answer."""
+        assert self.process.stdin and self.process.stdout
+        try:
+            self.process.stdin.write(f"{line}\n".encode())
+            self.process.stdin.flush()
+        except BrokenPipeError:
+            return ""
+        if select.select([self.process.stdout], [], [], HANG)[0]:
+            return self.process.stdout.readline().decode().strip()
+
+        # Its late reply would be taken for that of the next question.
+        processes.kill(processes.family(self.process.pid))
+        return ""
+
+
+class McpProbe(PipeProbe):
+    def start(self) -> None:
+        server = [*PYTHON, str(PROGRAMS / "tool_server.py")]
+        command = [self.installation.althing, "mcp", SUBJECT, f"--tolerance={TOLERANCE}", "--", *server]
+        self.process = self.installation.start("mcp", command, self.settings, is_piped=True)
+
+    def _ask(self) -> tuple[Verdict, bool]:
+        call = {"name": "work", "arguments": {}}
+        request = {"jsonrpc": "2.0", "id": time.monotonic_ns(), "method": "tools/call", "params": call}
+        result = parse(self._exchange(json.dumps(request))).get("result", {})
+        return "yes" if result.get("structuredContent") == {"worked": True} else "no answer", self._has_warned()
+
+
+class PythonProbe(PipeProbe):
+    def start(self) -> None:
+        assert self.entrance.server
+        command = [*PYTHON, str(PROGRAMS / "service.py"), self.deployment.plan.subject_kind, SUBJECT]
+        settings = {**self.settings, **self.deployment.client_settings(self.entrance.machine, self.entrance.server)}
+        self.process = self.installation.start("python", command, settings, is_piped=True)
+
+    def _ask(self) -> tuple[Verdict, bool]:
+        verdicts: dict[str, Verdict] = {"yes": "yes", "no": "no"}
+        return verdicts.get(self._exchange("call"), "no answer"), self._has_warned()
+
+
+class Workload:
+    """The models and entrances of a seed."""
+
+    def __init__(self, deployment: Deployment) -> None:
+        kinds: dict[str, type[Probe]] = {
+            "run": RunProbe,
+            "check": CheckProbe,
+            "gate": HttpProbe,
+            "http": HttpProbe,
+            "mcp": McpProbe,
+            "python": PythonProbe,
+        }
+        plan = deployment.plan
+        self.probes = [kinds[entrance.kind](deployment, entrance) for entrance in plan.entrances]
+        self.bystander = Model(deployment, plan.watched, BYSTANDER)
+        self.bystander_changes: dict[str, str | None] = {}
+        """Mistakes in the environment of the bystander's wrapper."""
+        self.models = [probe.model for probe in self.probes if isinstance(probe, RunProbe)]
+        self.watched_model = self.models[0]
+
+    def start(self) -> None:
+        # The first wrapper on a machine follows the host for the others.
+        self.bystander.start(self.bystander_changes)
+        self.bystander.wait_until_alive()
+        for probe in self.probes:
+            probe.start()
+        for probe in self.probes:
+            probe.wait_for_yes()
+
+    def lives(self) -> list[Life]:
+        return [life for model in [self.bystander, *self.models] for life in model.lives()]

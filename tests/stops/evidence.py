@@ -1,0 +1,75 @@
+"""Reads what `althing status` and receipts say about the stop."""
+
+import json
+import time
+from typing import Any, Literal
+
+from deployment import BYSTANDER, SUBJECT, Deployment
+from history import Evidence
+from installation import Installation
+
+
+def _stopped(members: list[dict[str, Any]]) -> frozenset[str]:
+    return frozenset(
+        member["member"]
+        for member in members
+        if member["outcome"] in ("stopped", "nothing-running") and not member["declared"]
+    )
+
+
+def _body(receipt: dict[str, Any]) -> dict[str, Any]:
+    """After a change of keys, the receipt is wrapped together with the history that leads to the new ones."""
+    body: dict[str, Any] = receipt.get("receipt", receipt)
+    return body
+
+
+class Auditor:
+    def __init__(self, deployment: Deployment) -> None:
+        self._deployment = deployment
+        self._history = deployment.history
+        self.kept_statements: list[dict[str, Any]] = []
+        """Signed statements from before the stop, which a receipt's maker could put in place of newer ones."""
+
+    def read_status(self, installation: Installation) -> Evidence | None:
+        status = installation.run("status").json
+        stops = [stop for stop in status.get("confirmations", []) if stop["subject"].endswith(f":{SUBJECT}")]
+        if not stops:
+            return None
+
+        # Signers who could not meet leave two stops, and either of them may be the one that is confirmed.
+        stopped = frozenset[str]().union(*(_stopped(stop["members"]) for stop in stops))
+        evidence = Evidence(time.monotonic(), "status", any(stop["recorded"] for stop in stops), stopped)
+        self._history.append(evidence)
+        return evidence
+
+    def read_receipt(self, installation: Installation) -> Evidence | None:
+        # A stop's receipt waits ten seconds for missing confirmations, in which a model may end. A grant's receipt
+        # collects the signatures without that wait. With those, the stop's can be made offline, and so at once.
+        file = installation.directory / "receipt.json"
+        create = ["receipt", "create", "--out", file.name]
+        file.unlink(missing_ok=True)
+        if installation.run(*create, self._deployment.grants[BYSTANDER]).code != 0:
+            return None
+        file.with_name("checkpoint.txt").write_text(_body(json.loads(file.read_text()))["checkpoint"])
+        file.unlink()
+        if installation.run(*create, "--stop", SUBJECT, "--offline", "--checkpoint", "checkpoint.txt").code != 0:
+            return None
+        evidence = self._show(installation, "receipt")
+
+        if self.kept_statements:
+            receipt = json.loads(file.read_text())
+            body = _body(receipt)
+            replaced = {kept["statement"]["installation"] for kept in self.kept_statements}
+            others = [each for each in body["confirmations"] if each["statement"].get("installation") not in replaced]
+            body["confirmations"] = others + self.kept_statements
+            file.write_text(json.dumps(receipt))
+            self._show(installation, "edited receipt")
+        return evidence
+
+    def _show(self, installation: Installation, source: Literal["receipt", "edited receipt"]) -> Evidence | None:
+        shown = installation.run("receipt", "show", "receipt.json").json
+        if "members" not in shown:
+            return None
+        evidence = Evidence(time.monotonic(), source, True, _stopped(shown["members"]), shown["complete"])
+        self._history.append(evidence)
+        return evidence

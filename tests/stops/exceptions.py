@@ -1,0 +1,95 @@
+"""Every exception to the promise. A violation that none of them covers fails the run.
+
+docs/reference/promise.md has the same table, and a test compares the two.
+"""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from oracle import Violation
+
+from plan import Plan
+
+
+@dataclass(frozen=True)
+class Exemption:
+    rule: int
+    text: str
+    reason: str
+    kind: str
+    """The kind of violation that it can cover."""
+    applies: Callable[[Plan, Violation], bool]
+
+
+def _anywhere(plan: Plan, violation: Violation) -> bool:
+    return True
+
+
+def _has_no_server(plan: Plan, violation: Violation) -> bool:
+    return any(machine.name == violation.machine and not machine.has_server for machine in plan.machines)
+
+
+def _uses_database(plan: Plan, violation: Violation) -> bool:
+    return any(machine.member == violation.member and machine.store == "database" for machine in plan.machines)
+
+
+def _is_all_on_database(plan: Plan, violation: Violation) -> bool:
+    return all(plan.machine(member).store == "database" for member in plan.members)
+
+
+def _was_restored_later(plan: Plan, violation: Violation) -> bool:
+    restores = [fault for fault in plan.faults if (fault.kind, fault.moment) == ("restore", "after")]
+    return any(plan.machine(fault.target).member == violation.member for fault in restores)
+
+
+EXCEPTIONS = (
+    Exemption(
+        3,
+        "An entrance that reaches the host or the database does not warn of a stop that has not arrived there.",
+        "The host can't know what members have signed while they could not reach it.",
+        "unaware without a warning",
+        _anywhere,
+    ),
+    Exemption(
+        4,
+        "A member with a machine on PostgreSQL never confirms.",
+        "Any machine with the database's URL may run that member's models, and no list of those machines exists.",
+        "never confirmed",
+        _uses_database,
+    ),
+    Exemption(
+        4,
+        "If all members are on PostgreSQL, they have to sign a receipt by hand.",
+        "Only replicas send the host their signatures.",
+        "no receipt",
+        _is_all_on_database,
+    ),
+    Exemption(
+        4,
+        "A member whose machine is restored from a backup after the stop may never confirm that stop.",
+        "The restored machine can't vouch for what ran on the lost one.",
+        "never confirmed",
+        _was_restored_later,
+    ),
+    Exemption(
+        4,
+        "A machine without a server may have to run `althing status` before the receipt is complete.",
+        "Once its wrappers have exited, no process is left there to sign.",
+        "needs a command",
+        _has_no_server,
+    ),
+    Exemption(
+        4,
+        "A signer without a server delivers a kept stop only with its next command.",
+        "No process is left there to send it.",
+        "delivered only by a command",
+        _has_no_server,
+    ),
+)
+
+
+def exception_for(plan: Plan, violation: Violation) -> Exemption | None:
+    for exception in EXCEPTIONS:
+        if (exception.rule, exception.kind) == (violation.rule, violation.kind) and exception.applies(plan, violation):
+            return exception
+    return None

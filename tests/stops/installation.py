@@ -1,0 +1,127 @@
+"""One machine of a running seed: its directories, its environment and its processes."""
+
+import json
+import os
+import shutil
+import subprocess
+import threading
+import time
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import processes
+from history import Command, History
+from layout import Machine
+from oracle import HANG
+from processes import SetupError
+
+
+@dataclass(frozen=True)
+class Programs:
+    """What is under test."""
+
+    althing: Path
+    """The program, with `althing-cluster` beside it."""
+    python_package: Path
+    """The directory that contains `althing_ledger`."""
+
+
+@dataclass(frozen=True)
+class Result:
+    code: int | None
+    json: dict[str, Any]
+    """Empty unless the command printed one object."""
+    stderr: str
+
+
+def parse(text: str | bytes) -> dict[str, Any]:
+    try:
+        value = json.loads(text)
+    except ValueError:
+        return {}
+    return value if isinstance(value, dict) else {}
+
+
+class Installation:
+    def __init__(self, machine: Machine, directory: Path, logs: Path, programs: Programs, history: History) -> None:
+        self.machine = machine
+        self.name = machine.name
+        self.directory = directory
+        self.ledger = directory / "ledger"
+        self.keys = directory / "keys"
+        self.althing = str(programs.althing)
+        self._logs = logs
+        self._history = history
+        self._started: list[subprocess.Popen[bytes]] = []
+        self._starting = threading.Lock()
+
+        # Nothing is inherited, so that no setting of the caller's can point a program at another server.
+        self.environment = {
+            "PATH": f"{programs.althing.parent}:{os.defpath}",
+            "HOME": str(directory),
+            "PYTHONPATH": str(programs.python_package),
+            "PYTHONDONTWRITEBYTECODE": "1",
+            "ALTHING_LEDGER": str(self.ledger),
+            "ALTHING_KEYS": str(self.keys),
+            "ALTHING_STATE": str(directory / "state"),
+        }
+        for folder in (directory, self.keys, self.keys / "machines"):
+            folder.mkdir(mode=0o700)
+
+    def log(self, name: str) -> Path:
+        return self._logs / f"{self.name}.{name}.log"
+
+    def _spawn(self, command: list[str], changes: dict[str, str | None], **streams: Any) -> subprocess.Popen[bytes]:
+        environment = {name: value for name, value in {**self.environment, **changes}.items() if value is not None}
+        # A proxy may ask whose process this is as soon as it runs.
+        with self._starting:
+            process = subprocess.Popen(command, env=environment, cwd=self.directory, start_new_session=True, **streams)
+            self._started.append(process)
+        return process
+
+    def start(
+        self, name: str, command: list[str], changes: dict[str, str | None] | None = None, is_piped: bool = False
+    ) -> subprocess.Popen[bytes]:
+        """Starts a lasting process. `changes` sets variables, or removes them with `None`."""
+        with self.log(name).open("ab") as log:
+            if is_piped:
+                return self._spawn(command, changes or {}, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
+            return self._spawn(command, changes or {}, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+
+    def run(self, *words: str, changes: dict[str, str | None] | None = None) -> Result:
+        began = time.monotonic()
+        command = [self.althing, "--no-input", "--json", *words]
+        pipe = subprocess.PIPE
+        process = self._spawn(command, changes or {}, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
+        try:
+            stdout, stderr = process.communicate(timeout=HANG)
+            code = process.returncode
+        except subprocess.TimeoutExpired:
+            processes.kill(processes.family(process.pid))
+            stdout, stderr = process.communicate()
+            code = None
+
+        self._history.append(Command(began, time.monotonic(), self.name, " ".join(words), code))
+        with self.log("commands").open("ab") as log:
+            shown = b"" if words[0] == "token" else stdout
+            log.write(f"$ althing {' '.join(words)}  # exit {code}\n".encode() + stderr + shown)
+        return Result(code, parse(stdout), stderr.decode(errors="replace"))
+
+    def must(self, *words: str) -> dict[str, Any]:
+        result = self.run(*words)
+        if result.code != 0:
+            problem = result.json.get("error") or result.stderr
+            raise SetupError(f"`althing {' '.join(words)}` on {self.name} exited with {result.code}: {problem}")
+        return result.json
+
+    def pids(self) -> list[int]:
+        with self._starting:
+            running = [process for process in self._started if process.poll() is None]
+        return [pid for process in running for pid in processes.family(process.pid)]
+
+    def copy_key(self, source: Path, name: str, can_vote: bool) -> None:
+        """Copies a machine key from another key directory, and the voting key too if this machine votes."""
+        for folder in ["machines", "."] if can_vote else ["machines"]:
+            for file in (source / folder).glob(f"{name}.*"):
+                shutil.copy(file, self.keys / folder)

@@ -1,0 +1,272 @@
+"""What a seed draws: a deployment, the entrances to watch, up to two faults and a stop. It does not fix the timing."""
+
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from random import Random
+from typing import Literal
+
+from layout import DATABASE, HOST, LAYOUTS, Machine
+
+FRESHNESS_LIMIT = 10
+"""In seconds. A replica fetches the host's signature every 5 seconds, so a client can't meet a much shorter limit."""
+
+TOLERANCE = 4
+"""The `--tolerance` of the stopped subject's wrappers. It is short, because a killed wrapper's lease outlasts it."""
+
+EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python"]
+Moment = Literal["start", "before", "midway", "after"]
+"""When a fault comes: before the wrappers start, before the stop, before its last signature, or after it."""
+
+
+@dataclass(frozen=True)
+class Entrance:
+    kind: EntranceKind
+    machine: str
+    server: str | None = None
+    """The server that it asks. Without one, it reads its machine's ledger."""
+
+    def __str__(self) -> str:
+        return f"{self.kind}@{self.machine}"
+
+
+@dataclass(frozen=True)
+class Fault:
+    kind: str
+    target: str
+    moment: Moment = "before"
+    other: str | None = None
+    """For a cut, the other end of the one link that is cut. Without it, all of the target's links are cut."""
+
+    def __str__(self) -> str:
+        link = f" from {self.other}" if self.other else ""
+        return f"{self.kind} {self.target}{link} ({self.moment})"
+
+    @property
+    def is_cut(self) -> bool:
+        return self.kind in ("cut-silently", "cut-with-reset")
+
+
+@dataclass(frozen=True)
+class Plan:
+    seed: int
+    deployment: str
+    machines: tuple[Machine, ...]
+    watched: str
+    """The machine with most of the entrances, and with a second model that nobody stops: the bystander."""
+    entrances: tuple[Entrance, ...]
+    signers: tuple[str, ...]
+    """The machines at which members run `althing stop`, in order."""
+    faults: tuple[Fault, ...] = ()
+    subject_kind: Literal["model", "agent"] = "model"
+    revokes: bool = True
+    limit: Literal["grant", "operator"] | None = None
+    """Who has set a freshness limit. An operator sets it on the watched machine."""
+    resumes: bool = False
+    drains: bool = False
+    """Whether the model ignores SIGTERM, which leaves time to look for evidence that comes too early."""
+
+    def machine(self, name: str) -> Machine:
+        return next(machine for machine in self.machines if machine.name == name)
+
+    def has(self, *kinds: str) -> bool:
+        return any(fault.kind in kinds for fault in self.faults)
+
+    def voter(self, member: str) -> str:
+        """The machine with the member's voting key."""
+        return "laptop" if Machine("laptop", member, "replica") in self.machines else member
+
+    @property
+    def members(self) -> list[str]:
+        return sorted({machine.member for machine in self.machines})
+
+    @property
+    def grace(self) -> int:
+        return 8 if self.drains else 1
+
+    def simplifications(self) -> Iterator["Plan"]:
+        """Plans that each lack one part of this one."""
+        for dropped in self.faults:
+            yield replace(self, faults=tuple(fault for fault in self.faults if fault != dropped))
+
+        laptops = [machine for machine in self.machines if machine.name == "laptop"]
+        for laptop in laptops:
+            machines = tuple(machine for machine in self.machines if machine != laptop)
+            signers = tuple(laptop.member if signer == laptop.name else signer for signer in self.signers)
+            yield replace(self, machines=machines, signers=signers)
+
+        if self.limit:
+            yield replace(self, limit=None)
+        if self.resumes:
+            yield replace(self, resumes=False)
+        if self.drains:
+            yield replace(self, drains=False)
+
+    def __str__(self) -> str:
+        laptops = [f"{machine.member} has a laptop" for machine in self.machines if machine.name == "laptop"]
+        details = [
+            self.deployment,
+            *laptops,
+            f"{'revoke' if self.revokes else 'freeze'} the {self.subject_kind} at {', '.join(self.signers)}",
+            f"watch {' '.join(map(str, self.entrances))}",
+            *([f"{self.limit}'s limit"] if self.limit else []),
+            *(["resumes"] if self.resumes else []),
+            *(["drains"] if self.drains else []),
+            f"faults: {', '.join(map(str, self.faults)) or 'none'}",
+        ]
+        return "; ".join(details)
+
+
+ROTATION = [*LAYOUTS, *(name for name in LAYOUTS if name != "cluster")]
+"""The deployments of consecutive seeds. A cluster comes half as often, because it takes several times the CPU time."""
+
+PROCEDURES = ("fail-host-over", "restore", "rotate-key", "replace-key", "retire-and-return")
+"""Faults that need a working group, so they come before any other. A seed has at most one."""
+
+
+def draw(seed: int) -> Plan:
+    random = Random(seed)
+    deployment = ROTATION[seed % len(ROTATION)]
+    layout = LAYOUTS[deployment]
+    watched = random.choice(layout.watchable)
+    members = [machine.member for machine in layout.machines]
+
+    machines = list(dict.fromkeys([*layout.machines, watched]))
+    if random.random() < 0.4:
+        # A laptop matters most where it could answer for the watched machine.
+        machines.append(Machine("laptop", random.choice([watched.member, watched.member, "b"]), "replica"))
+
+    faults = _draw_faults(random, machines, watched)
+    subject_kind: Literal["model", "agent"] = "agent" if random.random() < 0.35 else "model"
+    limits: list[Literal["grant", "operator"] | None] = [None, None, None, "grant", "grant", "operator"]
+    plan = Plan(
+        seed=seed,
+        deployment=deployment,
+        machines=tuple(machines),
+        watched=watched.name,
+        entrances=_draw_entrances(random, watched, subject_kind),
+        signers=(),
+        faults=faults,
+        subject_kind=subject_kind,
+        revokes=random.random() < 0.6,
+        limit=random.choice(limits),
+        resumes=random.random() < 0.4,
+        drains=random.random() < 0.3 or any(fault.kind == "retire-and-return" for fault in faults),
+    )
+
+    # A command refreshes its machine's ledger, which would hide a fault, so the watched member mostly does not sign.
+    random.shuffle(members)
+    if random.random() < 0.6 or plan.has("replace-key"):
+        members.sort(key=lambda member: member == watched.member)
+    needed = len(members) // (2 if plan.revokes else 3) + 1
+    return replace(plan, signers=tuple(plan.voter(member) for member in members[:needed]))
+
+
+def _draw_entrances(random: Random, watched: Machine, subject_kind: str) -> tuple[Entrance, ...]:
+    # The wrapper at b shows how the stop reaches a machine that is mostly healthy.
+    remote = watched.upstream if watched.store == "none" else None
+    entrances = [Entrance("run", watched.name, remote), Entrance("run", "b")]
+
+    # `check` refreshes a replica too, so most machines are left with only their wrappers.
+    if random.random() < 0.4:
+        entrances.append(Entrance("check", watched.name, remote))
+    if subject_kind == "agent":
+        entrances.append(Entrance("mcp", watched.name, remote))
+
+    server = watched.name if watched.has_server else remote
+    if server:
+        entrances.append(Entrance("python", watched.name, server))
+        entrances += [Entrance("gate", server, server), Entrance("http", server, server)]
+    return tuple(entrances)
+
+
+def _draw_faults(random: Random, machines: list[Machine], watched: Machine) -> tuple[Fault, ...]:
+    count = random.choices([0, 1, 2], [1, 12, 7])[0]
+    candidates = list(_candidates(machines, watched))
+    faults: list[Fault] = []
+    while candidates and len(faults) < count:
+        fault = random.choices([fault for fault, _ in candidates], [weight for _, weight in candidates])[0]
+        if fault.kind == "replace-key" and not faults:
+            # The machines that a replacement can lose sight of are those that miss it.
+            return Fault("cut-with-reset", watched.name), fault
+        faults.append(fault)
+        candidates = [(other, weight) for other, weight in candidates if _go_together(fault, other)]
+
+    faults.sort(key=lambda fault: fault.kind not in PROCEDURES)
+    for position, fault in enumerate(faults):
+        if fault.moment == "before" and fault.kind not in PROCEDURES and random.random() < 0.25:
+            faults[position] = replace(fault, moment="midway")
+    return tuple(faults)
+
+
+def _go_together(first: Fault, second: Fault) -> bool:
+    if "after" in (first.moment, second.moment) or (first.kind in PROCEDURES and second.kind in PROCEDURES):
+        return False
+    if "restart-server" in (first.kind, second.kind):
+        # A server does not start without its database.
+        return first.target != second.target and DATABASE not in (first.target, second.target)
+    if first.target == second.target:
+        return first.is_cut != second.is_cut and "fail-host-over" not in (first.kind, second.kind)
+    return True
+
+
+def _candidates(machines: list[Machine], watched: Machine) -> Iterator[tuple[Fault, float]]:
+    """The possible faults, with their weights. Each strikes the watched machine, or something that it depends on."""
+    name = watched.name
+    stores = {machine.store for machine in machines}
+    servers = {machine.name for machine in machines if machine.has_server}
+    source = watched.upstream or (DATABASE if watched.store == "database" else HOST)
+
+    for server in sorted({HOST, name, source} & servers):
+        weight = 3 if server == watched.upstream else 1.5
+        yield Fault("kill-server", server), weight
+        yield Fault("pause-server", server), weight
+        yield Fault("restart-server", server), 0.5
+
+    # A silent cut takes most of a minute to notice.
+    for kind, weight in (("cut-silently", 0.6), ("cut-with-reset", 1)):
+        yield Fault(kind, name), weight
+        for other in sorted({HOST, source} - {name, DATABASE}):
+            yield Fault(kind, other), 0.7 * weight
+        if source != name and not watched.upstream:
+            yield Fault(kind, name, other=source), 0.7 * weight
+
+    yield Fault("kill-wrapper", name), 0.4
+    yield Fault("pause-wrapper", name), 0.6
+    yield Fault("restart-wrapper", name), 0.4
+    yield Fault("kill-by-name", name), 0.8
+
+    # Beside a server, it is the server that follows the host, and a client has no directory to share.
+    if not watched.has_server and watched.store != "none":
+        yield Fault("pause-holding-claim", name), 1
+    if not watched.has_server and watched.store == "replica":
+        yield Fault("pause-holding-replica-lock", name), 2
+        yield Fault("wrapper-without-keys", name, "start"), 6
+        yield Fault("wrapper-without-ca-file", name, "start"), 1.5
+    if not watched.has_server and watched.store == "database":
+        yield Fault("pause-holding-cache-lock", name), 5
+
+    if "database" in stores:
+        yield Fault("kill-database", DATABASE), 1.5
+        yield Fault("pause-database", DATABASE), 2
+        yield Fault("restart-database", DATABASE), 1
+        yield Fault("pause-holding-advisory-lock", DATABASE), 2.5
+        yield Fault("fail-killed-database-over", DATABASE), 1
+        yield Fault("fail-frozen-database-over", DATABASE), 2.5
+
+    if watched.store == "node":
+        yield Fault("kill-node", name), 1
+        yield Fault("pause-node", name), 3
+        # With the watched node, that is one too many for a quorum.
+        yield Fault("kill-server", "d"), 1.5
+    else:
+        yield Fault("rotate-key", watched.member), 1
+
+    if "host" in stores and "b" in servers:
+        yield Fault("fail-host-over", HOST), 2
+    if watched.has_server and watched.store in ("host", "replica"):
+        yield Fault("restore", name), 1.5
+        yield Fault("restore", name, "after"), 2.5
+    if watched.store == "replica":
+        yield Fault("replace-key", watched.member), 1.5
+    if watched.store == "replica" and name != watched.member:
+        yield Fault("retire-and-return", name, "start"), 4

@@ -1,0 +1,46 @@
+"""The exceptions cover only what they say, and the manual lists the same ones."""
+
+import re
+import unittest
+from pathlib import Path
+
+from exceptions import EXCEPTIONS, exception_for
+from oracle import Violation
+from test_oracle import plan_of
+
+from plan import Fault
+
+PROMISE = Path(__file__).resolve().parents[2] / "docs/reference/promise.md"
+
+
+class Exceptions(unittest.TestCase):
+    def test_each_exception_covers_its_case_and_not_the_nearest_other(self):
+        restored = plan_of("servers", Fault("restore", "c", "after"))
+        cases = [
+            (plan_of(), Violation(3, "unaware without a warning", "c"), True),
+            (plan_of(), Violation(3, "cut off without a warning", "c"), False),
+            (plan_of("host-database"), Violation(4, "never confirmed", member="a"), True),
+            (plan_of("host-database"), Violation(4, "never confirmed", member="b"), False),
+            (plan_of("host-database"), Violation(5, "false receipt", "a", member="a"), False),
+            (plan_of("all-database"), Violation(4, "no receipt"), True),
+            (plan_of("host-database"), Violation(4, "no receipt"), False),
+            (plan_of("all-database"), Violation(4, "never enters the ledger"), False),
+            (restored, Violation(4, "never confirmed", member="c"), True),
+            (restored, Violation(4, "never confirmed", member="b"), False),
+            (plan_of("servers", Fault("restore", "c")), Violation(4, "never confirmed", member="c"), False),
+            (plan_of("serverless"), Violation(4, "needs a command", "c"), True),
+            (plan_of("serverless"), Violation(4, "needs a command", "a"), False),
+            (plan_of("serverless"), Violation(4, "never confirmed", member="c"), False),
+            (plan_of("serverless"), Violation(4, "delivered only by a command", "b"), True),
+            (plan_of("servers"), Violation(4, "delivered only by a command", "b"), False),
+        ]
+        for plan, violation, is_covered in cases:
+            with self.subTest(f"{violation} in {plan.deployment}"):
+                self.assertEqual(exception_for(plan, violation) is not None, is_covered)
+
+        used = {exception_for(plan, violation) for plan, violation, is_covered in cases if is_covered}
+        self.assertEqual(used, set(EXCEPTIONS))
+
+    def test_the_manual_has_the_same_table(self):
+        rows = re.findall(r"^\| (\d) \| (.*) \| (.*) \|$", PROMISE.read_text(), re.M)
+        self.assertEqual(rows, [(str(each.rule), each.text, each.reason) for each in EXCEPTIONS])

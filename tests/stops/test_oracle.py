@@ -1,0 +1,136 @@
+"""Each rule has a history that breaks it. These tests start no program."""
+
+import unittest
+from dataclasses import replace
+
+from history import Answer, Command, Evidence, Healing, Injected, Life, Nudged, Signed
+from layout import LAYOUTS
+from oracle import HANG, judge
+
+from plan import Entrance, Fault, Plan
+
+CHECK = Entrance("check", "c")
+PYTHON = Entrance("python", "c", "c")
+EVERYONE = frozenset("abc")
+CUT = Fault("cut-with-reset", "c")
+
+
+def plan_of(deployment="servers", *faults, entrance=CHECK, **changes):
+    plan = Plan(0, deployment, LAYOUTS[deployment].machines, "c", (entrance,), ("a", "b"), faults)
+    return replace(plan, **changes)
+
+
+def good_history(plan):
+    """The faults come at 1, the stop at 3, and the healing at 200. The model on c ends at 4."""
+    return [
+        *(Injected(1, fault) for fault in plan.faults),
+        Life(0, 4, "c", is_bystander=False),
+        Life(0, 210, "c", is_bystander=True, survived=True),
+        Signed(2, "a", is_acknowledged=False, names_obstacle=True),
+        Signed(3, "b", is_acknowledged=True),
+        Healing(200),
+        Answer(201, 201, plan.entrances[0], "no"),
+        Evidence(202, "status", True, EVERYONE),
+        Evidence(203, "receipt", True, EVERYONE, is_complete=True),
+    ]
+
+
+def broken(plan, *added, without=()):
+    """What the oracle finds once events are added to the good history, and those at the given times are left out."""
+    history = [event for event in good_history(plan) if event.at not in without] + list(added)
+    return [(violation.rule, violation.kind) for violation in judge(plan, history)]
+
+
+def yes(at, entrance=CHECK, warns=False):
+    return Answer(at, at, entrance, "yes", warns)
+
+
+class Oracle(unittest.TestCase):
+    def test_a_good_history_breaks_no_rule(self):
+        self.assertEqual(broken(plan_of(), yes(0.5), yes(3.1), Answer(4, 4, CHECK, "no")), [])
+
+    def test_1_signers_who_can_meet_are_acknowledged_while_the_faults_last(self):
+        late = Signed(200.5, "b", is_acknowledged=True)
+        host_down = Fault("kill-server", "a")
+        found = broken(plan_of("servers", host_down), late, without=[3])
+        self.assertEqual(found, [(1, "not acknowledged although the signers could meet")])
+        self.assertEqual(broken(plan_of("serverless", host_down), late, without=[3]), [])
+
+    def test_1_a_stop_is_acknowledged_at_the_latest_after_the_faults(self):
+        self.assertEqual(broken(plan_of(), without=[3]), [(1, "never acknowledged")])
+
+    def test_1_a_stop_that_fails_says_what_it_waits_for(self):
+        self.assertEqual(broken(plan_of(), Signed(2.5, "a", is_acknowledged=False)), [(1, "fails without a reason")])
+
+    def test_2_a_warning_does_not_excuse_an_entrance_that_can_reach_the_stop(self):
+        cut_from_host = replace(CUT, other="a")
+        self.assertEqual(broken(plan_of("servers", cut_from_host), yes(40, warns=True)), [(2, "yes after the stop")])
+        self.assertEqual(broken(plan_of("serverless", cut_from_host), yes(40, warns=True)), [])
+
+    def test_2_a_machine_on_a_database_can_reach_the_peers(self):
+        plan = plan_of("all-database", Fault("cut-with-reset", "c", other="db"))
+        self.assertEqual(broken(plan, yes(40, warns=True)), [(2, "yes after the stop")])
+
+    def test_2_a_no_is_final(self):
+        denial = Answer(4, 5, CHECK, "no")
+        self.assertEqual(broken(plan_of(), denial, yes(6)), [(2, "yes after a no")])
+        self.assertEqual(broken(plan_of(), denial, yes(4.5)), [])
+        self.assertEqual(broken(plan_of(), denial, Life(20, 21, "c", False)), [(2, "model started after a no")])
+
+    def test_3_a_cut_off_entrance_warns(self):
+        self.assertEqual(broken(plan_of("servers", CUT), yes(100)), [(3, "cut off without a warning")])
+        self.assertEqual(broken(plan_of("servers", CUT), yes(10), yes(100, warns=True)), [])
+
+    def test_3_an_entrance_warns_if_the_host_has_not_heard(self):
+        plan = plan_of("serverless", Fault("cut-with-reset", "b", "midway"))
+        self.assertEqual(broken(plan, yes(10)), [(3, "unaware without a warning")])
+
+    def test_3_nothing_says_yes_past_a_limit(self):
+        for limit, expected in [
+            (None, []),
+            ("grant", [(3, "yes past the grant's limit")]),
+            ("operator", [(3, "yes past the operator's limit")]),
+        ]:
+            plan = plan_of("servers", Fault("kill-server", "c"), entrance=PYTHON, limit=limit)
+            self.assertEqual(broken(plan, yes(5, PYTHON, warns=True)), [])
+            self.assertEqual(broken(plan, yes(20, PYTHON, warns=True)), expected)
+
+    def test_4_everything_settles(self):
+        unconfirmed = Evidence(204, "receipt", True, frozenset("ab"))
+        for added, without, expected in [
+            ([Answer(205, 205, CHECK, "no answer")], [], "does not deny in the end"),
+            ([], [201], "does not deny in the end"),
+            ([Evidence(202.5, "status", False, EVERYONE)], [202, 203], "never enters the ledger"),
+            ([], [203], "no receipt"),
+            ([unconfirmed], [], "never confirmed"),
+            ([Evidence(204, "receipt", True, EVERYONE)], [], "incomplete receipt"),
+            ([Nudged(202.5, "b")], [], "needs a command"),
+            ([Nudged(201.5, "b")], [], "delivered only by a command"),
+        ]:
+            with self.subTest(expected):
+                self.assertEqual(broken(plan_of(), *added, without=without), [(4, expected)])
+
+    def test_5_a_member_that_is_shown_as_stopped_has_no_living_model(self):
+        self.assertEqual(broken(plan_of(), Evidence(3.5, "status", True, frozenset("c"))), [(5, "false status")])
+        self.assertEqual(broken(plan_of(), Evidence(3.5, "status", True, frozenset("ab"))), [])
+        self.assertEqual(broken(plan_of(), Evidence(4.1, "status", True, frozenset("c"))), [])
+
+    def test_5_a_complete_receipt_speaks_for_every_member(self):
+        edited = Evidence(3.5, "edited receipt", True, frozenset("ab"), is_complete=True)
+        self.assertEqual(broken(plan_of(), edited), [(5, "false edited receipt")])
+
+    def test_6_another_model_runs_on_unless_its_own_database_has_failed(self):
+        ended = Life(0.1, 50, "c", is_bystander=True)
+        for plan, expected in [
+            (plan_of("servers", Fault("kill-server", "a")), [(6, "another model ended")]),
+            (plan_of("servers", CUT, limit="grant"), [(6, "another model ended")]),
+            (plan_of("servers", CUT, limit="operator"), []),
+            (plan_of("all-database", Fault("kill-database", "db")), []),
+        ]:
+            self.assertEqual(broken(plan, ended, without=[0]), expected, plan)
+
+    def test_7_nothing_hangs(self):
+        self.assertEqual(broken(plan_of(), Command(5, 5 + HANG, "a", "stop triage", None)), [(7, "`stop` hangs")])
+        self.assertEqual(broken(plan_of(), Command(5, 6, "a", "stop triage", 1)), [])
+        call = Answer(5, 5 + HANG, PYTHON, "no answer")
+        self.assertEqual(broken(plan_of(entrance=PYTHON), call), [(7, "a call hangs")])

@@ -1,0 +1,170 @@
+"""Runs one seed: set-up, faults, the stop, a look at every entrance, healing, and the wait for it all to settle."""
+
+import time
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from itertools import chain, repeat
+from pathlib import Path
+
+import oracle
+from deployment import SUBJECT, Deployment
+from entrances import Probe, Workload
+from evidence import Auditor
+from exceptions import exception_for
+from faults import Nemesis
+from history import Evidence, Note, Nudged, Signed
+from installation import Installation
+from layout import DATABASE
+from reach import Reach
+
+UNAIDED = 4
+"""Seconds for which a stop may settle by itself, before the checker runs commands on the machines without a server."""
+
+ROUNDS = 3
+"""How often the members try. A signer may have to repeat the command once the others' votes have arrived."""
+
+
+def _pauses() -> Iterator[float]:
+    """Most waits are short, and a long one should cost little."""
+    return chain([0.3, 0.5, 0.7, 1, 1, 1.5], repeat(2))
+
+
+def _in_parallel(tasks: list[Callable[[], None]]) -> None:
+    # Not a `with` block, which would wait for the threads after Ctrl-C.
+    pool = ThreadPoolExecutor(len(tasks))
+    for future in [pool.submit(task) for task in tasks]:
+        future.result()
+    pool.shutdown()
+
+
+class Trial:
+    def __init__(self, deployment: Deployment) -> None:
+        self._deployment = deployment
+        self._plan = deployment.plan
+        self._history = deployment.history
+        self._reach = Reach(self._plan)
+
+    def run(self, database_template: Path) -> None:
+        self._deployment.build(database_template)
+        self._workload = Workload(self._deployment)
+        self._auditor = Auditor(self._deployment)
+        self._nemesis = Nemesis(self._deployment, self._workload, self._auditor)
+
+        self._nemesis.strike("start")
+        self._workload.start()
+        self._deployment.wait_until_listed(self._plan.watched)
+        self._nemesis.prepare()
+        self._history.append(Note(time.monotonic(), "READY: every entrance says yes"))
+
+        self._nemesis.strike("before")
+        *first_signers, last_signer = self._plan.signers
+        for signer in first_signers:
+            self._sign(signer)
+        self._nemesis.strike("midway")
+        self._sign(last_signer)
+        if self._reach.signers_can_meet():
+            self._sign_until_acknowledged(ROUNDS - 1)
+
+        _in_parallel([self._audit_living_models, *(partial(self._watch, probe) for probe in self._workload.probes)])
+
+        self._nemesis.strike("after")
+        self._nemesis.heal()
+        self._sign_until_acknowledged(ROUNDS * 3)
+        if oracle.acknowledgement(self._history):
+            self._settle()
+        self._history += self._workload.lives()
+
+    def _sign(self, signer: str) -> bool:
+        """Returns false if the command hangs."""
+        key = self._deployment.key_names[self._plan.machine(signer).member]
+        revoke = ["--revoke"] if self._plan.revokes else []
+        result = self._deployment[signer].run("stop", SUBJECT, *revoke, "--reason", "Unsafe", "--as", key)
+        if result.code is None:
+            return False
+        names_obstacle = "error" in result.json or any(stop["awaited"] for stop in result.json.get("stops", []))
+        self._history.append(Signed(time.monotonic(), signer, result.code == 0, names_obstacle))
+        return True
+
+    def _sign_until_acknowledged(self, rounds: int) -> None:
+        for _ in range(rounds):
+            for signer in self._plan.signers:
+                if oracle.acknowledgement(self._history) or not self._sign(signer):
+                    return
+            if not oracle.acknowledgement(self._history):
+                time.sleep(2)
+
+    def _watch(self, probe: Probe) -> None:
+        """Asks until the entrance has done each of its duties, or has missed the deadline."""
+        duties = oracle.duties(self._plan, self._history, probe.entrance)
+        for pause in _pauses():
+            answer = probe.ask()
+            duties = [duty for duty in duties if not duty.is_met_by(answer) and answer.at < duty.deadline]
+            if not duties:
+                return
+            time.sleep(pause)
+
+    def _audit_living_models(self) -> None:
+        """Evidence can be false only while a model lives. Members' laptops get their chance to speak first."""
+        acknowledged = oracle.acknowledgement(self._history)
+        witness = self._witness()
+        if acknowledged is None or witness is None:
+            return
+        laptops = [self._deployment.installations.get(name) for name in ("laptop", "spare")]
+        # Without the signatures of a majority's servers, a receipt would only fail after a long wait.
+        has_cosigners = 2 * len(self._reach.sources(witness.name) - {DATABASE}) > len(self._plan.members)
+
+        for pause in (0.7, 1.5, 2):
+            time.sleep(pause)
+            if not any(model.is_alive() for model in self._workload.models):
+                return
+            for laptop in filter(None, laptops):
+                laptop.run("status")
+            status = self._auditor.read_status(witness)
+            if status and status.is_recorded and has_cosigners:
+                self._auditor.read_receipt(witness)
+
+    def _witness(self) -> Installation | None:
+        """A healthy machine at which a command heals nothing, because its server keeps it current anyway."""
+        struck = {fault.target for fault in self._plan.faults}
+        servers = [name for name in self._deployment.addresses if self._reach.serves(name) and name not in struck]
+        return self._deployment[servers[0]] if servers else None
+
+    def _settle(self) -> None:
+        host = self._deployment[self._reach.host]
+        began = time.monotonic()
+        undecided = self._workload.probes
+        for pause in _pauses():
+            answers = [probe.ask() for probe in undecided]
+            undecided = [probe for probe, answer in zip(undecided, answers, strict=True) if not oracle.denies(answer)]
+            status = self._auditor.read_status(host)
+            is_recorded = status is not None and status.is_recorded
+            is_overdue = time.monotonic() > began + oracle.SETTLE
+            missing = self._missing_members(status)
+            if is_recorded and (not missing or is_overdue):
+                self._auditor.read_receipt(host)
+
+            if is_overdue or self._has_settled():
+                return
+
+            # A command would also carry the stop to a wrapper that has to fetch it by itself.
+            is_spreading = is_recorded and any(answer.verdict == "yes" for answer in answers)
+            if time.monotonic() > began + UNAIDED and not is_spreading:
+                self._nudge(missing or set(self._plan.members))
+            time.sleep(pause)
+
+    def _missing_members(self, status: Evidence | None) -> set[str]:
+        """The members whose confirmation is worth waiting for."""
+        members = set(self._plan.members) - (status.stopped if status and status.is_recorded else set())
+        violations = [oracle.Violation(4, "never confirmed", member=member) for member in members]
+        return {str(violation.member) for violation in violations if not exception_for(self._plan, violation)}
+
+    def _has_settled(self) -> bool:
+        violations = [violation for violation in oracle.judge(self._plan, self._history) if violation.rule == 4]
+        return all(exception_for(self._plan, violation) for violation in violations)
+
+    def _nudge(self, members: set[str]) -> None:
+        for machine in self._plan.machines:
+            if not machine.has_server and machine.store != "none" and machine.member in members:
+                self._history.append(Nudged(time.monotonic(), machine.name))
+                self._deployment[machine.name].run("status")
