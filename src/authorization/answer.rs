@@ -182,13 +182,6 @@ impl Unavailable {
         }
     }
 
-    /// A database takes the place of a replica's host, so its outage has the same code.
-    pub(crate) fn database_outage(reason: &str) -> Self {
-        let message = format!("this node is not receiving updates from the database ({reason})");
-        let (code, _) = super::Fault::Unreachable.code_and_summary();
-        Self::new(code, message, "check the database and the connection to it")
-    }
-
     /// The stable code.
     #[must_use]
     pub const fn code(&self) -> &'static str {

@@ -13,8 +13,8 @@ use std::sync::Arc;
 use super::delegations::{RevokedAgents, lineage, verdict_unless};
 use super::installation::digest_of;
 use super::{
-    Answer, Block, CLOCK_TOLERANCE, DroppedDecision, Fault, LocalDenial, Question, Role, Snapshot,
-    Unavailable, before, elapsed,
+    Answer, Block, CLOCK_TOLERANCE, DatabaseProblem, DroppedDecision, Fault, LocalDenial, Question,
+    Role, Snapshot, Unavailable, before, elapsed,
 };
 use crate::ledger_files::{LedgerError, LedgerView, reading_pages};
 use crate::rules::State;
@@ -41,7 +41,7 @@ pub struct Authorizer {
     /// Why the ledger can't be read, if the view is only the last readable one.
     pub(super) unreadable: Option<Box<Unavailable>>,
     /// Why the database can't be read, if the files are a cache of one.
-    pub(crate) database_outage: Option<Box<Unavailable>>,
+    pub(super) database_problem: Option<Box<DatabaseProblem>>,
 }
 
 // An authorizer is immutable, so a panic can't leave it inconsistent. The compiler can't infer that, because of the
@@ -110,12 +110,20 @@ impl Authorizer {
         Self {
             state,
             unreadable: None,
-            database_outage: None,
+            database_problem: None,
             view,
             local,
             clock,
             confirmed,
         }
+    }
+
+    pub(crate) fn with_database_problem(mut self, problem: Option<DatabaseProblem>) -> Self {
+        // After a failover to another member, the directory is a replica, and the database has been left behind.
+        if self.local.role != Role::Replica {
+            self.database_problem = problem.map(Box::new);
+        }
+        self
     }
 
     pub(crate) fn unreadable(mut self, cause: Unavailable) -> Self {
@@ -503,6 +511,12 @@ impl Authorizer {
         let is_history = at < self.present_from().min(self.view.state.now);
         let matters =
             |fault: Fault| fault.makes_unavailable() && (!is_history || fault == Fault::Fork);
+        if let Some(problem) = &self.database_problem
+            && problem.makes_unavailable
+            && (!is_history || problem.fault == Fault::Fork)
+        {
+            return Err(problem.error.clone());
+        }
         match self
             .local
             .faults

@@ -154,6 +154,11 @@ impl Authorizer {
             return Some((state, problem));
         }
 
+        let database = self.database_problem.as_deref();
+        if let Some(problem) = database.filter(|problem| problem.makes_unavailable) {
+            return Some((problem.fault.name(), problem.error.clone()));
+        }
+
         let worst = self.local.faults.first();
         if worst.is_none_or(|reported| !reported.fault.makes_unavailable())
             && let Err(problem) = self.check_following(self.now())
@@ -163,8 +168,8 @@ impl Authorizer {
         if let Some(reported) = worst {
             return Some((reported.fault.name(), reported.to_error()));
         }
-        if let Some(outage) = &self.database_outage {
-            return Some((Fault::Unreachable.name(), Unavailable::clone(outage)));
+        if let Some(outage) = database {
+            return Some((outage.fault.name(), outage.error.clone()));
         }
 
         if self.has_future_entries() {

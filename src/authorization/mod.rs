@@ -28,6 +28,7 @@ mod answer;
 mod authorizer;
 mod checkpoints;
 mod contacts;
+mod database;
 mod delegations;
 mod dropped;
 mod facts;
@@ -49,6 +50,7 @@ pub use authorizer::Authorizer;
 pub use checkpoints::{HeadError, host_signature, verify_tree_head};
 #[doc(hidden)]
 pub use contacts::Contacts;
+pub(crate) use database::DatabaseProblem;
 #[doc(hidden)]
 pub use delegations::{RevokedAgents, overtakes};
 pub use dropped::DroppedDecision;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::live::LiveView;
-use super::{Ledger, LedgerError, LedgerView, Refresh, reading_pages};
+use super::{Ledger, LedgerError, LedgerView, reading_pages};
 use crate::authorization::{
     Answer, Authorizer, HeadError, PinnedHead, PinnedHeads, Question, Snapshot, Unavailable,
 };
@@ -78,58 +78,6 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.live().monitor.max_staleness()
     }
 
-    /// For a reader whose files are an up-to-date cache of a database: calls `refresh` several times a second until the
-    /// ledger is dropped. Both freshness limits then run from the last call that returned `true`, and the health is
-    /// `unreachable` after a call that returned `false`.
-    ///
-    /// # Errors
-    /// If no thread can be started.
-    pub fn refresh_with(
-        &self,
-        mut refresh: impl FnMut() -> bool + Send + 'static,
-    ) -> Result<(), LedgerError> {
-        self.refresh_in_background(move || {
-            if refresh() {
-                Refresh::Done
-            } else {
-                Refresh::Failed("the last refresh failed".to_owned())
-            }
-        })
-    }
-
-    /// As [`refresh_with`](Self::refresh_with), for a cache that was last known to be complete at `as_of`.
-    #[doc(hidden)]
-    pub fn refresh_since(
-        &self,
-        as_of: Timestamp,
-        refresh: impl FnMut() -> bool + Send + 'static,
-    ) -> Result<(), LedgerError> {
-        self.record_refresh(as_of, Refresh::Done);
-        self.refresh_with(refresh)
-    }
-
-    /// As [`refresh_with`](Self::refresh_with), for a caller that can say why a refresh failed.
-    #[doc(hidden)]
-    pub fn refresh_in_background(
-        &self,
-        refresh: impl FnMut() -> Refresh + Send + 'static,
-    ) -> Result<(), LedgerError> {
-        Ok(self.live().refresh_with(refresh)?)
-    }
-
-    /// Records the outcome of a refresh that began at `begun`.
-    #[doc(hidden)]
-    pub fn record_refresh(&self, begun: Timestamp, outcome: Refresh) {
-        self.live().freshness().record(begun, outcome);
-    }
-
-    /// Why the cache is not being refreshed from its database, if it isn't.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn database_outage(&self) -> Option<Unavailable> {
-        self.live().freshness().outage()
-    }
-
     /// Reads [this ledger's clock](super::LedgerOptions::clock).
     #[must_use]
     pub fn now(&self) -> Timestamp {
@@ -187,10 +135,12 @@ impl<S: Storage> LiveView<S> {
         let now = (self.options.clock)();
         let now = earliest.map_or(now, |earliest| earliest.max(now));
         let settle = |view: &LedgerView, until| self.settled(view, until);
-        let mut authorizer =
-            reading_pages(|| Authorizer::new(view, local, now, self.cached_at(now), settle))?;
-        authorizer.database_outage = self.freshness().outage().map(Box::new);
-        Ok(authorizer)
+        let (cached_at, problem) = {
+            let freshness = self.cache.freshness();
+            (freshness.complete_at, freshness.problem())
+        };
+        let authorizer = reading_pages(|| Authorizer::new(view, local, now, cached_at, settle))?;
+        Ok(authorizer.with_database_problem(problem))
     }
 
     /// Refuses a write that would fork the group's history: on a replica or a copy, or after a rollback.

@@ -8,7 +8,7 @@
 
 use std::path::Path;
 use std::sync::mpsc::{Sender, channel};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use super::clock::system_time;
@@ -26,7 +26,7 @@ use crate::rules::kind::GrantKind;
 use crate::rules::statements::Genesis;
 use crate::rules::{Command, State};
 use crate::storage::backend::{Disk, Storage};
-use crate::storage::{FileStore, LedgerFiles, LockTimeout, Upstream};
+use crate::storage::{FileStore, LedgerFiles, LockTimeout};
 use crate::values::id::Subject;
 use crate::values::scope::Context;
 use crate::values::time::{Seconds, Timestamp};
@@ -57,7 +57,6 @@ pub struct Ledger<S: Storage = Disk>(Arc<Shared<S>>);
 struct Shared<S: Storage> {
     live: Arc<LiveView<S>>,
     queue: Mutex<Queue>,
-    database: OnceLock<Arc<dyn Upstream>>,
 }
 
 /// The longest that a submission waits for this machine's clock to reach the date of its statement.
@@ -210,7 +209,6 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         Self(Arc::new(Shared {
             live: Arc::new(LiveView::new(files, options)),
             queue: Mutex::new(Queue::Unopened),
-            database: OnceLock::new(),
         }))
     }
 
@@ -225,8 +223,15 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         let ledger = Self::new(writer.store().files(), options);
         ledger.0.live.publish_writer(&writer);
         writer.release();
+        if let Some(database) = writer.store().upstream() {
+            ledger.write_through(Arc::clone(database));
+        }
         let sender = start_thread(writer, &ledger.0.live)?;
         *ledger.queue() = Queue::Open(sender);
+
+        // If this fails, the ledger answers nothing until a later read succeeds.
+        let _ = ledger.read_database();
+        ledger.require_database(true)?;
         Ok(ledger)
     }
 
@@ -325,12 +330,6 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         answered.recv().map_err(|_| LedgerError::Abandoned)
     }
 
-    /// Sends writes to `database`, of which the files are a cache. Call it before the first submission.
-    #[doc(hidden)]
-    pub fn write_through(&self, database: Arc<dyn Upstream>) {
-        self.0.database.get_or_init(|| database);
-    }
-
     fn enqueue(
         &self,
         commands: Vec<Command>,
@@ -374,7 +373,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         // Taken first, so that a writer which another handle starts meanwhile is not waited for.
         let running = self.0.live.threads.take();
         self.rest();
-        self.0.live.stop_refreshing();
+        self.0.live.cache.stop_refreshing();
         running.join();
     }
 
@@ -382,6 +381,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     /// thread exits once its queue is empty.
     pub fn close(&self) {
         *self.queue() = Queue::Closed;
+        self.0.live.cache.stop_refreshing();
         self.0.live.close();
     }
 
@@ -440,7 +440,7 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         let view = live.last().ok_or(LedgerError::Starting)?;
         let (wait, verifier) = (live.options.wait, Arc::clone(&live.options.verifier));
         let mut writer = LedgerWriter::open_after(&view, &live.files, wait, verifier)?;
-        if let Some(database) = self.0.database.get() {
+        if let Some(database) = live.cache.database.get() {
             writer.attach(Arc::clone(database), wait)?;
         }
 

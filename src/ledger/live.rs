@@ -13,11 +13,10 @@
 use std::borrow::Cow;
 use std::os::unix::fs::MetadataExt as _;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
-use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use super::freshness::{CacheFreshness, Refresh};
+use super::cache::Cache;
 use super::threads::Threads;
 use super::time_control::TimeControl;
 use super::trouble::WriteTrouble;
@@ -29,12 +28,6 @@ use crate::storage::backend::Storage;
 use crate::storage::{Bookmark, FileStore, LedgerFiles, files};
 use crate::values::time::Timestamp;
 
-/// How long a database's cache counts as current after the writer last synchronized it.
-const MAX_CACHE_AGE: Duration = Duration::from_secs(2);
-
-/// The interval between refreshes of a database's cache in a process that only reads.
-const REFRESH: Duration = Duration::from_millis(200);
-
 /// An error that several waiting callers can receive.
 type SharedError = Arc<LedgerError>;
 
@@ -43,12 +36,9 @@ pub(super) struct LiveView<S: Storage> {
     pub(super) files: LedgerFiles<S>,
     pub(super) options: LedgerOptions,
     pub(super) monitor: Monitor,
-    /// How current the files are, if they are a cache that something other than the writer refreshes.
-    freshness: Mutex<CacheFreshness>,
+    pub(super) cache: Cache,
     pub(super) time: TimeControl,
     pub(super) threads: Arc<Threads>,
-    /// Dropping these ends the threads that refresh the files.
-    refreshers: Mutex<Vec<Sender<()>>>,
     /// The inode of the last segment directory that was replayed in search of a later term, without success.
     examined: Mutex<Option<u64>>,
     view: Mutex<Option<Arc<LedgerView>>>,
@@ -58,8 +48,6 @@ pub(super) struct LiveView<S: Storage> {
     is_closed: AtomicBool,
     /// True while this process holds the write lock and has published all earlier writes, so the view must be current.
     holds_write_lock: AtomicBool,
-    /// True if the files are a database's cache. They don't show other writers' entries until the writer fetches them.
-    is_cache: AtomicBool,
     /// When the view was last known to be current.
     as_of: Mutex<Instant>,
     /// Held by the thread that is reading new entries. It stores the last failed read's start time and error.
@@ -70,7 +58,7 @@ pub(super) struct LiveView<S: Storage> {
 }
 
 /// Nothing that can panic happens under these locks.
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub(super) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -80,9 +68,8 @@ impl<S: Storage> LiveView<S> {
             monitor: Monitor::new(files.dir(), options.checked),
             time: TimeControl::default(),
             threads: Arc::default(),
-            refreshers: Mutex::default(),
             examined: Mutex::default(),
-            freshness: Mutex::default(),
+            cache: Cache::default(),
             files,
             options,
             view: Mutex::default(),
@@ -90,7 +77,6 @@ impl<S: Storage> LiveView<S> {
             changed: Condvar::new(),
             is_closed: AtomicBool::new(false),
             holds_write_lock: AtomicBool::new(false),
-            is_cache: AtomicBool::new(false),
             as_of: Mutex::new(Instant::now()),
             reading: Mutex::default(),
             trouble: Mutex::default(),
@@ -136,7 +122,6 @@ impl<S: Storage> LiveView<S> {
 
     /// Publishes what the writer has acknowledged.
     pub(super) fn publish_writer(&self, writer: &LedgerWriter<FileStore<S>>) {
-        self.is_cache.store(writer.store().is_copy(), SeqCst);
         self.publish(LedgerView::of(writer), |next, last| next != last);
         self.mark_current_at(Instant::now());
     }
@@ -163,9 +148,6 @@ impl<S: Storage> LiveView<S> {
     /// # Errors
     /// [`LedgerError`] if they can't be read, or break the rules.
     pub(super) fn read_on(&self) -> Result<(), LedgerError> {
-        if self.is_cache.load(SeqCst) {
-            return Ok(());
-        }
         let now = Instant::now();
         if let Some(last) = self.last().filter(|_| !self.holds_write_lock.load(SeqCst)) {
             match reading_pages(|| last.read_on(&self.files, self.options.verifier.as_ref()))
@@ -200,57 +182,10 @@ impl<S: Storage> LiveView<S> {
         })
     }
 
-    /// When the database was last read, if the files are a cache of one.
-    pub(super) fn cached_at(&self, now: Timestamp) -> Option<Timestamp> {
-        if !self.is_cache.load(SeqCst) {
-            return self.freshness().complete_at;
-        }
-        let age = u64::try_from(self.age().as_micros()).unwrap_or(u64::MAX);
-        Timestamp::from_micros(now.as_micros().saturating_sub(age))
-    }
-
-    pub(super) fn freshness(&self) -> MutexGuard<'_, CacheFreshness> {
-        lock(&self.freshness)
-    }
-
-    /// Calls `refresh` on a thread of its own until this view is dropped.
-    pub(super) fn refresh_with(
-        self: &Arc<Self>,
-        mut refresh: impl FnMut() -> Refresh + Send + 'static,
-    ) -> std::io::Result<()>
-    where
-        S: Send + Sync + 'static,
-    {
-        let now = (self.options.clock)();
-        self.freshness().complete_at.get_or_insert(now);
-
-        let live = Arc::downgrade(self);
-        let (stop, stopped) = channel();
-        lock(&self.refreshers).push(stop);
-
-        let repeat = move || {
-            while stopped.recv_timeout(REFRESH) == Err(RecvTimeoutError::Timeout) {
-                let Some(live) = live.upgrade() else { return };
-                let begun = (live.options.clock)();
-                live.freshness().begin_waiting();
-                let outcome = refresh();
-                live.freshness().record(begun, outcome);
-            }
-        };
-        self.threads.spawn("refresh", repeat)
-    }
-
-    pub(super) fn stop_refreshing(&self) {
-        lock(&self.refreshers).clear();
-    }
-
     /// Returns whether the view has every acknowledged entry. This takes at most two metadata lookups.
     pub(super) fn is_current(&self) -> bool {
-        if lock(&self.damage).is_some() {
+        if lock(&self.damage).is_some() || self.cache.is_behind() {
             return false;
-        }
-        if self.is_cache.load(SeqCst) {
-            return self.age() < MAX_CACHE_AGE;
         }
         let now = Instant::now();
         let is_all = |view: &LedgerView| self.files.end_at(view.bookmark()).unwrap_or(false);
@@ -271,7 +206,7 @@ impl<S: Storage> LiveView<S> {
             if let Some(damage) = &*lock(&self.damage) {
                 return Err(Arc::clone(damage));
             }
-            if self.is_cache.load(SeqCst) {
+            if self.cache.is_behind() {
                 return Err(LedgerError::Behind.into());
             }
             self.read_for_all()?;
@@ -324,7 +259,8 @@ impl<S: Storage> LiveView<S> {
 
     /// Returns the time since the view was last known to be current.
     pub(super) fn age(&self) -> Duration {
-        lock(&self.as_of).elapsed()
+        let of_files = lock(&self.as_of).elapsed();
+        of_files.max(self.cache.freshness().age().unwrap_or_default())
     }
 
     /// Ends the subscriptions.

@@ -6,6 +6,7 @@
 //! can share a directory.
 
 mod authorize;
+mod cache;
 #[doc(hidden)]
 pub mod cluster;
 mod freshness;
@@ -31,8 +32,6 @@ pub use crate::ledger_files::{
 };
 #[doc(hidden)]
 pub use crate::ledger_files::{OnProgress, Progress, ViewLoader, reading_pages};
-#[doc(hidden)]
-pub use freshness::Refresh;
 pub use handle::{Ledger, LedgerObserver, LedgerOptions};
 pub use moment::Moment;
 pub use subscription::Subscription;

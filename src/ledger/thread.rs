@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use super::live::LiveView;
 use super::trouble::Failures;
-use super::{LedgerError, LedgerWriter, SubmitResult, WriteTime};
+use super::{LedgerError, LedgerView, LedgerWriter, SubmitResult, WriteTime};
 use crate::chain::entry::Entry;
 use crate::rules::{Command, due};
 use crate::storage::backend::Storage;
@@ -105,18 +105,13 @@ impl<S: Storage> WriterThread<S> {
     fn poll(&mut self) {
         let is_clock_wrong = self.check_clock().is_err();
         let ledger = self.writer.store();
-        let is_due = (self.failures.is_due(Instant::now())).unwrap_or_else(|| {
-            ledger.may_have_grown() || self.is_something_due() || is_clock_wrong
-        });
+        // A database's write lock is shared with other machines, so a cache's writer catches up only when it writes.
+        let may_have_grown = || !ledger.is_copy() && ledger.may_have_grown();
+        let is_due = (self.failures.is_due(Instant::now()))
+            .unwrap_or_else(|| may_have_grown() || self.is_something_due() || is_clock_wrong);
 
         if is_due {
-            // Only the writer can refresh a database's cache, so it waits for the lock in that case.
-            let wait = if ledger.is_copy() {
-                self.live.options.wait
-            } else {
-                LockTimeout::No
-            };
-            match self.reacquire(wait, None) {
+            match self.reacquire(LockTimeout::No, None) {
                 Ok(()) => {
                     if self.failures.is_due(Instant::now()).is_some() {
                         self.test_free_space();
@@ -137,8 +132,11 @@ impl<S: Storage> WriterThread<S> {
 
     /// Returns whether a deadline has passed that this writer may record.
     fn is_something_due(&self) -> bool {
+        // The view, because the writer's own state may lack other processes' entries until it has the lock.
+        let is_due =
+            |view: Arc<LedgerView>| due(&view.state, (self.live.options.clock)()).is_some();
         !self.live.time.is_paused()
-            && due(self.writer.state(), (self.live.options.clock)()).is_some()
+            && self.live.last().is_some_and(is_due)
             && self.live.check_writable().is_ok()
     }
 
@@ -191,8 +189,12 @@ impl<S: Storage> WriterThread<S> {
     }
 
     fn resume(&mut self, wait: LockTimeout, at: Option<Timestamp>) -> Result<(), LedgerError> {
+        let begun = (self.live.options.clock)();
         self.writer.resume(wait)?;
         self.writer.recover()?;
+        if self.writer.store().is_copy() {
+            self.live.cache.freshness().record(begun, Ok(()));
+        }
         at.map_or_else(|| self.check_clock(), |_| Ok(()))
     }
 

@@ -9,7 +9,7 @@
 use std::time::{Duration, Instant};
 
 use super::LedgerError;
-use crate::storage::{LockTimeout, OpenError};
+use crate::storage::{LockTimeout, OpenError, UpstreamError};
 
 /// The bounds of the exponential backoff between retries after a failure.
 const SHORTEST: Duration = Duration::from_millis(200);
@@ -88,8 +88,14 @@ impl Failures {
     }
 }
 
-const fn is_busy(error: &LedgerError) -> bool {
-    matches!(error, LedgerError::Open(OpenError::InUse { .. }))
+fn is_busy(error: &LedgerError) -> bool {
+    match error {
+        LedgerError::Open(OpenError::InUse { .. }) => true,
+        LedgerError::Open(OpenError::Upstream(error)) => {
+            matches!(**error, UpstreamError::InUse { .. })
+        }
+        _ => false,
+    }
 }
 
 /// Returns whether the error is a problem with the ledger or the clock, as opposed to the submitted command.

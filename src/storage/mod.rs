@@ -21,6 +21,7 @@
 
 pub mod backend;
 pub(crate) mod bookmark;
+mod cache;
 mod contents;
 pub(crate) mod copying;
 pub(crate) mod diagnosis;

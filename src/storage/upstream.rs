@@ -150,6 +150,9 @@ pub enum UpstreamError {
         name: String,
     },
     /// The upstream can't be reached, or returned an error.
+    ///
+    /// A source of the kind [`PermissionDenied`](io::ErrorKind::PermissionDenied) means that it refuses this client.
+    /// That makes grants unavailable, whereas any other failure counts as an outage.
     #[error("{name}: {source}")]
     Failed {
         /// The upstream.
@@ -239,6 +242,11 @@ impl UpstreamError {
             Self::InUse { .. } | Self::Failed { .. } | Self::Copy { .. } => false,
         }
     }
+
+    /// Returns whether the upstream answers, but turns this client away.
+    pub(crate) fn is_refusal(&self) -> bool {
+        matches!(self, Self::Failed { source, .. } if source.kind() == io::ErrorKind::PermissionDenied)
+    }
 }
 
 impl<S: Storage> FileStore<S> {
@@ -253,6 +261,11 @@ impl<S: Storage> FileStore<S> {
     #[must_use]
     pub const fn is_copy(&self) -> bool {
         self.upstream.is_some()
+    }
+
+    /// The upstream of which this store is the cache.
+    pub(crate) const fn upstream(&self) -> Option<&Arc<dyn Upstream>> {
+        self.upstream.as_ref()
     }
 
     /// Acquires the upstream's write lock, and fetches what other writers have appended.
@@ -323,6 +336,32 @@ impl<S: Storage> FileStore<S> {
         self.contents.tip = tip_after(batch);
         Ok(())
     }
+}
+
+/// Returns whether `upstream` has a row after `head`. Fails if it lacks `head` itself.
+pub(super) fn has_rows_after(upstream: &dyn Upstream, head: &Head) -> Result<bool, UpstreamError> {
+    let tip = DatedHead {
+        head: *head,
+        timestamp: None,
+    };
+    let mut incoming = Incoming::of(upstream.name(), tip);
+    let mut has_more = false;
+    let read = upstream.rows_from(head, &mut |row| {
+        if incoming.is_of_head(row, head)? {
+            return Ok(());
+        }
+        has_more = true;
+        // An error is the only way to stop early.
+        Err(UpstreamError::InUse {
+            name: String::new(),
+        })
+    });
+
+    if !has_more {
+        read?;
+        incoming.end(head)?;
+    }
+    Ok(has_more)
 }
 
 /// Compares `upstream` with a copy of it, byte by byte and column by column. Returns the upstream's number of entries.

@@ -26,7 +26,7 @@ use althing::records::{
 };
 use althing::rules::state::ProposalState;
 use althing::{NodeId, Subject};
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, Replication};
+use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, OtherMachine, Replication};
 use althing_hosting::{NodeError, NodeReport};
 use althing_views::evidence::{EvidenceSummary, open_conflicts};
 use althing_views::model::notices::Notice;
@@ -91,6 +91,7 @@ pub struct OwnFacts<'a> {
     has_silent_machine: bool,
     unretired_originals: Vec<Uuid>,
     unserved_address: Option<String>,
+    has_second_server: bool,
     expiring_tokens: Vec<ExpiringToken>,
     mail_failures: Vec<MailFailure>,
     pub stuck_webhook: Option<StuckWebhook>,
@@ -181,13 +182,14 @@ impl<'a> OwnFacts<'a> {
         leases.retain(|lease| lease.needs_operator());
         let has_silent_machine = stops.iter().any(|stop| stop.members.needs_attention())
             && (points.other_machines())
-                .is_ok_and(|machines| machines.iter().any(|it| !it.unreported.is_empty()));
+                .is_ok_and(|machines| machines.iter().any(OtherMachine::is_overdue));
 
         Self {
             lost_leases: leases.into_iter().map(|lease| lease.subject).collect(),
             has_silent_machine,
             unretired_originals: points.unretired_originals().unwrap_or_default(),
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
+            has_second_server: Replication::of(node).has_second_server(),
             expiring_tokens: inquiry.expiring_tokens.clone(),
             mail_failures: MailLog::read(situation.dir()).unwrap_or_default().failures,
             stuck_webhook: StuckWebhook::find(situation.dir(), authorizer.view().head.seq),

@@ -259,7 +259,7 @@ const fn upstream_exit(error: &UpstreamError) -> ExitReason {
     }
 }
 
-const fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
+fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
     match error {
         UpstreamError::InUse { .. } => {
             Some("one process writes at a time: try again, or wait longer with --wait SECONDS")
@@ -268,7 +268,7 @@ const fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
             "the history on the server was rewritten or rolled back; this machine's cache still has the \
              earlier entries",
         ),
-        _ => None,
+        _ => crate::upstream::hint(error),
     }
 }
 

@@ -3,6 +3,7 @@
 mod authorization;
 mod causes;
 mod copy;
+mod forget;
 mod hosting;
 mod ledger;
 mod node;
@@ -33,6 +34,8 @@ use althing::values::time::Timestamp;
 use althing_hosting::Node;
 use althing_views::layout::{Text, escaped};
 
+use copy::CacheState;
+pub use copy::open_copy;
 pub use ledger::{check_intact, each_line};
 pub use past::PastArgs;
 
@@ -43,7 +46,7 @@ pub struct CliSession {
     ledger: PathBuf,
     /// The original of the ledger's directory, where the user named no directory.
     upstream: Option<Arc<dyn Upstream>>,
-    is_caught_up: Cell<bool>,
+    cache: Cell<CacheState>,
     node: OnceCell<Arc<Node>>,
     has_synced: Cell<bool>,
     /// What went wrong in the last sync.
@@ -83,7 +86,7 @@ impl CliSession {
             global: global.clone(),
             ledger,
             upstream,
-            is_caught_up: Cell::new(false),
+            cache: Cell::new(CacheState::Unread),
             node: OnceCell::new(),
             has_synced: Cell::new(false),
             trouble: RefCell::default(),

@@ -38,7 +38,10 @@ fn table(
         .parse()
         .map_err(|error: DatabaseAddressError| CliError::usage(error.code(), error.to_string()))?;
     Ok(Arc::new(
-        PostgresTable::new(address).waiting(wait).telling(tell),
+        PostgresTable::new(address)
+            .waiting(wait)
+            .interactive()
+            .telling(tell),
     ))
 }
 
@@ -53,6 +56,15 @@ fn table(
         "this program was built without the feature `postgres`",
     )
     .hint("`cargo install --path crates/cli --features postgres` builds one with it"))
+}
+
+/// What to do about a failure that is particular to the database.
+#[cfg(feature = "postgres")]
+pub use althing_postgres::hint;
+
+#[cfg(not(feature = "postgres"))]
+pub const fn hint(_: &UpstreamError) -> Option<&'static str> {
+    None
 }
 
 /// The first line of a database's ledger; `None` if it is empty.

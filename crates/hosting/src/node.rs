@@ -27,7 +27,8 @@
 //! | module | job |
 //! | --- | --- |
 //! | [`builder`] | opens an installation, or joins a group |
-//! | [`database`] | keeps the files up to date where they are a cache of a database |
+//! | [`database`] | fills the cache of a database, and delivers the statements that the database has not taken yet |
+//! | [`second_server`] | warns when two servers are active on one database |
 //! | [`snapshot`] | updates the snapshot, and replays a server's whole ledger in the background |
 //! | [`report`] | lists the unrecorded statements, the pending stops and the members that a stop would reach |
 //! | [`parts`] | wraps a node for the operations that only Althing's own programs need, which are not stable API |
@@ -75,6 +76,7 @@
 //! | [`confirm`] | turns the leases into records and signed confirmations |
 //! | `confirm/identity.rs`, `confirm/machines.rs` | identify this installation, and track the member's other machines |
 //! | `confirm/listing.rs` | makes this machine known to the others before its first model starts |
+//! | `confirm/database.rs` | keeps a member with machines on a database from confirming |
 //! | `confirm/forwarding.rs` | sends the leases of a replica with a token to its server |
 //! | [`outcomes`] | collects all members' confirmations, and sums them up for each stop |
 //! | [`cosigning`] | collects the cosigned checkpoints that receipts need |
@@ -104,6 +106,7 @@ mod reliance;
 mod report;
 mod requests;
 mod restoring;
+mod second_server;
 mod servers;
 mod snapshot;
 mod submit;
@@ -128,15 +131,13 @@ use althing::authorization::{
 use althing::ledger::past::{AsOf, NoSuchPoint};
 use althing::ledger::{LedgerView, Moment, reading_pages};
 use althing::side_files::CLUSTER;
-use althing::storage::Upstream;
-use althing::{Context, Digest, Head, Ledger, SubjectName, Subscription, Timestamp};
+use althing::{Context, Digest, Head, Ledger, LedgerError, SubjectName, Subscription, Timestamp};
 
 pub use actions::{
     AlsoSigned, Committed, Plans, StopOutcome, StopRequest, StopSummary, Submission,
 };
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub use confirm::{Original, OtherMachine, set_original};
-pub use database::{fetch_database, open_copy};
 pub use election::{Election, check_address};
 pub use error::{Declined, NodeError};
 pub(crate) use freshness::HEARTBEAT;
@@ -175,8 +176,6 @@ pub struct Node {
     local: Installation,
     /// False if the caller gave the ledger, and so owns its threads.
     owns_ledger: bool,
-    /// The database of which the files are a cache.
-    database: Option<Arc<dyn Upstream>>,
     /// True if the files are a cache of a database, and so must not be written directly.
     is_cache: bool,
     pins: Option<Mutex<Pins>>,
@@ -344,6 +343,14 @@ impl Node {
     fn latest_view(&self) -> Result<Arc<LedgerView>, NodeError> {
         let view = self.ledger.view();
         Ok(view.or_else(|error| self.ledger.last_view().ok_or(error))?)
+    }
+
+    /// The view for exchanges with peers. A server that can't read its database still passes stops on.
+    fn view_for_peers(&self) -> Result<Arc<LedgerView>, NodeError> {
+        match self.ledger.view() {
+            Err(error) if matches!(*error, LedgerError::Behind) => self.latest_view(),
+            view => Ok(view?),
+        }
     }
 
     const fn local(&self) -> &Installation {

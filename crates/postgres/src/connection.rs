@@ -1,171 +1,218 @@
-//! A connection that reconnects after a failure.
+//! A connection on which every request has a deadline.
+//!
+//! The blocking client can't give up on a silent server, so this runs the asynchronous one on the calling thread.
 
-use std::fs;
+use std::future::poll_fn;
 use std::io;
-use std::path::Path;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{RecvTimeoutError, channel};
-use std::thread;
 use std::time::Duration;
 
-use postgres::config::SslMode;
-use postgres::error::{DbError, SqlState};
-use postgres::types::ToSql;
-use postgres::{Client, Statement};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
+use tokio::runtime::{self, Handle, Runtime};
+use tokio::sync::Notify;
+use tokio::task::JoinHandle;
+use tokio::time::timeout;
+use tokio_postgres::error::{DbError, SqlState};
+use tokio_postgres::tls::MakeTlsConnect;
+use tokio_postgres::{AsyncMessage, Client, Config, Error, NoTls, Socket, Statement};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::address::{DatabaseAddress, with_sources};
-use althing::chain::line::EncodedBatch;
+use super::address::DatabaseAddress;
+use super::failure::{Cause, ServerError};
 
-/// Time that one host is tried.
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a closing connection may take to tell the server.
+const GOODBYE: Duration = Duration::from_millis(100);
 
-/// Time that a connection may be silent before the server is asked whether it lives, and how often.
-const KEEPALIVE: Duration = Duration::from_secs(10);
-
-/// Time that what was sent may stay without an answer of the server's machine.
-const SILENCE: Duration = Duration::from_secs(20);
-
-/// A connection with what was noticed on it.
+/// A session with a server that takes writes.
 pub(super) struct Connection {
+    // Dropped before the driver, which then closes the session.
     pub(super) client: Client,
     /// The statement that inserts a batch, once it was needed.
-    insert: Option<Statement>,
-    /// True if the server warned that a commit may not have reached its standbys.
-    is_in_doubt: Arc<AtomicBool>,
-    /// `None` in the clear.
+    pub(super) insert: Option<Statement>,
+    /// The server's position in the URL.
+    pub(super) server: usize,
+    pub(super) driver: Driver,
+}
+
+/// Runs a connection's requests.
+pub(super) struct Driver {
+    /// `None` only while this is dropped.
+    runtime: Option<Runtime>,
+    /// The task that reads and writes the socket.
+    task: Option<JoinHandle<()>>,
+    messages: Arc<Messages>,
+    silence_timeout: Duration,
     tls: Option<MakeRustlsConnect>,
 }
 
-/// A server did not do what it was asked to, or there is none.
-pub(super) struct ServerError {
-    pub(super) error: io::Error,
-    /// True if it may help to wait.
-    pub(super) may_pass: bool,
-}
-
-impl From<&postgres::Error> for ServerError {
-    fn from(error: &postgres::Error) -> Self {
-        Self {
-            error: io::Error::other(with_sources(error)),
-            may_pass: is_of_the_connection(error),
-        }
-    }
-}
-
-impl From<io::Error> for ServerError {
-    fn from(error: io::Error) -> Self {
-        Self {
-            error,
-            may_pass: false,
-        }
-    }
+/// What the server has sent besides its answers.
+#[derive(Default)]
+struct Messages {
+    /// True if it warned that a commit may not have reached its standbys.
+    is_in_doubt: AtomicBool,
+    notified: Notify,
 }
 
 impl Connection {
-    /// Connects to the first host that takes writes.
-    pub(super) fn open(address: &DatabaseAddress) -> Result<Self, ServerError> {
-        let mut config = address.config.clone();
-        if config.get_connect_timeout().is_none() {
-            config.connect_timeout(CONNECT_TIMEOUT);
-        }
-        config.keepalives_idle(KEEPALIVE);
-        if config.get_tcp_user_timeout().is_none() {
-            config.tcp_user_timeout(SILENCE);
-        }
-        config.application_name("althing");
-        if config.get_password().is_none()
-            && let Ok(password) = std::env::var("PGPASSWORD")
-        {
-            config.password(password);
-        }
-        let is_in_doubt = Arc::new(AtomicBool::new(false));
-        let doubt = Arc::clone(&is_in_doubt);
-        let notice = move |notice: DbError| {
-            if is_abandoned_standby_wait(&notice) {
-                doubt.store(true, Ordering::SeqCst);
+    /// Connects to a server that takes writes. The URL's servers are tried in turn, starting with `first`.
+    pub(super) fn open(address: &DatabaseAddress, first: usize) -> Result<Self, ServerError> {
+        let mut driver = Driver::new(address)?;
+        let limit = address.connect_timeout();
+        let mut failures = Vec::new();
+
+        let count = address.server_count();
+        for server in (0..count).cycle().skip(first).take(count) {
+            let resolved = driver.run_within(limit, address.resolve(server));
+            let configs = resolved.unwrap_or_else(|error| {
+                failures.push(error);
+                Vec::new()
+            });
+            for config in configs {
+                match driver.connect(&config, limit) {
+                    Ok(client) => {
+                        return Ok(Self {
+                            client,
+                            insert: None,
+                            server,
+                            driver,
+                        });
+                    }
+                    Err(error) => failures.push(error),
+                }
             }
-        };
-        config.notice_callback(notice);
-        let tls = match address.config.get_ssl_mode() {
-            SslMode::Disable => None,
-            _ => {
-                let config = client_config(address.root_certificates.as_deref())?;
-                Some(MakeRustlsConnect::new(config))
-            }
-        };
-        let connected = match &tls {
-            None => config.connect(postgres::NoTls),
-            Some(tls) => config.connect(tls.clone()),
-        };
-        let mut client = connected.map_err(|error| ServerError::from(&error))?;
-        insist_on_durability(&mut client).map_err(|error| ServerError::from(&error))?;
+        }
+
+        // Of equal causes, report the first server's: the later ones are usually standbys, which only say so.
+        let worst = failures.into_iter().rev().max_by_key(|error| error.cause);
+        Err(worst.unwrap_or_else(|| ServerError::new(Cause::Unavailable, "no host has an address")))
+    }
+}
+
+impl Driver {
+    fn new(address: &DatabaseAddress) -> io::Result<Self> {
         Ok(Self {
-            client,
-            insert: None,
-            is_in_doubt,
-            tls,
+            tls: address.tls()?,
+            runtime: Some(
+                runtime::Builder::new_current_thread()
+                    .enable_all()
+                    .build()?,
+            ),
+            task: None,
+            messages: Arc::default(),
+            silence_timeout: address.silence_timeout(),
         })
     }
 
-    /// Does `act`, and asks the server to give it up whenever `limit` has passed. A commit that waits for a standby
-    /// stays where it is then, and the server warns of that.
-    pub(super) fn within<T>(
-        &mut self,
+    fn connect(&mut self, config: &Config, limit: Duration) -> Result<Client, ServerError> {
+        let messages = Arc::clone(&self.messages);
+        let (client, task) = match self.tls.clone() {
+            None => self.run_within(limit, start_session(config, NoTls, messages)),
+            Some(tls) => self.run_within(limit, start_session(config, tls, messages)),
+        }?;
+        self.task = Some(task);
+        Ok(client)
+    }
+
+    /// Waits for the answer to a request that the server has no reason to delay.
+    pub(super) fn run<T>(
+        &self,
+        request: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, ServerError> {
+        self.run_within(self.silence_timeout, request)
+    }
+
+    pub(super) fn run_within<T, E: Into<ServerError>>(
+        &self,
         limit: Duration,
-        act: impl FnOnce(&mut Self) -> T,
-    ) -> io::Result<T> {
-        let (token, tls) = (self.client.cancel_token(), self.tls.clone());
-        let (done, is_done) = channel::<()>();
-        let watch = move || {
-            while is_done.recv_timeout(limit) == Err(RecvTimeoutError::Timeout) {
-                // Where the server can't be reached, the connection ends by itself.
-                let _ = match tls.clone() {
-                    None => token.cancel_query(postgres::NoTls),
-                    Some(tls) => token.cancel_query(tls),
-                };
-            }
-        };
-        // The scope waits for the thread, so that no request to give up hits what comes next.
-        thread::scope(|scope| {
-            thread::Builder::new().spawn_scoped(scope, watch)?;
-            let acted = act(self);
-            drop(done);
-            Ok(acted)
-        })
+        request: impl Future<Output = Result<T, E>>,
+    ) -> Result<T, ServerError> {
+        match self.wait(limit, request) {
+            Some(answer) => answer.map_err(Into::into),
+            None => Err(ServerError::silence(limit)),
+        }
     }
 
-    /// Inserts a batch: its first and last number, its hash, its lines.
-    pub(super) fn insert(
-        &mut self,
-        schema: &str,
-        batch: &EncodedBatch,
-    ) -> Result<(), postgres::Error> {
-        let insert = match &self.insert {
-            Some(insert) => insert,
-            None => self.insert.insert(self.client.prepare(&format!(
-                "INSERT INTO {schema}.batches (first, last, hash, lines) VALUES ($1, $2, $3, $4)"
-            ))?),
-        };
-        let (first, last) = (first_of(batch), batch.head().seq.cast_signed());
-        let hash = batch.head().hash.as_bytes().as_slice();
-        let row: [&(dyn ToSql + Sync); 4] = [&first, &last, &hash, &batch.bytes()];
-        self.client.execute(insert, &row).map(drop)
+    /// Runs a commit, and asks the server to give it up after `limit`. A commit that is waiting for a standby then
+    /// stays on the primary, and the server warns of that.
+    pub(super) fn commit<T>(
+        &self,
+        client: &Client,
+        limit: Duration,
+        request: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, ServerError> {
+        let mut request = pin!(request);
+        if let Some(answer) = self.wait(limit, request.as_mut()) {
+            return Ok(answer?);
+        }
+
+        let token = client.cancel_token();
+        let cancelled = self.run(async {
+            match self.tls.clone() {
+                None => token.cancel_query(NoTls).await?,
+                Some(tls) => token.cancel_query(tls).await?,
+            }
+            request.await
+        });
+        // Whatever failed now, the commit may have been carried out.
+        cancelled.map_err(|error| ServerError::new(Cause::NoAnswer, error))
+    }
+
+    /// Waits for a notification on a channel that the session listens to, or until `at_most` has passed.
+    pub(super) fn await_notification(&self, at_most: Duration) {
+        self.wait(at_most, self.messages.notified.notified());
     }
 
     /// Returns whether the server warned of a commit that may not be durable since this was last asked.
     pub(super) fn take_doubt(&self) -> bool {
-        self.is_in_doubt.swap(false, Ordering::SeqCst)
+        self.messages.is_in_doubt.swap(false, Ordering::SeqCst)
+    }
+
+    fn wait<T>(&self, limit: Duration, future: impl Future<Output = T>) -> Option<T> {
+        let runtime = self.runtime.as_ref()?;
+        runtime.block_on(async { timeout(limit, future).await.ok() })
     }
 }
 
-/// The number of the first line.
-pub(super) fn first_of(batch: &EncodedBatch) -> i64 {
-    (batch.previous().seq + 1).cast_signed()
+impl Drop for Driver {
+    fn drop(&mut self) {
+        // Blocking would panic inside another runtime. The server then just sees the socket close.
+        if let Some(task) = self.task.take()
+            && Handle::try_current().is_err()
+        {
+            self.wait(GOODBYE, task);
+        }
+        if let Some(runtime) = self.runtime.take() {
+            // Dropping it would wait for a name lookup that hangs.
+            runtime.shutdown_background();
+        }
+    }
+}
+
+async fn start_session<T>(
+    config: &Config,
+    tls: T,
+    messages: Arc<Messages>,
+) -> Result<(Client, JoinHandle<()>), Error>
+where
+    T: MakeTlsConnect<Socket>,
+    T::Stream: Send + 'static,
+{
+    let (client, mut connection) = config.connect(tls).await?;
+    let task = tokio::spawn(async move {
+        // After an error, the client's requests fail because the connection is closed.
+        while let Some(Ok(message)) = poll_fn(|context| connection.poll_message(context)).await {
+            match message {
+                AsyncMessage::Notice(notice) if is_abandoned_standby_wait(&notice) => {
+                    messages.is_in_doubt.store(true, Ordering::SeqCst);
+                }
+                AsyncMessage::Notification(_) => messages.notified.notify_one(),
+                _ => {}
+            }
+        }
+    });
+    insist_on_durability(&client).await?;
+    Ok((client, task))
 }
 
 /// Whether a notice says that a commit may not have reached the standbys. The SQLSTATE is generic and the text is
@@ -178,68 +225,10 @@ fn is_abandoned_standby_wait(notice: &DbError) -> bool {
 }
 
 /// A server may be set up to acknowledge what is not on its disk.
-fn insist_on_durability(client: &mut Client) -> Result<(), postgres::Error> {
+async fn insist_on_durability(client: &Client) -> Result<(), Error> {
     // A warning is the only sign that a commit stopped waiting for its standbys.
-    client.batch_execute("SET client_min_messages = warning")?;
-    let row = client.query_one("SELECT current_setting('synchronous_commit')", &[])?;
-    if matches!(row.get::<_, &str>(0), "off" | "local") {
-        client.batch_execute("SET synchronous_commit = on")?;
-    }
-    Ok(())
-}
-
-fn client_config(roots: Option<&Path>) -> io::Result<ClientConfig> {
-    let mut store = RootCertStore::empty();
-    match roots {
-        Some(path) => {
-            let pem = fs::read(path)
-                .map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
-            for certificate in CertificateDer::pem_slice_iter(&pem) {
-                let bad = |error: &dyn std::error::Error| {
-                    io::Error::other(format!("{}: {error}", path.display()))
-                };
-                let certificate = certificate.map_err(|error| bad(&error))?;
-                store.add(certificate).map_err(|error| bad(&error))?;
-            }
-        }
-        None => {
-            let found = rustls_native_certs::load_native_certs();
-            store.add_parsable_certificates(found.certs);
-        }
-    }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let config = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(io::Error::other)?
-        .with_root_certificates(store)
-        .with_no_client_auth();
-    Ok(config)
-}
-
-/// Returns whether trying again, on another connection, may help: the server is gone, going or not the primary.
-fn is_of_the_connection(error: &postgres::Error) -> bool {
-    if error.is_closed() {
-        return true;
-    }
-    match error.code() {
-        None => true,
-        Some(code) => {
-            let class = code.code();
-            // Connection exceptions, operator intervention, a transaction that was rolled back for
-            // others' sake, and a server that has become a standby.
-            class.starts_with("08")
-                || class.starts_with("57P")
-                || class.starts_with("40")
-                || *code == SqlState::READ_ONLY_SQL_TRANSACTION
-        }
-    }
-}
-
-/// Returns whether the constraints refused a batch: the head is another, or the batch is there already.
-pub(super) fn is_conflict(error: &postgres::Error) -> bool {
-    let conflicts = [
-        SqlState::UNIQUE_VIOLATION,
-        SqlState::INTEGRITY_CONSTRAINT_VIOLATION,
-    ];
-    error.code().is_some_and(|code| conflicts.contains(code))
+    let settings = "SET client_min_messages = warning;
+                    SELECT set_config('synchronous_commit', 'on', false)
+                    WHERE current_setting('synchronous_commit') IN ('off', 'local')";
+    client.batch_execute(settings).await
 }

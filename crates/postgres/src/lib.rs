@@ -1,4 +1,4 @@
-//! One ledger for many machines of one operator, in PostgreSQL.
+//! One operator's ledger in PostgreSQL.
 //!
 //! The table is the ledger: each row holds the lines of one append, byte for byte, and a trigger refuses rows that
 //! don't extend the head. Each machine keeps a verified cache in the usual file format (see
@@ -16,8 +16,12 @@
 
 mod address;
 mod connection;
+mod failure;
 mod schema;
+mod servers;
 mod table;
 
 pub use address::{DatabaseAddress, DatabaseAddressError};
+#[doc(hidden)]
+pub use failure::hint;
 pub use table::PostgresTable;

@@ -1,6 +1,6 @@
 //! The table and its constraints.
 
-use postgres::{Client, GenericClient};
+use tokio_postgres::{Client, Error};
 
 /// The version of the tables that this program knows.
 pub(super) const VERSION: i32 = 1;
@@ -73,32 +73,33 @@ CREATE TRIGGER append_only_table BEFORE TRUNCATE ON {schema}.batches
 "#;
 
 /// Makes the tables in `schema`. Doing it again, or from two places at once, does no harm.
-pub(super) fn create(client: &mut Client, schema: &str) -> Result<(), postgres::Error> {
-    let mut transaction = client.transaction()?;
-    transaction.execute(
-        "SELECT pg_advisory_xact_lock(hashtextextended('althing schema ' || $1, 0))",
-        &[&schema],
-    )?;
-    transaction.batch_execute(&format!("CREATE SCHEMA IF NOT EXISTS {schema}"))?;
-    if !has_tables(&mut transaction, schema)? {
-        transaction.batch_execute(&TABLES.replace("{schema}", schema))?;
+pub(super) async fn create(client: &mut Client, schema: &str) -> Result<(), Error> {
+    let transaction = client.transaction().await?;
+    let lock = "SELECT pg_advisory_xact_lock(hashtextextended('althing schema ' || $1, 0))";
+    transaction.execute(lock, &[&schema]).await?;
+    let create = format!("CREATE SCHEMA IF NOT EXISTS {schema}");
+    transaction.batch_execute(&create).await?;
+
+    if !has_tables(transaction.client(), schema).await? {
+        let tables = TABLES.replace("{schema}", schema);
+        transaction.batch_execute(&tables).await?;
         let insert = format!("INSERT INTO {schema}.format (version) VALUES ($1)");
-        transaction.execute(&insert, &[&VERSION])?;
+        transaction.execute(&insert, &[&VERSION]).await?;
     }
-    transaction.commit()
+    transaction.commit().await
 }
 
 /// Returns the version that the database holds; `None` where there are no tables.
-pub(super) fn version(client: &mut Client, schema: &str) -> Result<Option<i32>, postgres::Error> {
-    if !has_tables(client, schema)? {
+pub(super) async fn version(client: &Client, schema: &str) -> Result<Option<i32>, Error> {
+    if !has_tables(client, schema).await? {
         return Ok(None);
     }
-    let row = client.query_one(&format!("SELECT max(version) FROM {schema}.format"), &[])?;
-    row.try_get(0)
+    let select = format!("SELECT max(version) FROM {schema}.format");
+    client.query_one(&select, &[]).await?.try_get(0)
 }
 
-fn has_tables(client: &mut impl GenericClient, schema: &str) -> Result<bool, postgres::Error> {
+async fn has_tables(client: &Client, schema: &str) -> Result<bool, Error> {
     let table = format!("{schema}.format");
-    let found = client.query_one("SELECT to_regclass($1) IS NOT NULL", &[&table])?;
-    found.try_get(0)
+    let select = "SELECT to_regclass($1) IS NOT NULL";
+    client.query_one(select, &[&table]).await?.try_get(0)
 }

@@ -2,16 +2,19 @@
 
 use std::fmt;
 use std::io;
+use std::pin::pin;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use postgres::error::SqlState;
-use postgres::fallible_iterator::FallibleIterator as _;
-use postgres::{Client, Row};
+use futures_util::TryStreamExt as _;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::types::{ToSql, Type};
+use tokio_postgres::{Client, Error, Statement};
 
-use super::address::{DatabaseAddress, with_sources};
-use super::connection::{Connection, ServerError, first_of, is_conflict};
+use super::address::DatabaseAddress;
+use super::connection::Connection;
+use super::failure::{Cause, ServerError, is_conflict};
 use super::schema;
 use althing::chain::line::{EncodedBatch, Head};
 use althing::storage::{AppendError, LockTimeout, Upstream, UpstreamBatch, UpstreamError};
@@ -27,6 +30,15 @@ const COMMIT: &str = "SELECT pg_logical_emit_message(true, 'althing', '')";
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(100);
 
+/// The longest wait for the write lock in one request. Reads share the connection, and get their turn in between.
+const LOCK_SLICE: Duration = Duration::from_millis(250);
+const BETWEEN_SLICES: Duration = Duration::from_millis(5);
+
+/// The rows in a read's first request: the one with the reader's head, and one more. Most readers only want to know
+/// whether there is another.
+const FIRST_PAGE: i64 = 2;
+const PAGE: i64 = 512;
+
 /// The ledger of one schema, through one connection.
 ///
 /// The table's constraints implement compare-and-append: a row, which is one batch, must extend the last one. If the
@@ -38,6 +50,7 @@ pub struct PostgresTable {
     first: Duration,
     /// Time that another server is waited for, and the end of an append.
     patience: Duration,
+    is_interactive: bool,
     tell: Option<Tell>,
     slot: Mutex<Slot>,
 }
@@ -51,6 +64,10 @@ struct Slot {
     connection: Option<Connection>,
     /// True if there ever was one: a server that was never there is not waited for.
     has_served: bool,
+    /// The position in the URL of the server to try first.
+    next_server: usize,
+    /// True if the current outage has been announced.
+    has_told: bool,
 }
 
 impl fmt::Debug for PostgresTable {
@@ -69,6 +86,7 @@ impl PostgresTable {
             address,
             first: Duration::ZERO,
             patience: PATIENCE,
+            is_interactive: false,
             tell: None,
             slot: Mutex::default(),
         }
@@ -98,6 +116,14 @@ impl PostgresTable {
         self
     }
 
+    /// Lets only appends wait longer for a server than the first connection does, because a user may be waiting.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn interactive(mut self) -> Self {
+        self.is_interactive = true;
+        self
+    }
+
     fn failed(&self, source: io::Error) -> UpstreamError {
         let name = self.name();
         UpstreamError::Failed { name, source }
@@ -108,17 +134,21 @@ impl PostgresTable {
         self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Asks what may be asked again where there is no answer.
+    /// Makes a request that is safe to repeat.
     fn ask<T>(
         &self,
-        ask: impl FnMut(&mut Connection) -> Result<T, postgres::Error>,
+        ask: impl FnMut(&mut Connection) -> Result<T, ServerError>,
     ) -> Result<T, UpstreamError> {
-        let answer = self.ask_until_answered(ask);
-        answer.map_err(|unanswered| self.failed(unanswered.error))
+        let patience = match self.is_interactive {
+            true => self.first,
+            false => self.patience,
+        };
+        let answer = self.ask_until_answered(patience, ask);
+        answer.map_err(|unanswered| self.failed(unanswered.error.into_source()))
     }
 
     /// Says that there is no server at the moment.
-    fn say_that_it_waits(&self, error: &io::Error, time: Duration) {
+    fn say_that_it_waits(&self, error: &ServerError, time: Duration) {
         if let Some(tell) = &self.tell {
             let name = self.name();
             tell(&format!(
@@ -128,64 +158,84 @@ impl PostgresTable {
         }
     }
 
-    /// Asks on one connection after the other, for as long as a server that is gone may be replaced.
+    /// Asks on one connection after the other, for up to `patience`, until a server answers.
     fn ask_until_answered<T>(
         &self,
-        mut ask: impl FnMut(&mut Connection) -> Result<T, postgres::Error>,
+        patience: Duration,
+        mut ask: impl FnMut(&mut Connection) -> Result<T, ServerError>,
     ) -> Result<T, Unanswered> {
-        let mut slot = self.lock();
+        // The time counts from here, so that callers who queue for the connection don't add up their waits.
         let began = Instant::now();
-        let mut is_first = true;
+        let mut slot = self.lock();
         let mut was_sent = false;
         loop {
-            let answer = match slot.connection(&self.address) {
-                Ok(connection) => ask(connection).map_err(|error| {
-                    was_sent |= may_have_arrived(&error);
-                    ServerError::from(&error)
-                }),
-                Err(error) => Err(error),
-            };
-            let ServerError { error, may_pass } = match answer {
-                Ok(answer) => return Ok(answer),
+            let was_connected = slot.connection.is_some();
+            let answer = slot.connection(&self.address).and_then(|connection| {
+                ask(connection).inspect_err(|error| was_sent |= error.cause == Cause::NoAnswer)
+            });
+            let error = match answer {
+                Ok(answer) => {
+                    slot.has_told = false;
+                    return Ok(answer);
+                }
                 Err(error) => error,
             };
-            if !may_pass {
+
+            // A server that is being replaced may fail a login in other ways too, for example because it is full.
+            let may_be_replaced =
+                slot.has_served && slot.connection.is_none() && error.cause == Cause::Other;
+            if !error.cause.may_pass() && !may_be_replaced {
                 return Err(Unanswered { error, was_sent });
             }
-            slot.connection = None;
-            let time = if slot.has_served {
-                self.patience
-            } else {
-                self.first
+            slot.disconnect();
+            if was_connected {
+                // An old connection says nothing about the other servers, so they are tried at least once.
+                continue;
+            }
+
+            let time = match slot.has_served {
+                true => patience,
+                false => self.first,
             };
             if began.elapsed() >= time {
                 return Err(Unanswered { error, was_sent });
             }
-            if std::mem::take(&mut is_first) {
+            if !std::mem::replace(&mut slot.has_told, true) {
                 self.say_that_it_waits(&error, time);
             }
             thread::sleep(PAUSE);
         }
     }
 
-    /// Returns what became of a batch that the constraints refused: it is there already, or another is.
-    fn judge(
+    /// Inserts a batch. If the constraints refuse it, this finds out whether it is there already, or another one is.
+    async fn insert(
         &self,
-        connection: &mut Connection,
+        client: &Client,
+        insert: &Statement,
         batch: &EncodedBatch,
-    ) -> Result<Result<(), AppendError>, postgres::Error> {
+    ) -> Result<Result<(), AppendError>, Error> {
+        let first = (batch.previous().seq + 1).cast_signed();
+        let last = batch.head().seq.cast_signed();
+        let hash = batch.head().hash.as_bytes().as_slice();
+        let row: [&(dyn ToSql + Sync); 4] = [&first, &last, &hash, &batch.bytes()];
+        match client.execute(insert, &row).await {
+            Err(error) if is_conflict(&error) => {}
+            inserted => return inserted.map(|_| Ok(())),
+        }
+
         let schema = &self.address.schema;
         let select = format!("SELECT hash FROM {schema}.batches WHERE first = $1");
-        let found = connection.client.query_opt(&select, &[&first_of(batch)])?;
+        let found = client.query_opt(&select, &[&first]).await?;
         // Each line binds all lines before it: if the last is ours, all are.
-        if found.is_some_and(|row| row.get::<_, &[u8]>(0) == batch.head().hash.as_bytes()) {
+        if found.is_some_and(|row| row.get::<_, &[u8]>(0) == hash) {
             // It may be there and nowhere else: an earlier commit may not have waited for its standbys.
             // One behind it does.
-            connection.client.execute(COMMIT, &[])?;
+            client.execute(COMMIT, &[]).await?;
             return Ok(Ok(()));
         }
+
         let select = format!("SELECT last, hash FROM {schema}.batches ORDER BY first DESC LIMIT 1");
-        let head = connection.client.query_opt(&select, &[])?;
+        let head = client.query_opt(&select, &[]).await?;
         let head = head.map_or(Head::GENESIS, |row| Head {
             seq: row.get::<_, i64>(0).cast_unsigned(),
             hash: digest(row.get(1)),
@@ -200,21 +250,25 @@ impl PostgresTable {
         &self,
         connection: &mut Connection,
         batch: &EncodedBatch,
-    ) -> Result<Result<(), AppendError>, postgres::Error> {
-        let schema = &self.address.schema;
-        // Only a warning about this commit counts.
-        connection.take_doubt();
-        let appended = connection.within(self.patience, |connection| {
-            match connection.insert(schema, batch) {
-                Err(error) if is_conflict(&error) => self.judge(connection, batch),
-                inserted => inserted.map(Ok),
-            }
-        });
-        let outcome = match appended {
-            Ok(outcome) => outcome?,
-            Err(error) => return Ok(Err(AppendError::Io(error))),
+    ) -> Result<Result<(), AppendError>, ServerError> {
+        let Connection {
+            client,
+            insert,
+            driver,
+            ..
+        } = connection;
+        let insert = match insert {
+            Some(insert) => insert,
+            None => insert.insert(driver.run(client.prepare(&format!(
+                "INSERT INTO {}.batches (first, last, hash, lines) VALUES ($1, $2, $3, $4)",
+                self.address.schema
+            )))?),
         };
-        if outcome.is_ok() && connection.take_doubt() {
+
+        // Only a warning about this commit counts.
+        driver.take_doubt();
+        let outcome = driver.commit(client, self.patience, self.insert(client, insert, batch))?;
+        if outcome.is_ok() && driver.take_doubt() {
             let doubt = io::Error::other("the server warns that its standbys may not have it");
             return Ok(Err(AppendError::DurabilityUnknown(doubt)));
         }
@@ -224,7 +278,7 @@ impl PostgresTable {
 
 /// Nobody answered, or the answer was no.
 struct Unanswered {
-    error: io::Error,
+    error: ServerError,
     /// True if a server may have got the question.
     was_sent: bool,
 }
@@ -233,31 +287,32 @@ impl Slot {
     fn connection(&mut self, address: &DatabaseAddress) -> Result<&mut Connection, ServerError> {
         let connection = match self.connection.take() {
             Some(connection) => connection,
-            None => Connection::open(address).map_err(|error| ServerError {
-                may_pass: error.may_pass || self.has_served,
-                ..error
-            })?,
+            None => Connection::open(address, self.next_server)?,
         };
         self.has_served = true;
         Ok(self.connection.insert(connection))
     }
-}
 
-/// Returns whether the server may have got what was sent, and not have lived to answer.
-fn may_have_arrived(error: &postgres::Error) -> bool {
-    error
-        .code()
-        .is_none_or(|code| *code == SqlState::ADMIN_SHUTDOWN || *code == SqlState::CRASH_SHUTDOWN)
+    /// Ends a connection that has failed. Its server is tried last next time, because it may be frozen.
+    fn disconnect(&mut self) {
+        if let Some(connection) = self.connection.take() {
+            self.next_server = connection.server + 1;
+        }
+    }
 }
 
 impl Upstream for PostgresTable {
     fn set_up(&self) -> Result<(), UpstreamError> {
-        self.ask(|connection| schema::create(&mut connection.client, &self.address.schema))
+        // It ends with a commit, which may have to wait for a standby.
+        let limit = self.patience.max(self.address.silence_timeout());
+        self.ask(|Connection { client, driver, .. }| {
+            driver.run_within(limit, schema::create(client, &self.address.schema))
+        })
     }
 
     fn check(&self) -> Result<(), UpstreamError> {
         let name = &self.address.schema;
-        let problem = match self.ask(|it| schema::version(&mut it.client, name))? {
+        let problem = match self.ask(|it| it.driver.run(schema::version(&it.client, name)))? {
             Some(schema::VERSION) => return Ok(()),
             None => format!("there is no ledger in schema {name}"),
             Some(version) => format!(
@@ -270,49 +325,51 @@ impl Upstream for PostgresTable {
 
     fn wait_for_more(&self, at_most: Duration) -> Result<(), UpstreamError> {
         let listen = format!("LISTEN {}", self.address.schema);
-        self.ask(|connection| {
-            connection.client.batch_execute(&listen)?;
-            let mut notifications = connection.client.notifications();
-            notifications.timeout_iter(at_most).next().map(drop)
+        self.ask(|Connection { client, driver, .. }| {
+            driver.run(client.batch_execute(&listen))?;
+            driver.await_notification(at_most);
+            Ok(())
         })
     }
 
     fn take_turn(&self, wait: LockTimeout) -> Result<(), UpstreamError> {
         let key = format!("althing turn {}", self.address.schema);
-        let taken = self.ask(|connection| {
-            let client = &mut connection.client;
-            let attempt = "SELECT pg_try_advisory_lock(hashtextextended($1, 0))";
-            let is_free: bool = client.query_one(attempt, &[&key])?.get(0);
-            match wait {
-                LockTimeout::For(time) if !is_free => wait_for_turn(client, &key, time),
-                _ => Ok(is_free),
+        let timeout = match wait {
+            LockTimeout::No => Duration::ZERO,
+            LockTimeout::For(time) => time,
+        };
+        let began = Instant::now();
+        loop {
+            let slice = timeout.saturating_sub(began.elapsed()).min(LOCK_SLICE);
+            if self.ask(|it| it.driver.run(take_lock(&it.client, &key, slice)))? {
+                return Ok(());
             }
-        })?;
-        if taken {
-            return Ok(());
+            if began.elapsed() >= timeout {
+                return Err(UpstreamError::InUse { name: self.name() });
+            }
+            thread::sleep(BETWEEN_SLICES);
         }
-        Err(UpstreamError::InUse { name: self.name() })
     }
 
     fn end_turn(&self) {
         let mut slot = self.lock();
         let unlock = "SELECT pg_advisory_unlock_all()";
-        if let Some(connection) = &mut slot.connection
-            && connection.client.execute(unlock, &[]).is_err()
+        if let Some(Connection { client, driver, .. }) = &slot.connection
+            && driver.run(client.batch_execute(unlock)).is_err()
         {
             // The end of the connection gives the lock back.
-            slot.connection = None;
+            slot.disconnect();
         }
     }
 
     fn append(&self, batch: &EncodedBatch) -> Result<(), AppendError> {
-        let asked = self.ask_until_answered(|connection| self.try_append(connection, batch));
-        match asked {
+        let append = |connection: &mut Connection| self.try_append(connection, batch);
+        match self.ask_until_answered(self.patience, append) {
             Ok(outcome) => outcome,
             Err(Unanswered { error, was_sent }) if was_sent => {
-                Err(AppendError::DurabilityUnknown(error))
+                Err(AppendError::DurabilityUnknown(io::Error::other(error)))
             }
-            Err(Unanswered { error, .. }) => Err(AppendError::Io(error)),
+            Err(Unanswered { error, .. }) => Err(AppendError::Io(io::Error::other(error))),
         }
     }
 
@@ -324,34 +381,41 @@ impl Upstream for PostgresTable {
         let select = format!(
             "SELECT first, last, hash, CASE WHEN last = $1 THEN '' ELSE lines END
              FROM {schema}.batches
-             WHERE first >= coalesce((SELECT max(first) FROM {schema}.batches WHERE first <= $1), 0)
-             ORDER BY first",
+             WHERE first >= coalesce($2, (SELECT max(first) FROM {schema}.batches WHERE first <= $1), 0)
+             ORDER BY first LIMIT $3",
             schema = self.address.schema
         );
-        let from = head.seq.cast_signed();
-        let mut pass_on = |row: &Row| {
-            take(&UpstreamBatch {
-                first: row.get::<_, i64>(0).cast_unsigned(),
-                last: row.get::<_, i64>(1).cast_unsigned(),
-                hash: row.get(2),
-                lines: row.get(3),
-            })
-        };
-        self.ask(|connection| {
-            let mut rows = connection.client.query_raw(&select, [&from])?;
-            let mut next = rows.next()?;
-            // From the first row on, an error is no reason to ask again: the row would be taken twice.
-            Ok(loop {
-                let Some(row) = next else { break Ok(()) };
-                if let Err(refused) = pass_on(&row) {
-                    break Err(refused);
+        // Where the next request starts, so that no row is passed on twice if the connection breaks.
+        let mut resume_at: Option<i64> = None;
+        let mut limit = FIRST_PAGE;
+        loop {
+            let count = self.ask(|Connection { client, driver, .. }| {
+                let parameters = [Some(head.seq.cast_signed()), resume_at, Some(limit)];
+                let parameters = parameters.map(|value| (value, Type::INT8));
+                let mut rows = pin!(driver.run(client.query_typed_raw(&select, parameters))?);
+
+                let mut count = 0;
+                while let Some(row) = driver.run(rows.try_next())? {
+                    let first: i64 = row.get(0);
+                    let batch = UpstreamBatch {
+                        first: first.cast_unsigned(),
+                        last: row.get::<_, i64>(1).cast_unsigned(),
+                        hash: row.get(2),
+                        lines: row.get(3),
+                    };
+                    if let Err(refused) = take(&batch) {
+                        return Ok(Err(refused));
+                    }
+                    resume_at = Some(first.saturating_add(1));
+                    count += 1;
                 }
-                match rows.next() {
-                    Ok(row) => next = row,
-                    Err(error) => break Err(self.failed(io::Error::other(with_sources(&error)))),
-                }
-            })
-        })?
+                Ok(Ok(count))
+            })??;
+            if count < limit {
+                return Ok(());
+            }
+            limit = PAGE;
+        }
     }
 
     fn name(&self) -> String {
@@ -359,14 +423,20 @@ impl Upstream for PostgresTable {
     }
 }
 
-/// Waits in line; whether it is this writer's turn then.
-fn wait_for_turn(client: &mut Client, key: &str, time: Duration) -> Result<bool, postgres::Error> {
-    // None at all would mean for ever.
-    let milliseconds = time.as_millis().clamp(1, i32::MAX as u128);
-    client.batch_execute(&format!("SET lock_timeout = {milliseconds}"))?;
+/// Takes the advisory lock, waiting in line for up to `time`. Returns whether it did.
+async fn take_lock(client: &Client, key: &str, time: Duration) -> Result<bool, Error> {
+    let attempt = "SELECT pg_try_advisory_lock(hashtextextended($1, 0))";
+    let is_free: bool = client.query_one(attempt, &[&key]).await?.get(0);
+    if is_free || time.is_zero() {
+        return Ok(is_free);
+    }
+
+    // A timeout of zero would mean for ever.
+    let setting = format!("SET lock_timeout = {}", time.as_millis().max(1));
+    client.batch_execute(&setting).await?;
     let lock = "SELECT pg_advisory_lock(hashtextextended($1, 0))";
-    let taken = client.execute(lock, &[&key]);
-    client.batch_execute("SET lock_timeout = 0")?;
+    let taken = client.execute(lock, &[&key]).await;
+    client.batch_execute("SET lock_timeout = 0").await?;
     match taken {
         Ok(_) => Ok(true),
         Err(error) if error.code() == Some(&SqlState::LOCK_NOT_AVAILABLE) => Ok(false),

@@ -208,6 +208,7 @@ impl Service {
     /// # Errors
     /// A [`HttpError`] where that can't be had: an old answer is never given instead.
     pub(crate) async fn view(&self) -> Result<Arc<LedgerView>, HttpError> {
+        self.catch_up_with_database().await;
         if self.ledger.is_current()
             && let Some(view) = self.ledger.last_view()
         {
@@ -217,6 +218,17 @@ impl Service {
         let read = timeout(NEWS, blocking(move || ledger.view())).await;
         let read = read.unwrap_or_else(|_| Ok(Err(LedgerError::Behind.into())));
         read?.map_err(|error| HttpError::busy(error.code(), error))
+    }
+
+    /// Fetches what other machines have written to the database since the last poll, so that a member finds the
+    /// proposal that a command has just made. Checks don't wait for this.
+    pub(crate) async fn catch_up_with_database(&self) {
+        if !self.ledger.is_cache() || self.ledger.database_age().is_none_or(|age| age > NEWS) {
+            return;
+        }
+        let ledger = self.ledger.clone();
+        // After a failure the cache still counts for two seconds, and then every answer fails.
+        let _ = timeout(PROBE, blocking(move || ledger.read_database())).await;
     }
 
     /// Asks the writer whether it could write.
@@ -277,10 +289,11 @@ impl Service {
 
     /// The authorizer for one request. Only reading new entries leaves the calling thread.
     pub(crate) async fn authorizer(&self) -> Result<Authorizer, HttpError> {
+        self.catch_up_with_database().await;
         Ok(self.current_authorizer().await?)
     }
 
-    /// As [`authorizer`](Self::authorizer). While the ledger can't be read, blocks and pending stops still deny.
+    /// As [`authorizer`](Self::authorizer), for checks. While the ledger can't be read, blocks and pending stops still deny.
     pub(crate) async fn authorizer_or_last(&self) -> Result<Authorizer, HttpError> {
         let current = self.current_authorizer().await;
         Ok(current.or_else(|cause| self.ledger.last_authorizer(cause))?)

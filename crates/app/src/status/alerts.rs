@@ -35,6 +35,8 @@ pub enum Alert<'a> {
     Unconfirmed(&'a OverdueStop),
     /// The address that this installation has announced.
     ServerDown(&'a str),
+    /// Another server answers at the address of this one, whose ledger is in a database.
+    SecondServer,
     OriginalNotRetired(&'a Uuid),
     WebhookFailing(&'a StuckWebhook),
     ExpiringToken(&'a ExpiringToken),
@@ -74,6 +76,9 @@ impl Status<'_> {
             alerts.push(Alert::Unhealthy(&self.health));
         }
         alerts.extend(own.unserved_address.as_deref().map(Alert::ServerDown));
+        if own.has_second_server {
+            alerts.push(Alert::SecondServer);
+        }
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
         alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
@@ -171,6 +176,7 @@ impl Alert<'_> {
             Self::StillRunning(_) => "still_running",
             Self::Unconfirmed(_) => "unconfirmed_stop",
             Self::ServerDown(_) => "server_down",
+            Self::SecondServer => "second_server",
             Self::OriginalNotRetired(_) => "original_not_retired",
             Self::WebhookFailing(_) => "webhook_failing",
             Self::ExpiringToken(_) => "expiring_token",
@@ -224,6 +230,7 @@ impl Alert<'_> {
             },
 
             Self::SilentMachine
+            | Self::SecondServer
             | Self::OriginalNotRetired(_)
             | Self::WebhookFailing(_)
             | Self::ExpiringToken(_)

@@ -28,6 +28,7 @@ impl Alert<'_> {
             Self::StillRunning(_) => "NOT STOPPED:",
             Self::Unconfirmed(_) => "NOT CONFIRMED:",
             Self::ServerDown(_) => "SERVER DOWN:",
+            Self::SecondServer => "TWO SERVERS:",
             Self::OriginalNotRetired(_) => "RESTORED:",
             Self::WebhookFailing(_) => "WEBHOOK:",
             Self::Notice(_) => "NOTICE:",
@@ -72,6 +73,9 @@ impl Alert<'_> {
                  needed, run `althing host withdraw-address`.",
                 shell_word(url)
             ),
+            Self::SecondServer => "a second server answers at this host's address. The two share the \
+                database, but no logins, tokens or blocks. Keep one server active, and stop the other."
+                .to_owned(),
             Self::OriginalNotRetired(id) => format!(
                 "the installation that the backup came from has not been retired, so this member can't confirm a \
                  stop without it. Once it is gone, with everything that it ran: althing leases --clear {id:.8}",

@@ -126,7 +126,9 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
 
     text.heading("This member's other machines, which have to report on each stop");
     for machine in machines {
-        let kind = if machine.signs {
+        let kind = if machine.is_database {
+            "the machines on PostgreSQL"
+        } else if machine.signs {
             "installation"
         } else {
             "replica"
@@ -141,7 +143,9 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
         if let Some(at) = machine.last_signed_at {
             line += &format!(", last signed on {}", layout::time(at));
         }
-        if !machine.unreported.is_empty() {
+        if machine.is_database {
+            line += ": they never report";
+        } else if !machine.unreported.is_empty() {
             line += &format!(
                 ": has not reported on {}",
                 plural(machine.unreported.len(), "stop")
@@ -151,10 +155,14 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
         text.hanging(format!("  {}  ", dim(&id)), Text::of(line));
     }
 
-    if machines
-        .iter()
-        .any(|machine| !machine.unreported.is_empty())
-    {
+    if let Some(database) = machines.iter().find(|machine| machine.is_database) {
+        text.warning(format!(
+            "This member can't confirm a stop while its ledger is in PostgreSQL. Once no machine uses that database \
+             any more, run `althing leases --clear {:.8}` here.",
+            database.id.to_string()
+        ));
+    }
+    if machines.iter().any(OtherMachine::is_overdue) {
         text.warning(
             "Run `althing status` on that machine. If its token was revoked or has expired, it can't report: \
              give it a new one with `althing join URL --token-file FILE`. Only if it is gone, with \

@@ -196,6 +196,7 @@ pub fn run(
         true => None,
         false => Some(session.signer(&key_name)?),
     };
+    session.fetch_database_if_reachable()?;
     session.sync_once(SyncOptions {
         is_brief: true,
         asks_everyone: true,
@@ -207,7 +208,14 @@ pub fn run(
 
     let plan = planning::agree(&key, &intent, session)?;
     let mut is_stopped = false;
-    if let Some(outcome) = session.commit(&mut key, &plan.plan)?.stop_summary {
+    let committed = session.commit(&mut key, &plan.plan)?;
+    if let Some(outcome) = committed.stop_summary {
+        if committed.kept.is_some() && session.upstream().is_some() {
+            session.warn(
+                "the database does not have this stop yet, so only the machines that a peer reaches know of it. \
+                 Repeat this command until it is in the ledger.",
+            );
+        }
         for warning in &outcome.warnings {
             session.warn(&escaped(warning));
         }

@@ -15,6 +15,7 @@ use clap::Args;
 use super::authority::{Authority, Decision, TokenArgs};
 use super::lease::{self, HUNG, Holder};
 use super::process::{Launch, Leftovers, Supervised, not_started};
+use super::server::server_url;
 use super::signals::{Interrupts, Signals, Waker};
 use super::warnings::warn;
 use super::watchdog::Limits;
@@ -126,6 +127,10 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
     let interrupts = Interrupts::listen().map_err(not_started)?;
     let starting = interrupts.allow();
     let (context, artifact) = context_and_files(&args.context, args.artifact.as_deref())?;
+    let mut log = ResumeLog::new(&args.subject, args.resume);
+    if args.resume && server_url().is_none() {
+        await_database(session, &mut log);
+    }
     Authority::with(session, &args.token, |authority| {
         let signals = Signals::listen().map_err(not_started)?;
         drop(starting);
@@ -139,10 +144,22 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
             context,
             artifact,
             compared: None,
-            log: ResumeLog::new(&args.subject, args.resume),
+            log,
         };
         wrapper.run()
     })
+}
+
+/// Waits until the ledger's database can be read, if there is one. A wrapper may start before its database does, as after
+/// a power cut.
+fn await_database(session: &CliSession, log: &mut ResumeLog) {
+    while let Err(mut error) = session.fetch_database_once() {
+        if let Some(hint) = error.hint.take() {
+            error.message = format!("{}; {hint}", error.message);
+        }
+        log.waiting(&Obstacle::outage(error));
+        thread::sleep(lease::TICK);
+    }
 }
 
 struct Wrapper<'a> {

@@ -1,19 +1,38 @@
 //! The place of the ledger's directory a copy of what is kept elsewhere.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::CliSession;
-use super::ledger::ledger_of;
 use crate::error::CliError;
-use crate::output::CliOutput;
 use crate::upstream;
 use althing::chain::line::Head;
 use althing::storage::upstream::compare;
-use althing::storage::{EntryStore as _, FileStore, LedgerReader, OpenError, OpenOptions};
-use althing_hosting::internal::{SyncOptions, fetch_database, open_copy};
+use althing::storage::{
+    EntryStore as _, FileStore, LedgerFiles, LedgerReader, OpenError, OpenOptions,
+};
+use althing_hosting::internal::SyncOptions;
 use althing_views::layout::escaped;
+
+/// What a command knows of its database's cache.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CacheState {
+    Unread,
+    Current,
+    /// The database could not be read, and the command goes on without it.
+    Stale,
+}
+
+/// Opens the ledger in `dir` for writing, or begins an empty one.
+pub fn open_copy(dir: &Path, options: OpenOptions) -> Result<FileStore, OpenError> {
+    match FileStore::open_with(dir, options) {
+        Err(OpenError::NotFound { .. } | OpenError::NotInitialized { .. }) => {
+            FileStore::create(dir)
+        }
+        opened => opened,
+    }
+}
 
 impl CliSession {
     /// If the ledger is in a database, compares it with the cache byte by byte, and returns the name of the database.
@@ -24,27 +43,6 @@ impl CliSession {
         let reader = LedgerReader::open(&self.ledger)?;
         compare(upstream.as_ref(), reader.reader())?;
         Ok(Some(upstream.name()))
-    }
-
-    /// Forgets the pinned head after a deliberate change, and sets a database's cache aside to be fetched again.
-    pub fn forget_all(&self, output: &CliOutput) -> Result<(), CliError> {
-        if let Some(upstream) = self.upstream.as_deref().filter(|_| !self.ledger.exists()) {
-            // A database restored at a new URL shares its cache with the old one.
-            upstream.check()?;
-            upstream::local_data::attach(upstream, &self.ledger)?;
-        }
-        // What stands here may never have been seen in this place: a repaired copy, for one.
-        let there = LedgerReader::open(&self.ledger).ok();
-        let there = there.and_then(|reader| ledger_of(&reader).ok().flatten());
-        let seen = self.memory().of_path(&self.ledger).ok().flatten();
-        self.forget(there.or(seen.map(|seen| seen.ledger)))?;
-        output.note("the pinned head was forgotten");
-        if let Some(upstream) = self.upstream.as_deref().filter(|_| self.ledger.exists()) {
-            let kept = upstream::local_data::discard_cache(upstream, &self.ledger)?;
-            let kept = escaped(&kept.display().to_string());
-            output.note(&format!("the old cache is kept as {kept}"));
-        }
-        Ok(())
     }
 
     /// Waits until somebody appends, or for so long.
@@ -74,28 +72,51 @@ impl CliSession {
         Ok(())
     }
 
-    pub(super) fn fetch_database_once(&self) -> Result<(), CliError> {
-        if !self.is_caught_up.get() {
+    /// Updates the cache of a database, unless this command has already done that.
+    pub fn fetch_database_once(&self) -> Result<(), CliError> {
+        if self.cache.get() == CacheState::Unread {
             self.fetch_database()?;
-            self.is_caught_up.set(true);
+            self.cache.set(CacheState::Current);
         }
         Ok(())
     }
 
-    /// Updates the cache of a database, which need not exist yet.
-    fn fetch_database(&self) -> Result<(), CliError> {
-        let Some(upstream) = self.upstream.as_ref().filter(|_| !self.is_offline()) else {
+    /// Updates the cache of a database if it can, and otherwise lets the command go on with what is cached. A stop can
+    /// be signed and passed to the peers without the database.
+    pub fn fetch_database_if_reachable(&self) -> Result<(), CliError> {
+        let Err(error) = self.fetch_database_once() else {
             return Ok(());
         };
-        upstream.check()?;
-        if !self.is_caught_up.get() {
-            for warning in upstream::local_data::attach(upstream.as_ref(), &self.ledger)? {
+        let is_outage = ["upstream.failed", "ledger.in-use"].contains(&error.code.as_str());
+        if !is_outage || upstream::local_data::id_in(&self.ledger).is_none() {
+            return Err(error);
+        }
+        self.warn(&format!(
+            "{}; using the local cache",
+            escaped(&error.message)
+        ));
+        self.cache.set(CacheState::Stale);
+        Ok(())
+    }
+
+    /// Updates the cache of a database, which need not exist yet.
+    pub(super) fn fetch_database(&self) -> Result<(), CliError> {
+        let Some(upstream) = self.upstream.as_deref().filter(|_| !self.is_offline()) else {
+            return Ok(());
+        };
+        if self.cache.get() == CacheState::Unread {
+            upstream.check()?;
+            for warning in upstream::local_data::attach(upstream, &self.ledger)? {
                 self.warn(&escaped(&warning));
             }
+            upstream::make_place(&self.ledger)?;
         }
-        upstream::make_place(&self.ledger)?;
-        fetch_database(&self.ledger, upstream.as_ref(), self.wait())?;
-        Ok(())
+
+        match LedgerFiles::of_dir(&self.ledger).refresh_from(upstream, None, self.wait()) {
+            // After a failover to another member, this directory follows the new host, and the database falls behind.
+            Err(OpenError::Upstream(_)) if self.followed()?.is_some() => Ok(()),
+            fetched => Ok(fetched?),
+        }
     }
 
     /// Refuses a place with a ledger, before anybody signs the founding of another one there.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Answer, CliSession, ask_terminal};
+use super::{Answer, CacheState, CliSession, ask_terminal};
 use crate::error::CliError;
 use althing::authorization::Authorizer;
 use althing::ledger::signing::JournaledKey;
@@ -38,7 +38,7 @@ impl CliSession {
             .pinned_heads(self.memory.heads())
             .max_staleness(self.global.max_staleness)
             .database(self.upstream.clone())
-            .cache_is_current()
+            .cache_is_current(self.cache.get() != CacheState::Stale)
             .offline(self.global.offline)
             .private_peers(self.global.private_peers)
     }
@@ -142,6 +142,7 @@ impl CliSession {
 
     /// Syncs once more, briefly, after the command has waited for its user.
     pub fn sync_again(&self) -> Result<(), CliError> {
+        self.fetch_database()?;
         self.has_synced.set(false);
         self.sync_briefly()
     }

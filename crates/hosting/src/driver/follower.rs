@@ -201,7 +201,7 @@ impl Node {
     ) -> Result<Follower, NodeError> {
         // Without these, the first answers would miss what was revoked while the program was down. The follower's first
         // round meets any failure again, and reports it.
-        let _ = self.fetch_database();
+        let _ = self.read_database();
         let _ = self.sync_with(SyncOptions {
             is_brief: true,
             asks_everyone: false,
@@ -216,7 +216,7 @@ impl Node {
     ) -> Result<Follower, NodeError> {
         let mut threads = Threads::default();
         if !self.is_offline() {
-            self.follow_database()?;
+            self.ledger().follow_database()?;
             let node = Arc::clone(self);
             threads.spawn_lasting("follower", move |signal| run(&node, signal, &warn))?;
             let node = Arc::clone(self);

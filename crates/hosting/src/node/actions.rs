@@ -21,7 +21,7 @@ use althing::plan::{Intent, Plan};
 use althing::rules::statements::{hash_of, id_of};
 use althing::storage::AppendError;
 use althing::values::label::Prose;
-use althing::{Command, Decision, LedgerError, NodeId, ProposalBuilder, ProposalId};
+use althing::{Command, Decision, LedgerError, NodeId, ProposalBuilder, ProposalId, Refusal};
 
 pub use committed::{AlsoSigned, Committed, Submission};
 pub use stop::StopRequest;
@@ -83,8 +83,21 @@ impl Node {
     /// # Errors
     /// If the rules or the guards refuse it, or this machine's clock is known to be wrong.
     pub fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
-        let now = self.time_for(intent)?;
-        Plans::of(self).with_planner(member, now, |planner| self.plan(planner, intent))?
+        let prepare = || {
+            let now = self.time_for(intent)?;
+            Plans::of(self).with_planner(member, now, |planner| self.plan(planner, intent))?
+        };
+        match prepare() {
+            // Another machine may have written the proposal a moment ago.
+            Err(NodeError::Ledger(error))
+                if self.is_cache
+                    && matches!(*error, LedgerError::Refused(Refusal::UnknownProposal)) =>
+            {
+                self.catch_up_with_database();
+                prepare()
+            }
+            prepared => prepared,
+        }
     }
 
     /// Signs and submits a plan that the member has agreed to.

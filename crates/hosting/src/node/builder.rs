@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use super::database::{date_cache_by_last_entry, fill_empty_cache};
+use super::second_server::SecondServer;
 use super::snapshot::LastUpdate;
 use super::{Node, NodeError, SyncReport};
 use crate::heads::SignedHeads;
@@ -16,9 +17,7 @@ use crate::store::place::{followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::connection::Connector;
 use althing::authorization::{Installation, PinnedHeads};
-use althing::ledger::{
-    LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress, Refresh,
-};
+use althing::ledger::{LedgerObserver, LedgerOptions, LedgerView, LedgerWriter, OnProgress};
 use althing::storage::{FileStore, OpenError, Upstream, check_exists};
 use althing::{Digest, KeyStore, Ledger, LedgerId, Seconds, Timestamp};
 
@@ -83,6 +82,7 @@ pub(super) struct Server {
     /// The followed address, once it is known not to be this server's own.
     pub(super) other_url: Mutex<Option<String>>,
     pub(super) started_at: Timestamp,
+    pub(super) second_server: Mutex<SecondServer>,
     pub(super) on_news: Option<Box<dyn Fn() + Send + Sync>>,
 }
 
@@ -280,7 +280,7 @@ impl NodeBuilder {
         if let Some(database) = &self.database {
             ledger.write_through(Arc::clone(database));
             if let Some(begun) = fetched_at {
-                ledger.record_refresh(begun, Refresh::Done);
+                ledger.date_cache(begun);
             } else if !self.is_cache_current {
                 date_cache_by_last_entry(&ledger);
             }
@@ -301,8 +301,7 @@ impl NodeBuilder {
         let node = Node {
             owns_ledger,
             local: Installation::at(dir),
-            is_cache: self.database.is_some(),
-            database: self.database,
+            is_cache: ledger.is_cache(),
             pins: pins.map(Mutex::new),
             is_entitled: false.into(),
             sender: Mutex::new(Replica::new(settings.clone())),
@@ -336,9 +335,9 @@ impl NodeBuilder {
         self
     }
 
-    /// Vouches for a database's cache. The caller fetches the new entries itself, and gives up if that fails.
-    pub const fn cache_is_current(mut self) -> Self {
-        self.is_cache_current = true;
+    /// With `true`, vouches for a database's cache, because the caller has just fetched the new entries itself.
+    pub const fn cache_is_current(mut self, is_current: bool) -> Self {
+        self.is_cache_current = is_current;
         self
     }
 
@@ -437,10 +436,6 @@ impl NodeBuilder {
         }
 
         let has_writer = serving.writer.is_some();
-        let is_cache = serving
-            .writer
-            .as_ref()
-            .is_some_and(|writer| writer.store().is_copy());
         if let Some(writer) = serving.writer {
             let ledger = Ledger::with_writer(writer, self.ledger_options.clone())?;
             ledger.pause_deadlines(true);
@@ -450,7 +445,6 @@ impl NodeBuilder {
         let replica = self.replica()?;
         let mut node = self.open_from(replica)?;
         node.owns_ledger |= has_writer;
-        node.is_cache |= is_cache;
         // A caller that opened the writer vouches for the directory.
         node.is_entitled = has_writer.into();
 
@@ -466,9 +460,14 @@ impl NodeBuilder {
             url: serving.url,
             other_url: Mutex::default(),
             started_at: node.now(),
+            second_server: Mutex::default(),
             on_news: serving.on_news,
         });
 
+        if node.is_host() {
+            node.read_database()?;
+            node.ledger.require_database(true)?;
+        }
         node.start_serving()?;
         node.begin_confirming();
         Ok(node.into_shared())

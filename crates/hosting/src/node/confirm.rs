@@ -3,6 +3,7 @@
 //! The work is done in rounds, under a lock on the directory. Each round counts the leases that the recent stops apply
 //! to, signs a confirmation for each count that has changed, appends to the records, and prunes old leases.
 
+mod database;
 mod forwarding;
 mod identity;
 mod listing;
@@ -417,6 +418,9 @@ impl Node {
     ) -> Result<bool, NodeError> {
         if progress.is_off {
             return Ok(false);
+        }
+        if self.is_cache {
+            self.enrol_database(&authorizer.view().state, progress)?;
         }
 
         // If the directory has passed to another member, skip the earlier stops, or one process would count for both

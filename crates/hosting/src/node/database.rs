@@ -1,46 +1,20 @@
-//! A node whose files are a cache of a database.
+//! A node whose files are a cache of a database: its first start, and the statements that the database has not taken
+//! yet. The [`Ledger`] reads the database.
 
-use std::path::Path;
+use std::slice;
 
 use super::{Node, NodeError};
 use crate::protocol::role::Reason;
 use crate::replica::Replica;
-use althing::ledger::Refresh;
-use althing::storage::{EntryStore as _, FileStore, LockTimeout, OpenError, OpenOptions, Upstream};
-use althing::{Ledger, LedgerError, Timestamp};
-
-/// Opens the ledger in `dir` for writing, or begins an empty one.
-pub fn open_copy(dir: &Path, options: OpenOptions) -> Result<FileStore, OpenError> {
-    match FileStore::open_with(dir, options) {
-        Err(OpenError::NotFound { .. } | OpenError::NotInitialized { .. }) => {
-            FileStore::create(dir)
-        }
-        opened => opened,
-    }
-}
-
-/// Brings the cache in `dir` up to date. Returns false if another process holds its lock; the cache is then used as it
-/// is.
-pub fn fetch_database(
-    dir: &Path,
-    database: &dyn Upstream,
-    wait: LockTimeout,
-) -> Result<bool, OpenError> {
-    match open_copy(dir, OpenOptions::from(wait)) {
-        Err(OpenError::InUse { .. }) => Ok(false),
-        opened => {
-            opened?.catch_up(database)?;
-            Ok(true)
-        }
-    }
-}
+use crate::store::statements::sent;
+use althing::storage::Upstream;
+use althing::{Command, Ledger, LedgerError, Timestamp};
 
 /// Fetches the ledger if the cache has no entries yet. Returns whether it did.
 pub(super) fn fill_empty_cache(
     replica: &mut Replica,
     database: &dyn Upstream,
 ) -> Result<bool, NodeError> {
-    let dir = replica.settings.dir.clone();
     if replica.copy.existing()?.is_some() {
         return Ok(false);
     }
@@ -52,18 +26,12 @@ pub(super) fn fill_empty_cache(
         };
         return Err(reason.because(error));
     }
-    let is_fetched =
-        fetch_database(&dir, database, replica.settings.wait).map_err(LedgerError::from)?;
+    let files = replica.copy.files();
+    let fetched = files.refresh_from(database, None, replica.settings.wait);
+    fetched.map_err(LedgerError::from)?;
 
     if replica.copy.existing()?.is_some() {
-        return Ok(is_fetched);
-    }
-    if !is_fetched {
-        let in_use = OpenError::InUse {
-            path: dir,
-            pid: None,
-        };
-        return Err(LedgerError::from(in_use).into());
+        return Ok(true);
     }
     let reason = Reason::Guarded {
         code: "ledger.not-found",
@@ -79,139 +47,68 @@ pub(super) fn date_cache_by_last_entry(ledger: &Ledger) {
         // A date in the future proves nothing.
         _ => Timestamp::EARLIEST,
     };
-    ledger.record_refresh(complete_at, Refresh::Done);
-}
-
-fn outcome_of(fetched: &Result<bool, OpenError>) -> Refresh {
-    match fetched {
-        Ok(true) => Refresh::Done,
-        Ok(false) | Err(OpenError::InUse { .. }) => Refresh::Busy,
-        Err(error) => Refresh::Failed(error.to_string()),
-    }
-}
-
-/// Catches up through `cache`, which stays open between calls because reopening would read all of it.
-fn refresh(
-    cache: &mut Option<FileStore>,
-    dir: &Path,
-    database: &dyn Upstream,
-    wait: LockTimeout,
-) -> Result<bool, OpenError> {
-    cache.take_if(|store| store.resume(wait).is_err());
-    let store = match cache {
-        Some(store) => store,
-        None => cache.insert(FileStore::open_with(dir, OpenOptions::from(wait))?),
-    };
-
-    let caught_up = store.catch_up(database);
-    store.release();
-    caught_up?;
-    Ok(true)
+    ledger.date_cache(complete_at);
 }
 
 impl Node {
-    /// As [`fetch_database`], if there is anything to do. The outcome shows in the node's health. A server's writer does
-    /// all that itself.
-    pub(crate) fn fetch_database(&self) -> Result<(), LedgerError> {
-        let Some(database) = &self.database else {
-            return Ok(());
-        };
-        if self.server.is_some() || self.options.is_offline {
+    /// Fetches the database's new entries, if there is a database. The outcome shows in the node's health.
+    pub(crate) fn read_database(&self) -> Result<(), NodeError> {
+        if !self.is_cache || self.options.is_offline {
             return Ok(());
         }
-
-        let begun = self.ledger.now();
-        let fetched = fetch_database(self.dir(), database.as_ref(), self.settings.wait);
-        self.ledger.record_refresh(begun, outcome_of(&fetched));
-        fetched?;
-        Ok(())
-    }
-
-    /// Keeps the cache of a database up to date for as long as the ledger is open. A server's writer does that itself.
-    pub(crate) fn follow_database(&self) -> Result<(), NodeError> {
-        let Some(database) = self.database.clone().filter(|_| self.server.is_none()) else {
-            return Ok(());
-        };
-        let dir = self.dir().to_owned();
-        let wait = self.settings.wait;
-        let mut cache = None;
-        Ok(self.ledger.refresh_in_background(move || {
-            outcome_of(&refresh(&mut cache, &dir, database.as_ref(), wait))
-        })?)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-    use std::sync::atomic::{AtomicUsize, Ordering::SeqCst};
-    use std::time::Duration;
-
-    use super::*;
-    use althing::chain::line::EncodedBatch;
-    use althing::storage::{AppendError, UpstreamBatch, UpstreamError};
-    use althing::testing::{SignatureMode, TestGroup};
-    use althing::{Head, KeyAlgorithm, Policy};
-
-    /// A database that only counts how often it is read.
-    #[derive(Debug, Default)]
-    struct Counting(AtomicUsize);
-
-    impl Upstream for Counting {
-        fn rows_from(
-            &self,
-            _: &Head,
-            _: &mut dyn FnMut(&UpstreamBatch<'_>) -> Result<(), UpstreamError>,
-        ) -> Result<(), UpstreamError> {
-            self.0.fetch_add(1, SeqCst);
-            Ok(())
-        }
-
-        fn set_up(&self) -> Result<(), UpstreamError> {
-            Ok(())
-        }
-
-        fn check(&self) -> Result<(), UpstreamError> {
-            Ok(())
-        }
-
-        fn wait_for_more(&self, _: Duration) -> Result<(), UpstreamError> {
-            Ok(())
-        }
-
-        fn take_turn(&self, _: LockTimeout) -> Result<(), UpstreamError> {
-            Ok(())
-        }
-
-        fn end_turn(&self) {}
-
-        fn append(&self, _: &EncodedBatch) -> Result<(), AppendError> {
-            unreachable!("nothing is written")
-        }
-
-        fn name(&self) -> String {
-            "database".to_owned()
+        match self.ledger.read_database() {
+            // After a failover to another member, this directory follows the new host, and the database falls behind.
+            Err(_) if !self.is_host() => Ok(()),
+            read => Ok(read?),
         }
     }
 
-    #[test]
-    fn a_sync_leaves_a_cache_to_the_process_that_is_using_it() {
-        let dir = tempfile::tempdir().unwrap();
-        let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
-        let group = TestGroup::signing(signatures, Policy::default(), &[1]);
-        let other_process = group.writer_in(dir.path());
-        let database = Arc::new(Counting::default());
-        let node = Node::builder(dir.path())
-            .database(Arc::clone(&database) as Arc<dyn Upstream>)
-            .open()
-            .unwrap();
+    /// Fetches what other machines have written since the last poll, unless that would only wait for a database that is
+    /// known to be down.
+    pub(super) fn catch_up_with_database(&self) {
+        if self.ledger.database_outage().is_none() {
+            // The caller goes on with the cache, and the health reports the failure.
+            let _ = self.read_database();
+        }
+    }
 
-        node.sync().unwrap();
-        assert_eq!(database.0.load(SeqCst), 0);
+    /// Returns whether this is a command, a wrapper or a program that reaches the ledger through its database. Like a
+    /// replica, it has to deliver its statements itself.
+    pub(super) fn is_database_client(&self) -> bool {
+        self.is_cache && self.server.is_none() && self.is_host()
+    }
 
-        drop(other_process);
-        // An empty database has lost the cache's entries.
-        assert!(node.sync().is_err());
-        assert_eq!(database.0.load(SeqCst), 1);
+    /// Delivers the statements that are kept in this directory because the database, or the host's server, could not
+    /// take them.
+    ///
+    /// # Errors
+    /// If they still can't be recorded.
+    pub(super) fn deliver_kept(&self) -> Result<(), NodeError> {
+        if !self.is_database_client() || self.options.is_offline {
+            return Ok(());
+        }
+        for command in self.kept_statements()? {
+            match self.submit(slice::from_ref(&command)) {
+                Err(error) if error.is_kept() => return Err(error),
+                // The queue reports a refused statement as lost, and it must not hold up the others.
+                _ => {}
+            }
+        }
+        // This removes the recorded ones from the outbox.
+        self.kept_statements().map(drop)
+    }
+
+    /// The statements in the outbox that can still be recorded, in order.
+    fn kept_statements(&self) -> Result<Vec<Command>, NodeError> {
+        let outbox = sent(self.dir())?;
+        if outbox.is_empty() {
+            return Ok(Vec::new());
+        }
+        let now = self.ledger.now();
+        let mut outgoing = self.with(&mut self.replica(), |replica| {
+            replica.copy.reconcile(now, now)
+        })?;
+        outgoing.retain(|command| outbox.iter().any(|kept| kept.command == *command));
+        Ok(outgoing)
     }
 }

@@ -35,7 +35,7 @@ impl Replication<'_> {
     /// Answers a peer's request with what the peer lacks.
     pub fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, NodeError> {
         let host_time = self.node.is_host().then(|| self.node.now());
-        let view = self.node.ledger.view()?;
+        let view = self.node.view_for_peers()?;
         let (header, state) = (request.header.content(), &view.state);
         let message = self.node.open_request(request, state)?;
         // A cluster's replicas address whichever node they follow as the host.
@@ -48,7 +48,7 @@ impl Replication<'_> {
         self.node.unpack(&message);
         lock(&self.node.peers.terms).insert(header.from, message.summary.term);
 
-        let view = self.node.ledger.view()?;
+        let view = self.node.view_for_peers()?;
         if !self.node.speaks_for(header.from, &view.state) {
             let seen = message.seen.unwrap_or(Seen {
                 term: message.summary.term,
@@ -64,8 +64,11 @@ impl Replication<'_> {
         }
 
         if self.node.is_host() {
-            self.node.collect(&message.ballots)?;
-            self.node.note_delivery(header.from);
+            // While the database is down, the ballots stay with the peer, which offers them again.
+            if self.node.ledger.view().is_ok() {
+                self.node.collect(&message.ballots)?;
+                self.node.note_delivery(header.from);
+            }
             // A request stays valid for hours, so a replayed one must not count.
             if message.is_announced && agree(header.at, self.node.now()) {
                 self.node.note_contact(header.from, message.summary.term);
@@ -103,7 +106,7 @@ impl Replication<'_> {
 
     /// The complete pending stops, for replicas with a token.
     pub fn stop_feed(&self) -> Result<StopFeed, NodeError> {
-        let view = self.node.ledger.view()?;
+        let view = self.node.view_for_peers()?;
         let (stops, mut budget) = (self.node.shared_stops(&view), Budget::new());
         let statements = stops.feed(&view.state, |vote| {
             recorded_statements(vote, &self.node.files())
@@ -163,7 +166,7 @@ impl Node {
     }
 
     /// The credential with which a member polls this server process.
-    fn ticket(&self, member: NodeId) -> Option<Digest> {
+    pub(super) fn ticket(&self, member: NodeId) -> Option<Digest> {
         Some(Digest::of(
             format!("{member} {}", self.server.as_ref()?.secret).as_bytes(),
         ))

@@ -99,6 +99,10 @@ impl Node {
         if !self.is_host() || self.options.is_offline {
             return;
         }
+        // A database's client depends on the host's server for that, unless it shares that server's directory.
+        if self.is_database_client() && !CONTACTS.exists(self.dir()) {
+            return;
+        }
 
         let state = &view.state;
         let mut stored = Contacts::load(self.dir());

@@ -167,7 +167,14 @@ impl Node {
 
     /// Returns whether this is a host that knows of no peer.
     pub(crate) fn is_alone(&self) -> bool {
-        !PEERS.exists(self.dir()) && self.is_host()
+        !PEERS.exists(self.dir()) && self.is_host() && !self.has_host_elsewhere()
+    }
+
+    /// Returns whether this is a database's client, and the ledger names the host's server. That server is its first
+    /// peer.
+    fn has_host_elsewhere(&self) -> bool {
+        let view = self.ledger.last_view();
+        self.is_database_client() && view.is_some_and(|view| view.state.host.url.is_some())
     }
 
     pub(super) fn followed_url(&self) -> Option<String> {
@@ -225,7 +232,7 @@ impl Node {
             .url
             .as_ref()
             .map(|url| url.as_str())
-            .filter(|_| followed.is_some() || asks_former);
+            .filter(|_| followed.is_some() || asks_former || self.is_database_client());
         let is_relay =
             |url: &str| lock(&self.peers.relays).contains(&(state.host.node, url.to_owned()));
         let host = followed
@@ -270,6 +277,9 @@ impl Node {
             .ledger
             .last_view()
             .and_then(|view| Some(view.state.host.url.as_ref()?.to_string()));
+        let is_named = named
+            .as_ref()
+            .is_some_and(|url| is_same_url(url, &peer.url));
         let own = self
             .server
             .as_ref()
@@ -283,7 +293,10 @@ impl Node {
             .or(own)
             .is_some_and(is_local);
 
-        let allows_private = self.options.allows_private_peers || peer.is_followed || is_host_local;
+        // The group has named this address, and a replica would follow it.
+        let is_hosts = self.is_database_client() && is_named;
+        let allows_private =
+            self.options.allows_private_peers || peer.is_followed || is_hosts || is_host_local;
         self.settings
             .within(timeout)
             .connect_to_peer(&peer.url, allows_private)
@@ -352,7 +365,7 @@ impl Node {
         is_urgent: bool,
     ) -> Result<SyncMessage, NodeError> {
         let mut message = self.pack(
-            &*self.ledger.view()?,
+            &*self.view_for_peers()?,
             theirs.as_ref(),
             peer.member,
             is_urgent,
@@ -373,7 +386,12 @@ impl Node {
             }
             self.unpack(&reply);
 
-            let next = self.pack(&*self.ledger.view()?, Some(&reply), peer.member, is_urgent);
+            let next = self.pack(
+                &*self.view_for_peers()?,
+                Some(&reply),
+                peer.member,
+                is_urgent,
+            );
             let has_gained = reply.has_content()
                 && next.summary != message.summary
                 && next.summary != reply.summary;
@@ -430,7 +448,7 @@ impl Node {
         to: NodeId,
     ) -> Result<PeerRequest, NodeError> {
         let (view, message) = (
-            self.ledger.view()?,
+            self.view_for_peers()?,
             to_raw_value(message).map_err(std::io::Error::from)?,
         );
 
@@ -515,7 +533,7 @@ impl Node {
     ) -> Option<Summary> {
         // Under the lock, so that an older summary can't replace a newer one.
         let mut known = lock(&self.peers.news);
-        let view = self.ledger.view().ok()?;
+        let view = self.view_for_peers().ok()?;
         let stops = self.shared_stops(&view);
         let confirmations = confirmations(known.map(|(summary, _)| summary));
         let summary = summary(&view, &stops, &self.stored_book(), confirmations);

@@ -64,6 +64,12 @@ impl Node {
                 result => outcomes.push(result.map_err(NodeError::from)),
             }
         }
+
+        // A program that writes to a database answers only while it can read it, as a server does. Commands and wrappers
+        // write only in passing, and have their own rules for an outage.
+        if self.breaker().is_none() {
+            self.ledger.require_database(true)?;
+        }
         Ok(outcomes)
     }
 

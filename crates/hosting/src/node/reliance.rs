@@ -39,10 +39,13 @@ impl Node {
         if succeeded_at.is_some_and(|at| at.elapsed() < RECENT) {
             return true;
         }
+        if self.ledger.database_age().is_some_and(|age| age < RECENT) {
+            return true;
+        }
         match self.role() {
             Role::Replica => false,
             Role::ClusterNode => self.has_attesting_node(),
-            _ => self.peer_list(false).is_empty(),
+            _ => !self.is_cache && self.peer_list(false).is_empty(),
         }
     }
 

@@ -240,6 +240,8 @@ impl Node {
 
     /// Accepts entries that this host signed and then lost. Returns how many entries it has now.
     pub(super) fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
+        // The entries may be missing only from the cache.
+        self.catch_up_with_database();
         let _changing = lock(&self.changing);
         let view = self.ledger.view()?;
         let is_longer = |shown: &Checkpoint| {

@@ -58,11 +58,13 @@ impl Node {
         // If the statements can't be recorded here at once, the stops among them count as pending stops meanwhile.
         let mut admission = self.admission(commands)?;
         let is_refused = matches!(admission, Admission::Refuse(reason) if !reason.is_temporary());
-        let has_pooled = admission != Admission::Record && !is_refused && self.pool(commands, &[]);
+        let may_wait = admission != Admission::Record || self.is_database_client();
+        let has_pooled = may_wait && !is_refused && self.pool(commands, &[]);
 
         let mut deliver = || {
             admission = self.await_start(admission, commands)?;
             match admission {
+                Admission::Record if self.is_cache => self.record_in_database(commands),
                 Admission::Record => self.record(commands),
                 Admission::Forward => self.forward(commands),
                 Admission::Order => self.order(commands),
@@ -217,18 +219,37 @@ impl Node {
     /// The error for a write that this host refuses. If the reason is temporary and the statements are all pending
     /// stops, they are kept instead, because they count without the host.
     fn refuse(&self, commands: &[Command], reason: Reason) -> Result<NodeError, NodeError> {
-        let view = self.ledger.view()?;
+        let refusal = self.declined(reason, &self.ledger.view()?.state);
+        if !reason.is_temporary() {
+            return Ok(refusal);
+        }
+        self.keep_stops(commands, refusal)
+    }
+
+    /// Records `commands`. Other machines may hear of a stop only through the database, so one that the database does
+    /// not take is kept until it does.
+    fn record_in_database(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
+        self.record(commands).or_else(|failure| {
+            if self.pool(commands, &[]) {
+                self.spread();
+            }
+            Err(self.keep_stops(commands, failure)?)
+        })
+    }
+
+    /// Keeps `commands` for later delivery if they are all pending stops. Returns the error to report for `failure`.
+    fn keep_stops(&self, commands: &[Command], failure: NodeError) -> Result<NodeError, NodeError> {
+        let view = self.latest_view()?;
         let facts = Facts::new(&view.state, self.now());
-        let refusal = self.declined(reason, &view.state);
         let pending = queue::load(self.dir()).recordable_stops(facts);
         let is_pending = |command| pending.contains(command);
-        if !reason.is_temporary() || commands.is_empty() || !commands.iter().all(is_pending) {
-            return Ok(refusal);
+        if commands.is_empty() || !commands.iter().all(is_pending) {
+            return Ok(failure);
         }
         queue::change(self.dir(), |queue| {
             queue.accept(commands, view.state.term, facts.now)
         })?;
-        Ok(refusal.kept())
+        Ok(failure.kept())
     }
 
     /// Clocks are never quite the same, so a statement from the near future waits for its date.

@@ -51,8 +51,19 @@ impl Node {
     /// If the host can't be reached or sends something invalid. The node still answers checks, and still has the stops
     /// from its peers.
     pub fn sync(&self) -> Result<SyncReport, NodeError> {
-        self.fetch_database()?;
-        self.sync_with(SyncOptions::default())
+        let read = self.read_database();
+        // The peers may know of a stop even while the database is down.
+        let synced = self.sync_with(SyncOptions::default());
+        read?;
+        Ok(self.after_delivery(synced?))
+    }
+
+    /// Delivers what a database has not taken yet, and adds a failure to the report.
+    fn after_delivery(&self, mut report: SyncReport) -> SyncReport {
+        if let Err(error) = self.deliver_kept() {
+            report.warning.get_or_insert(error.into_copy_error());
+        }
+        report
     }
 
     /// As [`sync`](Self::sync).
@@ -116,6 +127,11 @@ impl Node {
             let _ = (!new.is_empty()).then(|| self.fetch_confirmations(&new));
         }
 
+        // A check must not write, and a stop delivers the kept statements after its own.
+        if options.asks_everyone && !options.is_brief {
+            synced = synced.map(|report| self.after_delivery(report));
+        }
+
         // The caller sees a rollback in its answers, or asks `pin` itself.
         let _ = self.pin();
         synced.map(|report| SyncReport {
@@ -164,7 +180,7 @@ impl Node {
     /// # Errors
     /// As [`sync`](Self::sync).
     pub fn step(&self) -> Result<Option<CopyError>, NodeError> {
-        self.fetch_database()?;
+        self.read_database()?;
         self.step_with_host()
     }
 
@@ -182,8 +198,13 @@ impl Node {
         }
 
         let outcome = match (self.is_host(), &self.server) {
-            (true, Some(_)) => self.host_step(&mut replica).map(|()| None),
-            (true, None) => Ok(None),
+            (true, Some(_)) => {
+                let hosted = self.host_step(&mut replica);
+                hosted.map(|()| self.check_for_second_server())
+            }
+            // The follower reports the outage, and a write could only wait for it to end.
+            (true, None) if self.ledger.database_outage().is_some() => Ok(None),
+            (true, None) => Ok(self.deliver_kept().err().map(NodeError::into_copy_error)),
             _ if self.role() == Role::ClusterNode => self.cluster_step(&mut replica).map(|()| None),
             (false, _) => self.replica_step(&mut replica),
         };
@@ -202,6 +223,7 @@ impl Node {
 
     fn replica_step(&self, replica: &mut Replica) -> Result<Option<CopyError>, NodeError> {
         self.stop_hosting();
+        self.ledger.require_database(false)?;
         self.leave_self(replica)?;
         let synced = self.sync_host(replica);
         self.review_keys(&synced);
@@ -251,6 +273,7 @@ impl Node {
     }
 
     fn host_step(&self, replica: &mut Replica) -> Result<(), NodeError> {
+        self.ledger.require_database(true)?;
         // A sync that was still running during the takeover may have reported the old host as unreachable.
         replica.copy.local().clear(Fault::Unreachable);
         let view = self.ledger.view()?;

@@ -17,7 +17,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// How well a process can do the directory's work. The order of the fields makes success outrank a key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Fitness {
-    /// True if it has [recently](RECENT) reached the host or a peer, or has nobody to reach.
+    /// True if it has [recently](RECENT) reached the host, a peer or the database, or has nobody to reach.
     pub(crate) has_succeeded: bool,
     /// True if it has a member's machine key, without which it can neither ask the peers nor confirm a stop.
     pub(crate) has_key: bool,

@@ -22,6 +22,7 @@ mod processes;
 mod program;
 mod rows;
 mod server;
+mod stops;
 mod store;
 mod tampering;
 mod waiting;

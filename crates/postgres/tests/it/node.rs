@@ -17,32 +17,32 @@ use crate::store::{copy, table};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-fn builder(cluster: &PostgresCluster, dir: &Path, now: Timestamp) -> NodeBuilder {
+pub fn builder(cluster: &PostgresCluster, dir: &Path, now: Timestamp) -> NodeBuilder {
     let database: Arc<dyn Upstream> = table(&cluster.url());
     Node::builder(dir)
         .database(database)
         .ledger_options(options_at(now))
 }
 
-fn authorized() -> TestGroup {
+pub fn authorized() -> TestGroup {
     let mut group = TestGroup::of(&[1, 1]);
     group.pass(&[0, 1], actions::authorize("triage"));
     group
 }
 
 /// The answer's reason, or the error's code.
-fn ask(node: &Node) -> String {
+pub fn ask(node: &Node) -> String {
     match node.authorize(&"triage".parse().unwrap(), &Context::default()) {
         Ok(answer) => answer.reason().to_owned(),
         Err(error) => error.code().to_owned(),
     }
 }
 
-fn health(node: &Node) -> Health {
+pub fn health(node: &Node) -> Health {
     node.authorizer().unwrap().health()
 }
 
-fn follow(node: &Arc<Node>) -> (Follower, Receiver<String>) {
+pub fn follow(node: &Arc<Node>) -> (Follower, Receiver<String>) {
     let (sender, warnings) = channel();
     let warn = move |warning: &str| drop(sender.send(warning.to_owned()));
     (node.follow_with(warn).unwrap(), warnings)

@@ -1,5 +1,7 @@
 //! The `althing` program against a real server. `.ci/postgres` builds it and names it in `ALTHING_PROGRAM`.
 
+mod stops;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -181,10 +183,9 @@ fn root_certificates_come_from_the_system_or_a_percent_encoded_path() {
         &format!("{url}&sslrootcert=system"),
         "node list --wait 0",
     );
-    assert!(
-        String::from_utf8_lossy(&refused.stderr).contains("certificate"),
-        "{refused:?}"
-    );
+    let said = String::from_utf8_lossy(&refused.stderr);
+    assert!(said.contains("certificate"), "{said}");
+    assert!(said.contains("sslrootcert=FILE"), "{said}");
 }
 
 #[test]

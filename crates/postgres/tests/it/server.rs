@@ -225,15 +225,47 @@ impl PostgresCluster {
         self.make_standby(dead);
     }
 
-    /// `kill -9` for the server and whatever it started.
-    fn kill(&self, index: usize) {
+    /// Stops all of the primary's processes until the result is dropped. Its port still accepts connections.
+    pub fn freeze(&self) -> Frozen {
+        let frozen = Frozen(self.processes(self.primary));
+        // A child may have ended by itself.
+        drop(Command::new("kill").arg("-STOP").args(&frozen.0).output());
+        frozen
+    }
+
+    /// Makes a standby the primary, which then waits for no other standby.
+    pub fn promote(&mut self, index: usize) {
+        let settings = self.data(index).join("postgresql.auto.conf");
+        append(&settings, "synchronous_standby_names = ''\n");
+        self.control(index, "reload");
+        self.control(index, "promote");
+        self.primary = index;
+    }
+
+    /// Holds the ledger's write lock until the result is dropped, as a paused writer would.
+    pub fn hold_write_lock(&self) -> postgres::Client {
+        let mut client = self.client();
+        let lock = "SELECT pg_advisory_lock(hashtextextended('althing turn althing', 0))";
+        client.batch_execute(lock).unwrap();
+        client
+    }
+
+    /// The process id of a server, and then those of its children.
+    fn processes(&self, index: usize) -> Vec<String> {
         let pid = fs::read_to_string(self.data(index).join("postmaster.pid")).unwrap();
         let pid = pid.lines().next().unwrap();
         let children = Command::new("pgrep").args(["-P", pid]).output().unwrap();
         let children = String::from_utf8(children.stdout).unwrap();
         let all = std::iter::once(pid).chain(children.split_whitespace());
+        all.map(str::to_owned).collect()
+    }
+
+    /// `kill -9` for the server and whatever it started.
+    fn kill(&self, index: usize) {
+        let all = self.processes(index);
+        let pid = all[0].as_str();
         // A child may have ended by itself.
-        drop(Command::new("kill").arg("-9").args(all).output());
+        drop(Command::new("kill").arg("-9").args(&all).output());
         let end = Instant::now() + PATIENCE;
         let probe = || Command::new("kill").args(["-0", pid]).output().unwrap();
         while probe().status.success() && Instant::now() < end {
@@ -247,6 +279,24 @@ impl PostgresCluster {
         let mut client = postgres::Client::connect(&url, postgres::NoTls).unwrap();
         let query = "SELECT (pg_last_wal_receive_lsn() - '0/0')::bigint";
         client.query_one(query, &[]).unwrap().get(0)
+    }
+}
+
+/// The processes of a frozen server.
+pub struct Frozen(Vec<String>);
+
+impl Drop for Frozen {
+    fn drop(&mut self) {
+        drop(Command::new("kill").arg("-CONT").args(&self.0).output());
+    }
+}
+
+#[track_caller]
+pub fn wait_until(what: &str, mut is_done: impl FnMut() -> bool) {
+    let end = Instant::now() + PATIENCE;
+    while !is_done() {
+        assert!(Instant::now() < end, "gave up waiting: {what}");
+        thread::sleep(Duration::from_millis(100));
     }
 }
 

@@ -1,4 +1,4 @@
-//! Servers that are not there yet, and standbys that do not answer.
+//! Servers that are not there yet or are frozen, and standbys that do not answer.
 
 use std::thread;
 use std::time::Duration;
@@ -100,4 +100,49 @@ fn other_warnings_say_nothing_about_durability() {
     );
     table.append(&batch(first.head(), 1)).unwrap();
     assert_eq!(stored(&cluster, "althing"), batches(&[1, 1]).concat());
+}
+
+#[test]
+fn old_and_new_connections_get_past_a_frozen_primary() {
+    let mut cluster = server::start_with(1);
+    let url = cluster.url() + "&connect_timeout=2";
+    let first = batch(copy(&cluster).head(), 1);
+    let connected = table(&url);
+    connected.append(&first).unwrap();
+
+    let _frozen = cluster.freeze();
+    assert_eq!(table(&url).check().unwrap_err().code(), "upstream.failed");
+    cluster.promote(1);
+    table(&url).check().unwrap();
+    connected.take_turn(LockTimeout::No).unwrap();
+    connected.append(&batch(first.head(), 2)).unwrap();
+    assert_eq!(stored(&cluster, "althing"), batches(&[1, 2]).concat());
+}
+
+#[test]
+fn an_append_to_a_frozen_server_ends_with_an_unknown_outcome() {
+    let cluster = server::start();
+    let url = cluster.url() + "&connect_timeout=2";
+    let first = batch(copy(&cluster).head(), 1);
+    let hasty = PostgresTable::new(url.parse().unwrap()).with_patience(Duration::from_secs(2));
+    hasty.append(&first).unwrap();
+
+    let _frozen = cluster.freeze();
+    let error = hasty.append(&batch(first.head(), 1)).unwrap_err();
+    assert_eq!(error.code(), "ledger.durability-unknown", "{error}");
+}
+
+#[test]
+fn a_server_that_freezes_between_two_rows_ends_the_read() {
+    let cluster = server::start();
+    fill(&mut copy(&cluster), &[1, 1, 1]);
+    let url = cluster.url() + "&connect_timeout=2";
+    let hasty = PostgresTable::new(url.parse().unwrap()).with_patience(Duration::ZERO);
+
+    let mut frozen = None;
+    let read = hasty.rows_from(&althing::Head::GENESIS, &mut |_| {
+        frozen.get_or_insert_with(|| cluster.freeze());
+        Ok(())
+    });
+    assert_eq!(read.unwrap_err().code(), "upstream.failed");
 }

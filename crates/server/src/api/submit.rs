@@ -272,6 +272,7 @@ impl VoteRequest {
 /// The proposal that a path names, which may be a stop that is not recorded yet.
 pub(crate) async fn named_proposal(asker: &Asker, id: &str) -> Result<ProposalId, HttpError> {
     asker.service.signer()?;
+    asker.service.catch_up_with_database().await;
     let state = asker
         .service
         .on_node(|node| node.signing_state(node.ledger().now()))

@@ -114,9 +114,11 @@ impl Listener {
             .inspect_err(|error| {
                 tracing::warn!(%error, "the status can't tell that this server is running");
             });
-        let follower = service
-            .node
-            .follow_with(|trouble| tracing::warn!(trouble, "replication needs attention"));
+        // It first catches up, which waits for the network.
+        let follower = tokio::task::block_in_place(|| {
+            let warn = |trouble: &str| tracing::warn!(trouble, "replication needs attention");
+            service.node.follow_with(warn)
+        });
         let follower = follower.map_err(io::Error::other)?;
         let watcher = leases::watch(Arc::clone(&service))?;
         // They end where this is dropped.

@@ -7,10 +7,9 @@ use crate::commands::import::append_all;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
-use crate::session::CliSession;
+use crate::session::{CliSession, open_copy};
 use althing::authorization::Installation;
 use althing::storage::{EntryStore as _, OpenOptions};
-use althing_hosting::internal::open_copy;
 
 pub(super) fn run(
     export: &ExportLedgerArgs,

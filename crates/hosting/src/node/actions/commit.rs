@@ -95,6 +95,14 @@ impl Node {
             }
         }
         committed.also_signed.extend(self.submit_twins(key, log));
+
+        let is_stop = matches!(
+            plan.intent.wish,
+            Wish::Stop { .. } | Wish::FreezeEverything { .. }
+        );
+        if is_stop && self.is_database_client() {
+            self.deliver_stop(&votes, &mut committed)?;
+        }
         Ok((committed, votes))
     }
 

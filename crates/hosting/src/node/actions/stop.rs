@@ -2,13 +2,17 @@
 
 use super::commit::Log;
 use super::{Committed, StopOutcome};
+use crate::error::CopyError;
 use crate::node::{Node, NodeError};
+use crate::protocol::facts::Facts;
 use crate::protocol::statements::proposal_of;
 use crate::protocol::stops::{StopProgress, stops_to_sign};
+use crate::store::queue;
+use crate::transport::connection::HostError;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan, Wish};
 use althing::values::label::Prose;
-use althing::{Action, Command, ProposalId, SubjectName};
+use althing::{Action, Command, Digest, ProposalId, SubjectName};
 
 /// What a member asks [`Node::stop`] for.
 #[derive(Debug, Clone)]
@@ -114,6 +118,39 @@ impl Node {
         Ok((committed, outcome))
     }
 
+    /// Gives the database what it lacks of `votes`. A repeated command has nothing left to sign, but still has to
+    /// deliver what was signed before.
+    ///
+    /// # Errors
+    /// If neither the database nor a peer has the stop, so that it has not left this machine.
+    pub(super) fn deliver_stop(
+        &self,
+        votes: &[Digest],
+        committed: &mut Committed,
+    ) -> Result<(), NodeError> {
+        let view = self.latest_view()?;
+        let facts = Facts::new(&view.state, self.ledger.now());
+        let mut missing = queue::load(self.dir()).recordable_stops(facts);
+        missing.retain(|command| proposal_of(command).is_some_and(|hash| votes.contains(&hash)));
+
+        if committed.kept.is_none() && !missing.is_empty() {
+            match self.submit(&missing) {
+                Ok(entries) => committed.entries.extend(entries),
+                Err(error) => committed.kept = Some(error),
+            }
+        }
+        let Some(failure) = &committed.kept else {
+            // This stop is in the ledger. The status reports any other statement that is still kept.
+            let _ = self.deliver_kept();
+            return Ok(());
+        };
+
+        if self.gossip(false) {
+            return Ok(());
+        }
+        Err(undelivered(failure))
+    }
+
     /// Returns whether a stop is among the pending stops, and so reaches the peers even if the host did not get it.
     pub(super) fn is_pending(&self, proposal: ProposalId) -> bool {
         let Ok(report) = self.report() else {
@@ -129,4 +166,18 @@ impl Node {
         let mut proposals = commands.iter().filter_map(proposal_of);
         proposals.find_map(|hash| self.stop_progress(&hash))
     }
+}
+
+fn undelivered(failure: &NodeError) -> NodeError {
+    let cause = match failure {
+        NodeError::Copy(CopyError::Kept(HostError::Refused { detail, .. })) => detail.clone(),
+        NodeError::Copy(CopyError::Kept(cause)) => cause.to_string(),
+        other => other.to_string(),
+    };
+    CopyError::coded(
+        "stop.undelivered",
+        format!("your approval is signed and kept, but it has not left this machine: {cause}"),
+        "repeat this command until it succeeds; meanwhile, `althing block` stops a subject on the machine where you run it",
+    )
+    .into()
 }

@@ -6,6 +6,7 @@ use std::io;
 use serde::Serialize;
 use uuid::Uuid;
 
+use super::database::database_id;
 use super::identity::id_from;
 use super::{ConfirmationProgress, Signer};
 use crate::lock;
@@ -28,6 +29,8 @@ pub struct OtherMachine {
     pub id: Uuid,
     /// True if it has the member's machine key, and so signs its own confirmations.
     pub signs: bool,
+    /// True if it stands for all of the member's machines on a database, which never report.
+    pub is_database: bool,
     /// When it last enrolled or reported on a recent stop, if it signs. It never tells the group its name.
     pub last_signed_at: Option<Timestamp>,
     /// The name of a replica's machine.
@@ -36,6 +39,14 @@ pub struct OtherMachine {
     pub token: Option<String>,
     /// The recent stops that it has not reported on.
     pub unreported: Vec<ProposalId>,
+}
+
+impl OtherMachine {
+    /// Returns whether it owes a report, and could still make one.
+    #[must_use]
+    pub const fn is_overdue(&self) -> bool {
+        !self.is_database && !self.unreported.is_empty()
+    }
 }
 
 impl EnforcementPoints<'_> {
@@ -120,6 +131,7 @@ impl EnforcementPoints<'_> {
                 machines.push(OtherMachine {
                     id,
                     signs: true,
+                    is_database: id == database_id(authorizer.state().ledger),
                     last_signed_at: reports.map(|report| report.at).chain([enrolment.at]).max(),
                     name: None,
                     token: None,
@@ -133,6 +145,7 @@ impl EnforcementPoints<'_> {
                 machines.push(OtherMachine {
                     id,
                     signs: false,
+                    is_database: false,
                     last_signed_at: None,
                     unreported: unreported(&|stop| replica.is_awaited(stop)),
                     name: replica.machine,

@@ -1,0 +1,92 @@
+//! `verify --forget`: accepting a history that differs from the one that was seen here.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use super::CliSession;
+use super::ledger::ledger_of;
+use crate::error::CliError;
+use crate::output::CliOutput;
+use crate::upstream::local_data;
+use althing::authorization::Installation;
+use althing::ledger::LedgerView;
+use althing::ledger::repair::{RepairError, repair};
+use althing::storage::{LedgerFiles, LedgerReader, OpenError, Upstream};
+use althing::{MlDsaVerifier, State};
+use althing_views::layout::escaped;
+
+impl CliSession {
+    /// Forgets the pinned head after a deliberate change, and sets a database's cache aside to be fetched again.
+    pub fn forget_all(&self, output: &CliOutput) -> Result<(), CliError> {
+        if let Some(upstream) = self.upstream.as_deref() {
+            if !self.ledger.exists() {
+                // A database restored at a new URL shares its cache with the old one.
+                upstream.check()?;
+                local_data::attach(upstream, &self.ledger)?;
+            }
+            self.keep_dropped_stops(upstream)?;
+        }
+
+        // What stands here may never have been seen in this place: a repaired copy, for one.
+        let there = LedgerReader::open(&self.ledger).ok();
+        let there = there.and_then(|reader| ledger_of(&reader).ok().flatten());
+        let seen = self.memory().of_path(&self.ledger).ok().flatten();
+        self.forget(there.or(seen.map(|seen| seen.ledger)))?;
+        output.note("the pinned head was forgotten");
+
+        if let Some(upstream) = self.upstream.as_deref().filter(|_| self.ledger.exists()) {
+            let kept = local_data::discard_cache(upstream, &self.ledger)?;
+            let kept = escaped(&kept.display().to_string());
+            output.note(&format!("the old cache is kept as {kept}"));
+        }
+        Ok(())
+    }
+
+    /// Keeps the revocations and freezes in force that the cache has and the database has lost. This comes before the
+    /// cache is replaced, so that no check in between, and no crash, can allow their subjects.
+    fn keep_dropped_stops(&self, upstream: &dyn Upstream) -> Result<(), CliError> {
+        let Some(cached) = local_data::id_in(&self.ledger) else {
+            return Ok(());
+        };
+        match local_data::id_at(upstream) {
+            Ok(found) if found == Some(cached) => {}
+            // The cache then stays with its own ledger, and is compared again if that ledger returns.
+            Ok(_) => return Ok(()),
+            Err(_) if upstream.check().is_err() => return Ok(()),
+            Err(error) => return Err(error),
+        }
+
+        let scratch = tempfile::tempdir_in(&self.ledger)
+            .map_err(|error| CliError::file(&self.ledger, &error))?;
+        let fetched = scratch.path().join("database");
+        match LedgerFiles::of_dir(&fetched).refresh_from(upstream, None, self.wait()) {
+            // The rows before the damage are there, and the verification that follows reports the rest.
+            Err(OpenError::Upstream(error)) if error.is_of_history() => {}
+            fetched => fetched?,
+        }
+
+        let old = last_valid_state(&self.ledger, &scratch.path().join("old"))?;
+        let new = last_valid_state(&fetched, &scratch.path().join("new"))?;
+        let (Some(old), Some(new)) = (old, new) else {
+            return Ok(());
+        };
+        Installation::at(&self.ledger)
+            .keep_dropped(&old, &new)
+            .map_err(|error| CliError::file(&self.ledger, &error))
+    }
+}
+
+/// The state after the last valid entry in `dir`, which may be followed by one that a stolen password has appended.
+/// `None` if nothing is valid. The valid part is copied to `scratch` if need be.
+fn last_valid_state(dir: &Path, scratch: &Path) -> Result<Option<Arc<State>>, CliError> {
+    if let Ok(view) = LedgerView::open(dir, &MlDsaVerifier) {
+        return Ok(Some(view.state));
+    }
+    match repair(dir, scratch, &MlDsaVerifier) {
+        Ok(_) => Ok(Some(LedgerView::open(scratch, &MlDsaVerifier)?.state)),
+        Err(RepairError::Nothing(_) | RepairError::Open(OpenError::NotInitialized { .. })) => {
+            Ok(None)
+        }
+        Err(error) => Err(error.into()),
+    }
+}

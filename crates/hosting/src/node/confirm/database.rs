@@ -1,0 +1,50 @@
+//! The one enrolment that stands for all of a member's machines on a database.
+//!
+//! Any machine with the database's password can run models, and none of them knows of the others, so none of them
+//! confirms a stop. The member's other installations, such as a laptop with a replica, must not confirm for them either.
+//! So every database machine that has the member's key enrols the same id, and that id never reports.
+
+use std::io;
+
+use uuid::Uuid;
+
+use super::identity::id_from;
+use super::{ConfirmationProgress, Signer};
+use crate::node::Node;
+use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
+use althing::receipts::confirmation::Confirmation;
+use althing::{LedgerId, State};
+
+pub(super) fn database_id(ledger: LedgerId) -> Uuid {
+    id_from(&format!("database {ledger}"))
+}
+
+impl Node {
+    /// Enrols the database's machines, unless they are enrolled under the member's current key. A retirement does not
+    /// last while one of them is still in use.
+    pub(super) fn enrol_database(
+        &self,
+        state: &State,
+        progress: &mut ConfirmationProgress,
+    ) -> io::Result<()> {
+        let Some(member) = self.own_member(state) else {
+            return Ok(());
+        };
+        let mut signer = Signer {
+            node: self,
+            state,
+            member,
+            installation: database_id(state.ledger),
+            store: ConfirmationStore::open(self.dir()),
+        };
+
+        let known = signer.statements(ENROLMENTS).remove(&signer.installation);
+        let known = known.unwrap_or_else(|| signer.blank());
+        if known.since.is_some() {
+            return Ok(());
+        }
+        // It covers every stop. A later start could replace another machine's enrolment, and leave earlier stops out.
+        let since = Some(0);
+        signer.sign(Confirmation { since, ..known }, progress)
+    }
+}

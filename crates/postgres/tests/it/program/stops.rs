@@ -1,0 +1,411 @@
+//! Stops on machines that keep their ledger in a database.
+
+use std::fs;
+use std::io::{Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+
+use althing::testing::free_ports;
+use serde_json::Value;
+
+use crate::server::{self, PostgresCluster, wait_until};
+
+const REVOKE: &str = "stop triage --revoke --reason Drill";
+
+/// A machine with its own keys and state.
+struct Machine {
+    home: PathBuf,
+    ledger: String,
+}
+
+/// A process that is killed when this is dropped.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+impl Machine {
+    fn on_database(cluster: &PostgresCluster) -> Self {
+        Self {
+            home: cluster.new_dir(),
+            ledger: cluster.url() + "&connect_timeout=2",
+        }
+    }
+
+    fn with_directory(cluster: &PostgresCluster) -> Self {
+        Self {
+            home: cluster.new_dir(),
+            ledger: "ledger".to_owned(),
+        }
+    }
+
+    fn with_keys_of(self, other: &Self) -> Self {
+        let mut copy = Command::new("cp");
+        copy.arg("-a").arg(other.home.join("keys")).arg(&self.home);
+        assert!(copy.status().unwrap().success());
+        self
+    }
+
+    fn command(&self, line: &str) -> Command {
+        let mut command = Command::new(std::env::var_os("ALTHING_PROGRAM").unwrap());
+        command
+            .args(line.split(' '))
+            .env_clear()
+            .env("PATH", "/usr/bin:/bin")
+            .env("HOME", &self.home)
+            .env("ALTHING_LEDGER", &self.ledger)
+            .env("ALTHING_KEYS", "keys")
+            .env("ALTHING_STATE", "state")
+            .current_dir(&self.home)
+            .stdin(Stdio::null());
+        command
+    }
+
+    fn exit_code(&self, line: &str) -> i32 {
+        self.command(line).output().unwrap().status.code().unwrap()
+    }
+
+    /// The report of a command that must succeed.
+    #[track_caller]
+    fn json(&self, line: &str) -> Value {
+        let output = self.command(line).arg("--json").output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        serde_json::from_slice(&output.stdout).unwrap()
+    }
+
+    /// All that a command prints, which must exit with `code`.
+    #[track_caller]
+    fn says(&self, line: &str, code: i32) -> String {
+        let output = self.command(line).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    }
+
+    fn start(&self, line: &str) -> Running {
+        let log = fs::File::create(self.home.join("log")).unwrap();
+        let mut command = self.command(line);
+        Running(command.stdout(Stdio::null()).stderr(log).spawn().unwrap())
+    }
+
+    fn await_log(&self, text: &str) {
+        let log = || fs::read_to_string(self.home.join("log")).unwrap();
+        wait_until(text, || log().contains(text));
+    }
+
+    fn wrap(&self) -> Running {
+        let wrapper = self.start("run triage --resume -- sleep 600");
+        self.await_log("started triage");
+        wrapper
+    }
+
+    fn serve(&self, port: u16, options: &str) -> Running {
+        let server = self.start(&format!("serve --listen 127.0.0.1:{port}{options}"));
+        wait_until("the server answers", || get(port, "/readyz") == Some(200));
+        server
+    }
+
+    fn needs_attention_for(&self, kind: &str) -> bool {
+        let status = self.json("status");
+        let mut items = status["attention"].as_array().unwrap().iter();
+        items.any(|item| item["kind"] == kind)
+    }
+}
+
+/// The status of the response.
+fn get(port: u16, path: &str) -> Option<u16> {
+    let mut stream = TcpStream::connect(("127.0.0.1", port)).ok()?;
+    write!(
+        stream,
+        "GET {path} HTTP/1.0\r\nHost: 127.0.0.1:{port}\r\n\r\n"
+    )
+    .ok()?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response).ok()?;
+    response.split(' ').nth(1)?.parse().ok()
+}
+
+/// A group of one, which has approved `triage`.
+fn solo(cluster: &PostgresCluster, options: &str) -> Machine {
+    let ada = Machine::on_database(cluster);
+    ada.json("key new ada");
+    ada.json(&format!("init --name Clinics --founder ada{options}"));
+    ada.json("propose authorize-model triage --title T --approve");
+    ada
+}
+
+/// A group of three, which has approved `triage`. Ada hosts it on the database, and the others have replicas.
+struct Group {
+    ada: Machine,
+    bea: Machine,
+    cid: Machine,
+    url: String,
+    server: Running,
+}
+
+fn group(cluster: &PostgresCluster) -> Group {
+    let ada = Machine::on_database(cluster);
+    let bea = Machine::with_directory(cluster);
+    let cid = Machine::with_directory(cluster);
+    let port = free_ports(1);
+    let url = format!("http://127.0.0.1:{port}");
+
+    let mut init = format!("init --name Clinics --url {url} --out founding.json");
+    for (name, machine) in [("ada", &ada), ("bea", &bea), ("cid", &cid)] {
+        machine.json(&format!("key new {name}"));
+        let public = machine
+            .command(&format!("key show {name}"))
+            .output()
+            .unwrap();
+        fs::write(ada.home.join(format!("{name}.pub.json")), public.stdout).unwrap();
+        init += &format!(" --founder {name}.pub.json");
+    }
+    ada.json(&init);
+    for machine in [&bea, &cid] {
+        machine.json(&format!(
+            "founding sign {}",
+            ada.home.join("founding.json").display()
+        ));
+    }
+    ada.json("init --from founding.json");
+
+    let server = ada.serve(port, "");
+    for machine in [&bea, &cid] {
+        machine.json(&format!("join {url}"));
+    }
+    ada.json("propose authorize-model triage --title T --approve");
+    for machine in [&bea, &cid] {
+        // The second approval may have passed it.
+        machine.exit_code("vote triage approve");
+    }
+    bea.json("check triage");
+    Group {
+        ada,
+        bea,
+        cid,
+        url,
+        server,
+    }
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_stop_that_the_database_has_not_taken_fails_and_is_delivered_by_anything_but_a_check() {
+    let cluster = server::start();
+    let ada = solo(&cluster, "");
+    let gpu = Machine::on_database(&cluster);
+    ada.json("propose authorize-model other --title T --approve");
+    let serve = format!("serve --listen 127.0.0.1:{}", free_ports(1));
+
+    for (number, deliverer) in ["stop", "status", "run other -- sleep 600", &serve]
+        .iter()
+        .enumerate()
+    {
+        let model = format!("model-{number}");
+        ada.json(&format!(
+            "propose authorize-model {model} --title T --approve"
+        ));
+        let stop = format!("stop {model} --revoke --reason Drill");
+        let check = format!("check {model}");
+
+        let paused = cluster.hold_write_lock();
+        for _ in 0..2 {
+            let said = ada.says(&format!("{stop} --wait 0"), 1);
+            assert!(said.contains("stop.undelivered"), "{said}");
+        }
+        drop(paused);
+        assert_eq!((ada.exit_code(&check), gpu.exit_code(&check)), (3, 0));
+
+        let _process = ada.start(if *deliverer == "stop" {
+            &stop
+        } else {
+            deliverer
+        });
+        wait_until(deliverer, || gpu.exit_code(&check) == 3);
+    }
+    assert!(!ada.needs_attention_for("kept_statement"));
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn approvals_that_were_kept_on_different_machines_meet_in_the_database() {
+    let cluster = server::start();
+    let Group {
+        ada, bea, server, ..
+    } = group(&cluster);
+    drop(server);
+    let second = Machine::on_database(&cluster).with_keys_of(&ada);
+    let mut copy = Command::new("cp");
+    copy.arg("-a").arg(bea.home.join("keys")).arg(&second.home);
+    assert!(copy.status().unwrap().success());
+
+    let paused = cluster.hold_write_lock();
+    ada.says(&format!("{REVOKE} --wait 0"), 1);
+    second.says(&format!("{REVOKE} --as bea --wait 0"), 1);
+    drop(paused);
+
+    ada.says(REVOKE, 3);
+    second.says(&format!("{REVOKE} --as bea"), 0);
+    assert_eq!(Machine::on_database(&cluster).exit_code("check triage"), 3);
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_stop_gets_past_a_frozen_primary_to_the_wrappers_that_were_connected_to_it() {
+    let mut cluster = server::start_with(1);
+    let ada = solo(&cluster, "");
+    let gpu = Machine::on_database(&cluster);
+    let _wrapper = gpu.wrap();
+
+    let _frozen = cluster.freeze();
+    cluster.promote(1);
+    assert_eq!(ada.json(REVOKE)["stops"][0]["state"], "recorded");
+    gpu.await_log("stopped triage");
+    gpu.await_log("revo");
+    assert_eq!(gpu.exit_code("check triage"), 3);
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_resuming_wrapper_waits_for_its_database() {
+    let cluster = server::start();
+    let ada = solo(&cluster, "");
+    cluster.stop(0);
+    assert_eq!(ada.exit_code("run triage --wait 0 -- true"), 1);
+
+    let _wrapper = ada.start("run triage --resume -- sleep 600");
+    ada.await_log("waiting for triage");
+    cluster.restart(0);
+    ada.await_log("started triage");
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn forgetting_a_history_keeps_the_stops_that_the_database_has_lost() {
+    let cluster = server::start();
+    let ada = solo(&cluster, "");
+    ada.json("propose authorize-model other --title T --approve");
+    cluster.sql("CREATE TABLE backup AS TABLE althing.batches");
+    ada.json(REVOKE);
+    cluster.sql(
+        "ALTER TABLE althing.batches DISABLE TRIGGER ALL;
+         DELETE FROM althing.batches WHERE first > (SELECT max(first) FROM backup)",
+    );
+
+    assert_eq!(ada.exit_code("check other"), 10);
+    ada.json("verify --forget");
+    assert_eq!(
+        (ada.exit_code("check triage"), ada.exit_code("check other")),
+        (3, 0)
+    );
+    assert!(ada.needs_attention_for("dropped_decision"));
+
+    // Stopping it again tells the machines that never saw the lost revocation.
+    ada.json(REVOKE);
+    assert_eq!(Machine::on_database(&cluster).exit_code("check triage"), 3);
+    assert!(!ada.needs_attention_for("dropped_decision"));
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_server_knows_a_proposal_as_soon_as_a_command_has_written_it() {
+    let cluster = server::start();
+    let ada = solo(&cluster, "");
+    let port = free_ports(1);
+    let _server = Machine::on_database(&cluster)
+        .with_keys_of(&ada)
+        .serve(port, "");
+
+    for number in 0..10 {
+        let proposed = ada.json(&format!("propose authorize-model model-{number} --title T"));
+        let path = format!(
+            "/v1/proposals/{}",
+            proposed["proposal_id"].as_str().unwrap()
+        );
+        assert_eq!(get(port, &path), Some(200));
+    }
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_machine_with_the_key_hears_of_a_pending_stop_while_the_database_is_down() {
+    let cluster = server::start();
+    let group = group(&cluster);
+    let gpu = Machine::on_database(&cluster).with_keys_of(&group.ada);
+    let laptop = Machine::on_database(&cluster).with_keys_of(&group.ada);
+    laptop.json("check triage");
+    let _wrapper = gpu.wrap();
+
+    cluster.stop(0);
+    group.ada.await_log("database");
+    group.bea.says(REVOKE, 3);
+    laptop.says(&format!("{REVOKE} --wait 0"), 0);
+    gpu.await_log("stopped triage");
+    gpu.await_log("revo");
+    assert_eq!(group.cid.exit_code("check triage"), 3);
+
+    cluster.restart(0);
+    let keyless = Machine::on_database(&cluster);
+    wait_until("the stop is recorded", || {
+        keyless.exit_code("check triage") == 3
+    });
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_laptop_confirms_for_its_member_only_once_the_database_is_retired() {
+    let cluster = server::start();
+    let group = group(&cluster);
+    let laptop = Machine::with_directory(&cluster).with_keys_of(&group.ada);
+    laptop.json(&format!("join {}", group.url));
+    let database = || {
+        let machines = laptop.json("leases")["machines"].take();
+        let mut machines = machines.as_array().unwrap().iter();
+        let database = machines.find(|machine| machine["is_database"] == true)?;
+        Some(database["id"].as_str()?.to_owned())
+    };
+    wait_until("the database is enrolled", || database().is_some());
+
+    group.bea.says(REVOKE, 3);
+    laptop.json(REVOKE);
+    for machine in [&group.bea, &group.cid, &laptop] {
+        machine.json("status");
+    }
+    group
+        .bea
+        .says("receipt create --stop triage --out receipt.json", 0);
+    assert_eq!(
+        group.bea.json("receipt show receipt.json")["complete"],
+        false
+    );
+    assert!(!laptop.needs_attention_for("silent_machine"));
+
+    drop(group.server);
+    let id = database().unwrap();
+    assert_eq!(laptop.json(&format!("leases --clear {id}"))["cleared"], 1);
+    assert_eq!(database(), None);
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_server_warns_when_another_one_answers_at_the_hosts_address() {
+    let cluster = server::start();
+    let port = free_ports(1);
+    let active = solo(&cluster, &format!(" --url http://127.0.0.1:{port}"));
+    let _server = active.serve(port, " --access tokens");
+    let standby = Machine::on_database(&cluster).with_keys_of(&active);
+
+    let second = standby.serve(free_ports(1), " --access tokens");
+    wait_until("the standby warns", || {
+        standby.needs_attention_for("second_server")
+    });
+    standby.await_log("a second server");
+    assert!(!active.needs_attention_for("second_server"));
+
+    drop(second);
+    assert!(!standby.needs_attention_for("second_server"));
+}

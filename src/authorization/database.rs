@@ -1,0 +1,60 @@
+//! What a failed read of a database means for the answers from its cache.
+//!
+//! A database takes the place of a replica's host, so each failure has the effect of the fault that a replica would
+//! report. An outage may pass by itself, and leaves grants usable. Every other failure makes them unavailable, because
+//! a stop could not arrive.
+
+use super::{Fault, Unavailable};
+use crate::ledger_files::LedgerError;
+use crate::storage::{OpenError, UpstreamError};
+
+/// Why a cache is not being updated from its database.
+#[derive(Debug, Clone)]
+pub(crate) struct DatabaseProblem {
+    /// The health state.
+    pub(super) fault: Fault,
+    pub(crate) error: Unavailable,
+    pub(crate) makes_unavailable: bool,
+}
+
+impl DatabaseProblem {
+    pub(crate) fn outage(reason: &str) -> Self {
+        let message = format!("this node is not receiving updates from the database ({reason})");
+        let (code, _) = Fault::Unreachable.code_and_summary();
+        Self {
+            fault: Fault::Unreachable,
+            error: Unavailable::new(code, message, "check the database and the connection to it"),
+            makes_unavailable: false,
+        }
+    }
+
+    pub(crate) fn of(error: &LedgerError) -> Self {
+        let upstream = match error {
+            LedgerError::Open(OpenError::Upstream(upstream)) => Some(&**upstream),
+            _ => None,
+        };
+        let (fault, summary, hint) = match upstream {
+            Some(upstream) if upstream.is_of_history() => (
+                Fault::Fork,
+                "the database contradicts this machine's cache",
+                "if the database was restored on purpose, run `althing verify --forget` here, and restart this program",
+            ),
+            Some(upstream) if upstream.is_refusal() => (
+                Fault::LoginRefused,
+                "the database refuses this machine, so it can't hear of a stop",
+                "check the role, its password and its privileges",
+            ),
+            Some(UpstreamError::Failed { .. }) => return Self::outage(&error.to_string()),
+            _ => (
+                Fault::CannotStore,
+                "the database's new entries can't be stored here",
+                "resume or end the process that keeps the cache locked, or check the disk of the state directory",
+            ),
+        };
+        Self {
+            fault,
+            error: Unavailable::new(error.code(), format!("{summary} ({error})"), hint),
+            makes_unavailable: true,
+        }
+    }
+}
