@@ -56,6 +56,13 @@ _JOBS = {
 _CANCELLATIONS = re.compile(r"(^a?|_)(cancel|delete)(_|$)")
 _POLLS = re.compile(r"(^a?|_)(get|list|retrieve|video_status|video_content|file_content)(_|$)")
 
+# Words in the call types that need no model, because they are about stored objects or about tools on other servers.
+# Every other call has to name one, including kinds that don't exist yet.
+_WITHOUT_MODEL = re.compile(
+    r"(^a?|_)(file|container|vector_store|skill|agent|assistants|thread|message|eval|character|ingest"
+    r"|search|sandbox|code|mcp)(_|$)"
+)
+
 _LOGGING_WAIT = 3.0
 """Seconds that LiteLLM gets to log an ended stream with its token counts, before it is recorded without them."""
 
@@ -288,6 +295,17 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
                 # Some of these routes turn LiteLLM's own errors into a bare 500.
                 raise _fastapi.HTTPException(403, f"Althing cannot tell which model this {name} call runs; {advice}")
 
+    def _require_named_model(self, request: Mapping[str, object], call_type: object) -> None:
+        """Without a name, LiteLLM or the provider would choose a default model, as OpenAI does for moderations."""
+        name = str(getattr(call_type, "value", call_type) or _call_type(request))
+        has_agent = "interaction" in name and _has_option(request, "agent")
+        if request.get("model") or has_agent or _is_poll(request) or _WITHOUT_MODEL.search(name):
+            return
+        is_unchecked = "default_model" in self._unchecked or any(part in name for part in _UNCHECKABLE)
+        if not is_unchecked:
+            advice = "name the model in the request, or add default_model to ALTHING_UNCHECKED on the proxy"
+            raise _fastapi.HTTPException(403, f"Althing cannot tell which model this {name} call runs; {advice}")
+
     def _refuse_job(self, job: str | None) -> None:
         """Nothing here would see the job end, so the member would confirm a stop while it goes on."""
         if job and job not in self._unchecked:
@@ -327,6 +345,7 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
             return
         self._require_checkable(call_type)
         self._refuse_job(_job_of(kwargs, call_type))
+        self._require_named_model(kwargs, call_type)
         if _is_always_background(kwargs) and not _is_poll(kwargs):
             self._refuse_job("background")
         model, call = kwargs.get("model"), kwargs.get("litellm_logging_obj")

@@ -89,6 +89,23 @@ UNCHECKABLE = {
     "videos/extensions": {"model": "safe", "prompt": "a", "seconds": "4", "video": {"id": "video-1"}},
 }
 
+# Requests without a model, for which LiteLLM or the provider could choose one.
+UNNAMED = {
+    "moderations": {"input": "a"},
+    "images/generations": {"prompt": "a"},
+    "embeddings": {"input": "a"},
+    "completions": {"prompt": "a"},
+    CHAT: ASK,
+    "messages": ASK,
+    "responses": {"input": "a"},
+    "responses/compact": {"input": "a"},
+    "audio/speech": {"input": "a", "voice": "alloy"},
+    "rerank": {"query": "a", "documents": ["a"]},
+    "videos": {"prompt": "a"},
+    "../v1beta/interactions": {"input": "a"},
+}
+UNNAMED_UPLOADS = {"images/edits": "image", "audio/transcriptions": "file"}
+
 DOCUMENT = {"filename": "a.txt", "content": "YQ==", "content_type": "text/plain"}
 STORE = {"custom_llm_provider": "openai", "vector_store_id": "store-1"}
 
@@ -160,6 +177,7 @@ def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
     env |= {"ALTHING_URL": clinic.url, "ALTHING_TOKEN": clinic.token("record"), "LITELLM_MASTER_KEY": "sk-application"}
     env |= {"ALTHING_CONTEXT": "environment=prod", "ALTHING_SUBJECTS": "openai/safe=did:example:safe"}
     env |= {"OPENAI_API_BASE": upstream["api_base"], "OPENAI_API_KEY": "none", "ALTHING_UNCHECKED": unchecked}
+    env |= {"OPENAI_BASE_URL": upstream["api_base"]}
     env |= {"GEMINI_API_BASE": upstream["api_base"], "GEMINI_API_KEY": "none"}
     # A route that falls back to a provider's public address ends at the stand-in too.
     env |= {"HTTPS_PROXY": f"http://127.0.0.1:{provider.server_port}", "AIOHTTP_TRUST_ENV": "True"}
@@ -302,6 +320,34 @@ def test_unchecked_background_work_can_always_be_cancelled_and_a_poll_is_no_use(
     assert client.get(f"responses/{job}").status_code == 403
     client.post(f"responses/{job}/cancel", json={})
     assert "/cancel" in provider.requests[-1]
+
+
+def test_a_call_that_names_no_model_reaches_no_provider(clinic, provider, start, tmp_path):
+    client = start_proxy(clinic, provider, start, tmp_path, "video_generation")
+
+    def reached(path, **request):
+        provider.requests.clear()
+        client.post(client.base_url.join(path), **request)
+        return bool(provider.requests)
+
+    blanks = [{}, {"model": None}, {"model": ""}]
+    passed = [(path, blank) for path, body in UNNAMED.items() for blank in blanks if reached(path, json=body | blank)]
+    for path, field in UNNAMED_UPLOADS.items():
+        if reached(path, data={"prompt": "a"}, files={field: ("a.png", b"a")}):
+            passed.append((path, {}))
+    assert passed == []
+    refusal = client.post("moderations", json=UNNAMED["moderations"])
+    assert (refusal.status_code, "add default_model to" in refusal.text) == (403, True), refusal.text
+
+    # Stored objects need no model.
+    assert reached("vector_stores", json={"name": "a"})
+    assert reached("vector_stores/store-1/search", json={"query": "a"})
+    assert reached("containers", json={"name": "a"})
+
+    client.proxy.kill()
+    client = start_proxy(clinic, provider, start, tmp_path, "default_model")
+    assert reached("moderations", json=UNNAMED["moderations"])
+    assert not reached("moderations", json={"model": "risky", "input": "a"})
 
 
 def fine_tune(client, provider, action):
