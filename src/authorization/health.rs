@@ -97,6 +97,15 @@ impl Health {
 }
 
 impl Authorizer {
+    /// The age that freshness limits are compared with: for how long before `at` this installation could have missed a
+    /// revocation. `None` on a host that depends on no database and on no member's server.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn staleness_at(&self, at: Timestamp) -> Option<Seconds> {
+        let oldest = self.confirmed.into_iter().chain(self.informed_at()).min()?;
+        Some(elapsed(oldest, at))
+    }
+
     /// The installation's health.
     #[must_use]
     pub fn health(&self) -> Health {

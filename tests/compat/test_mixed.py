@@ -281,6 +281,70 @@ except althing.NotAllowed:
     assert len(host.lines("records find --request mixed")) == 1
 
 
+@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no wrappers, and no rule for the delegations of a revoked agent")
+@both_ways
+def test_clients_of_the_other_version_allow_a_delegate_until_it_is_revoked(group):
+    host, client = group
+    parent = tour.decide(host, "authorize-agent did:example:lead")
+    delegate = "did:example:delegate"
+    tour.decide(host, f"delegation {delegate} --parent {parent}")
+    source = RELEASED / "source" if client.program == OLD else ROOT
+    # Released packages count a delegation only if they are asked for that kind.
+    kinds = ["delegation"] if client.program == OLD else ["delegation", "agent"]
+    call = json.dumps({"id": 1, "method": "tools/call", "params": {"name": "search"}})
+
+    def expect(agent, is_allowed):
+        assert client.attempt(f"run {agent} --kind agent -- /bin/true").returncode == (0 if is_allowed else 3)
+        assert (client.attempt(f"mcp {agent} -- /bin/cat", call + "\n").stdout.strip() == call) == is_allowed
+        assert client.attempt(f"check {agent}").returncode == (0 if is_allowed else 3)
+
+    def expect_in_python(is_allowed):
+        script = f"""
+for kind in {kinds}:
+    try:
+        with althing.allowed("{delegate}", kind=kind):
+            assert {is_allowed}, kind
+    except althing.NotAllowed as denial:
+        assert not {is_allowed} and not isinstance(denial, althing.Unreachable), denial
+"""
+        client.python(source, script)
+
+    with host.serve() as server:
+        client.env["ALTHING_URL"] = server.url
+        expect("did:example:lead", True)
+        expect("did:example:stranger", False)
+        expect(delegate, True)
+        expect_in_python(True)
+
+        tour.decide(host, f"revoke-agent {delegate}")
+        expect(delegate, False)
+        expect_in_python(False)
+
+
+@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 states no age")
+@old_host
+def test_a_new_client_applies_its_own_limit_to_an_old_server_that_is_cut_off(programs, tmp_path):
+    host, replica = Machine(OLD, tmp_path / "host"), Machine(OLD, tmp_path / "replica")
+    tour.found(host, replica)
+    tour.decide(host, f"authorize-model {tour.MODEL}")
+    with host.serve("--access tokens") as upstream:
+        replica.run(f"join {upstream.url}")
+
+    with replica.serve() as server:
+        client = Machine(programs[1], tmp_path / "client", {"ALTHING_URL": server.url, "ALTHING_MAX_STALENESS": "1h"})
+        client.run(tour.CHECK)
+        client.env["ALTHING_MAX_STALENESS"] = "1s"
+        wait_for(lambda: client.attempt(tour.CHECK).returncode, "the limit to run out")
+        assert client.run(tour.CHECK, 1)["error"]["code"] == "host.silent"
+        script = f"""
+try:
+    althing.audited("{tour.MODEL}")(lambda: exit("ran past the limit"))()
+except althing.Unreachable as error:
+    assert "ALTHING_MAX_STALENESS" in str(error), error
+"""
+        client.python(ROOT, script)
+
+
 @pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no inventory")
 def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp_path):
     home = restore(RELEASES / RELEASED.name / "host", tmp_path / "host")

@@ -43,6 +43,9 @@ def generate():
     rows = {}
     for path, match in code_literals(ROOT):
         code, text = match[1], message(match)
+        # A client that compares a server's code does not raise it.
+        if match.string.endswith("error.code == ", 0, match.start()):
+            continue
         if code not in rows or (text and not rows[code][1]):
             rows[code] = (path.relative_to(ROOT), text)
     page = INTRODUCTION

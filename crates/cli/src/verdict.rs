@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::artifact::FilesDenial;
 use crate::commands::outcome::verb;
-use crate::enforcement::authority::Decision;
-use althing::authorization::Question;
+use crate::enforcement::decision::Decision;
+use althing::authorization::{LocalDenial, Question};
 use althing::model_files::Mismatch;
 use althing::rules::grants::CheckReason;
 use althing::{Context, GrantId, SubjectName};
@@ -140,9 +140,9 @@ impl<'a> Verdict<'a> {
                 CheckReason::Frozen => "frozen",
                 _ => "revoked",
             };
-            return match denial.as_str() {
-                "pending" => format!("{stop}, but not in the ledger yet"),
-                "dropped" => format!("{stop} before a failover"),
+            return match denial {
+                LocalDenial::Pending => format!("{stop}, but not in the ledger yet"),
+                LocalDenial::Dropped => format!("{stop} before a failover"),
                 _ => self.given_sentence().trim_end_matches('.').to_owned(),
             };
         }

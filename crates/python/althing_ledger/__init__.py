@@ -166,6 +166,7 @@ def allowed(
 ) -> Call:
     """Allows a `with` block, or raises `NotAllowed` before it. No answer is a no.
 
+    An agent may act under its own grant or under a delegation.
     The context is what the group may have limited: `tool="refill"`, `max_amount=20`.
     If the server is lost during the block, "spool" keeps the record on disk, and "raise" raises `NotRecorded`.
     A function in place of a value is called without arguments.
@@ -189,7 +190,8 @@ def audited(
     `request` and `person` take the same arguments, and return the id of the request and the person that it is about.
     A value of the context, such as `version`, can be such a function too.
     If the server does not answer, "spool" runs the function and keeps the record on disk, and "raise" does not run it.
-    A model that was last denied stays denied either way. Streams are cut with `NotAllowed` when the model is revoked.
+    Either way, a model that was last denied stays denied, and none runs past its grant's `--fresh-within` or
+    `ALTHING_MAX_STALENESS`. Streams are cut with `NotAllowed` when the model is revoked.
     `record_as` turns a result, or each chunk of a stream, into what is recorded: for example `summarize_array`.
     `input_as` turns each argument into what is hashed: for example `hash_arrays`, which is much faster for large arrays.
     If the content of an argument can't be hashed, a warning is logged once and the record is marked `missing-field`.

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import urlencode
 
+from . import _freshness
 from ._retry import deliver_leases_once, deliver_meanwhile, send_or_keep
 from ._server import NotAllowed, Rejected, Unreachable, ask, state_directory, timestamp
 from ._spool import log
@@ -40,26 +41,30 @@ class Question:
         self.checked_at = time.monotonic()
         pairs = sorted(("context", f"{key}={value}") for key, value in context.items())
         self.query = urlencode([("subject", subject), *pairs])
-        self._query_with_kind = f"{urlencode({'kind': kind})}&{self.query}"
+        self._own_query = f"{urlencode({'kind': kind})}&{self.query}"
+        self._answered_query = self._own_query
 
     def check(self) -> dict[str, Any]:
         """Returns the grant's limits, or raises `NotAllowed`."""
-        asked_at = time.time_ns()
+        asked_at, started = time.time_ns(), _freshness.now()
+        _freshness.max_staleness()  # A mistyped limit is no denial to remember.
         try:
-            answer = ask("GET", f"/v1/check?{self._query_with_kind}")
+            answer = self._ask()
         except Rejected:
             self._remember(for_all_contexts=True)
             raise
         except Unreachable as outage:
             if any(_denied_at(marker) is not None for marker in self._markers()):
                 raise Rejected(f"{self.subject} stays denied until the server allows it: {outage}") from outage
+            if self.kind == "model" and (limit := _freshness.exceeded_limit(self.subject, self.query)):
+                raise Rejected(f"{self.subject} may not run, because {limit}: {outage}") from outage
             raise
         finally:
             self.checked_at = time.monotonic()
-        if self.kind == "delegation" and answer.get("allowed") is True:
-            answer = self._unless_holder_is_revoked(answer)
         deliver_meanwhile()
         deliver_leases_once()
+        _freshness.pass_on_warning(answer)
+
         if answer.get("allowed") is not True:
             self._remember(for_all_contexts=answer.get("reason") not in (None, "out-of-scope"))
             sentence = answer.get("sentence") or answer.get("detail")
@@ -68,19 +73,45 @@ class Question:
             # Older servers tell of a freeze without a grant only in the sentence.
             is_stopped = answer.get("local_denial") or " is frozen until " in str(sentence)
             raise (UnknownSubject if answer.get("reason") == "no-grant" and not is_stopped else NotAllowed)(sentence)
+
+        if self.kind == "model":  # Nothing else ever runs during an outage.
+            _freshness.remember_yes(self.subject, self.query, answer, started)
+        _freshness.require_fresh(answer)
         self._forget(asked_at)
         self.grant, self.entry = answer.get("grant"), answer.get("as_of_seq", 0)
         return dict(answer["obligations"])
 
-    def _unless_holder_is_revoked(self, answer: dict[str, Any]) -> dict[str, Any]:
-        """Only a check without a kind shows that the agent was revoked as a whole. Older servers give no reason."""
-        shared = ask("GET", f"/v1/check?{self.query}")
-        return shared if shared.get("reason") == "revoked" else answer
+    def _ask(self) -> dict[str, Any]:
+        if self.kind == "agent":
+            return self._ask_with_delegations() or self._send(self._own_query)
+        answer = self._send(self._own_query)
+        if self.kind == "delegation" and answer.get("allowed") is True:
+            # A check of that kind does not show that the delegation's holder was revoked as a whole.
+            whole = self._ask_with_delegations()
+            if whole and whole.get("allowed") is not True:
+                return whole
+        return answer
+
+    def _ask_with_delegations(self) -> dict[str, Any] | None:
+        """Asks whether an agent may act under any grant. `None` if an older server can't be asked that."""
+        answer = self._send(f"kind=agent&delegations=true&{self.query}")
+        if answer.get("code") != "request.query":
+            return answer
+        # Servers up to 0.1.4 count delegations only without a kind. Version 0.1.0 needs one, and so does a name that
+        # is also a model's.
+        answer = self._send(self.query)
+        if answer.get("code") in ("request.query", "subject.ambiguous") or answer.get("kind") == "model":
+            return None
+        return answer
+
+    def _send(self, query: str) -> dict[str, Any]:
+        self._answered_query = query
+        return ask("GET", f"/v1/check?{query}")
 
     def count_denial(self) -> None:
         """Reports a denied attempt. The gate aggregates them, which a short-lived process can't."""
         with suppress(Unreachable):
-            ask("GET", f"/v1/gate?{self._query_with_kind}")
+            ask("GET", f"/v1/gate?{self._answered_query}")
 
     def record_stop(self) -> None:
         """Records that a running stream was cut."""

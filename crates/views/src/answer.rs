@@ -12,7 +12,7 @@ use crate::{SettledState, View};
 use althing::authorization::{Answer, Authorizer, LocalDenial, Question};
 use althing::names::is_stopped_without_grant;
 use althing::rules::grants::CheckReason;
-use althing::values::time::Seconds;
+use althing::values::time::{Seconds, Timestamp};
 use althing::{Digest, GrantKind};
 
 /// A [`CheckView`] or [`WhyView`], with what the installation adds to the group's verdict.
@@ -31,6 +31,15 @@ pub struct AnswerView<V = CheckView> {
     /// True if the reason is `no-grant`, and this model's name is also revoked, frozen or blocked. Left out if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub name_stopped: bool,
+    /// The age that freshness limits are compared with. Left out if the installation can't have missed a decision.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub staleness_seconds: Option<Seconds>,
+    /// When the operator's override ends. Left out if none is in force.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub override_until: Option<Timestamp>,
+    /// Why the installation may be missing recent decisions, in full sentences. Left out if it is healthy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
 }
 
 impl<V: View> View for AnswerView<V> {
@@ -67,9 +76,13 @@ impl AnswerView {
         let name_stopped = (kind, view.reason) == (GrantKind::Model, CheckReason::NoGrant)
             && (is_stopped_without_grant(authorizer.state(), subject)
                 || blocks.any(|block| block.digest == Digest::of(subject.as_str().as_bytes())));
+        let health = authorizer.health();
         Self {
             view,
             name_stopped,
+            staleness_seconds: authorizer.staleness_at(answer.at()),
+            override_until: health.override_until(),
+            warning: health.warning(),
             host_age_seconds: answer.host_age(),
             local_denial: answer.local_denial(),
             overridden: answer.is_overridden(),
@@ -86,6 +99,9 @@ impl AnswerView {
             local_denial: None,
             overridden: false,
             name_stopped: false,
+            staleness_seconds: None,
+            override_until: None,
+            warning: None,
         }
     }
 
@@ -98,6 +114,9 @@ impl AnswerView {
             local_denial: self.local_denial,
             overridden: self.overridden,
             name_stopped: self.name_stopped,
+            staleness_seconds: self.staleness_seconds,
+            override_until: self.override_until,
+            warning: self.warning,
         }
     }
 }

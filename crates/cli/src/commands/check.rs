@@ -6,11 +6,10 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde::Serialize;
-use serde_json::json;
 
 use super::receipt::{self, trust::TrustView};
 use crate::artifact::{self, FilesDenial};
-use crate::enforcement::authority::Decision;
+use crate::enforcement::decision::Decision;
 use crate::enforcement::server::{server_url, token_without_server};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -220,7 +219,7 @@ pub fn run(
     let (context, artifact) = context_and_files(&asked.context, asked.artifact.as_deref())?;
     if let Some(file) = &asked.receipt {
         let answer = ask_receipt(asked, file, &context, session)?;
-        let decision = Decision::read(json!(answer.check))?;
+        let decision = Decision::from(&answer.check);
         let files = FilesDenial::default();
         let mut text = Verdict::new(&decision, &context, None, &files).text(Text::new());
         text.append(fields(&answer.trust.fields()));
@@ -229,7 +228,7 @@ pub fn run(
         return Ok(exit(decision.allowed));
     }
     if let Some(url) = asked.server() {
-        return remote::check(asked, &url, &context, artifact.as_ref(), output);
+        return remote::check(asked, &url, &context, artifact.as_ref(), session, output);
     }
     if let Some(option) = server_url().and(remote::local_option()) {
         session.warn(&format!(
@@ -266,7 +265,7 @@ pub fn run(
     }
 
     let state = found.settled();
-    let decision = Decision::read(json!(answer))?;
+    let decision = Decision::from(&answer);
     let verdict = Verdict::new(&decision, &context, Some(&state), &denial);
     let restated = verdict.restated(&asked.subject, &asked.context, asked.artifact.as_deref());
     let hint = restated.map(|arguments| hint_to_state(&format!("althing check {arguments}")));

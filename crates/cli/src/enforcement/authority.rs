@@ -1,15 +1,14 @@
 //! Where a wrapper gets decisions and leaves evidence: a local ledger, or the server in `ALTHING_URL`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use clap::Args;
-use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
+pub use super::decision::Decision;
 use super::denied_starts;
-use super::server::{Server, is_given, server_url, token_without_server};
+use super::server::{Server, query, server_url, token_without_server};
 use super::warnings::warn;
 use crate::artifact::FilesDenial;
 use crate::error::CliError;
@@ -20,10 +19,7 @@ use althing::authorization::{Authorizer, Question};
 use althing::ledger::clock::system_time;
 use althing::model_files::ApprovedFiles;
 use althing::records::{DeniedRequest, EventKind, LogForm, RecordEvent, RecordKind};
-use althing::rules::grants::CheckReason;
-use althing::{
-    Context, DenialLog, Digest, GrantId, GrantKind, Records, Seconds, Subject, Timestamp,
-};
+use althing::{Context, DenialLog, Digest, GrantKind, Records, Subject, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::BackgroundWorker;
 use althing_views::answer::AnswerView;
@@ -34,48 +30,6 @@ pub struct TokenArgs {
     /// Read the token for ALTHING_URL from this file, again for each request. The command then gets no ALTHING_TOKEN.
     #[arg(long, value_name = "FILE")]
     pub token_file: Option<PathBuf>,
-}
-
-/// The fields of a check's JSON form that the command line needs.
-#[derive(Clone, Deserialize)]
-pub struct Decision {
-    pub allowed: bool,
-    pub sentence: String,
-    pub grant: Option<GrantId>,
-    pub obligations: BTreeMap<String, u64>,
-    pub outside: BTreeSet<String>,
-    pub as_of_seq: u64,
-    pub kind: GrantKind,
-    pub subject: Subject,
-    pub reason: CheckReason,
-    pub local_denial: Option<String>,
-    pub at: Timestamp,
-    pub fresh_within: Option<Seconds>,
-    pub host_age_seconds: Option<Seconds>,
-    #[serde(default)]
-    pub overridden: bool,
-}
-
-impl Decision {
-    pub fn read(answer: Value) -> Result<Self, CliError> {
-        serde_json::from_value(answer).map_err(|error| {
-            let message = format!("the server returned an invalid decision: {error}");
-            CliError::new(ExitReason::Failure, "host.malformed", message)
-        })
-    }
-
-    /// The reason in a word, such as `revoked` or `blocked`.
-    pub fn cause(&self) -> &str {
-        self.local_denial.as_deref().unwrap_or(self.reason.name())
-    }
-
-    pub fn is_blocked(&self) -> bool {
-        self.cause() == "blocked"
-    }
-
-    pub fn is_out_of_scope(&self) -> bool {
-        self.cause() == CheckReason::OutOfScope.name()
-    }
 }
 
 pub enum Authority {
@@ -107,12 +61,7 @@ impl Authority {
 
     fn open(session: &CliSession, token_file: Option<&Path>) -> Result<Self, CliError> {
         if let Some(url) = server_url() {
-            if is_given("--max-staleness") {
-                let message =
-                    "with ALTHING_URL, the server decides: give --max-staleness to `althing serve`";
-                return Err(CliError::usage("usage", message));
-            }
-            return Server::new(&url, token_file, session.memory().dir()).map(Self::Remote);
+            return Server::new(&url, token_file, session).map(Self::Remote);
         }
         if token_file.is_some() {
             return Err(token_without_server());
@@ -157,37 +106,24 @@ impl Authority {
         subject: &Subject,
         context: &Context,
     ) -> Result<Decision, CliError> {
-        let server = match self {
+        match self {
             Self::Local { node, .. } => {
-                let (authorizer, question) =
-                    (node.authorizer()?, Question::new(kind, subject, context));
-                let question = if kind == GrantKind::Agent {
-                    question.with_delegations()
-                } else {
-                    question
-                };
+                let authorizer = node.authorizer()?;
+                let question = Question::new(kind, subject, context).with_delegations();
                 let answer = authorizer.authorize(question)?;
-                return Decision::read(json!(AnswerView::check(&authorizer, question, &answer)));
+                Ok(Decision::from(&AnswerView::check(
+                    &authorizer,
+                    question,
+                    &answer,
+                )))
             }
-            Self::Remote(server) => server,
-        };
-        let ask = |kind| {
-            Decision::read(server.send("/v1/check", &query(kind, subject, context), None)?)
-        };
-        let own = ask(Some(kind))?;
-        if own.allowed || kind != GrantKind::Agent {
-            return Ok(own);
+            Self::Remote(server) => server.decide(kind, subject, context),
         }
-        let shared = match ask(None) {
-            // Servers of 0.1.0 need a kind, and so does a name that is also a model's.
-            Ok(shared) if shared.kind != GrantKind::Model => Ok(shared),
-            _ => ask(Some(GrantKind::Delegation)),
-        };
-        match shared {
-            Ok(delegated) if delegated.allowed || delegated.reason > own.reason => Ok(delegated),
-            Err(error) if own.reason == CheckReason::NoGrant => Err(error),
-            _ => Ok(own),
-        }
+    }
+
+    /// Returns whether this machine applies a freshness limit that its server does not know of.
+    pub const fn limits_server(&self) -> bool {
+        matches!(self, Self::Remote(server) if server.has_max_staleness())
     }
 
     /// The local ledger as it is now, to explain a decision with.
@@ -218,9 +154,7 @@ impl Authority {
                     ApprovedFiles::instead_of(authorizer.state(), *kind, subject, context, *at);
                 FilesDenial::of(artifact, &approved)
             }
-            Self::Remote(server) => {
-                FilesDenial::from_server(artifact, server, &query(Some(*kind), subject, context))
-            }
+            Self::Remote(server) => FilesDenial::from_server(artifact, server, &decision.query),
         }
     }
 
@@ -238,9 +172,7 @@ impl Authority {
                 ),
                 None => warn("the denial was not recorded", "no thread can be started"),
             },
-            Self::Remote(server) => {
-                server.count_denial(&query(Some(decision.kind), &decision.subject, context));
-            }
+            Self::Remote(server) => server.count_denial(decision),
         }
     }
 
@@ -318,20 +250,4 @@ impl Authority {
             Self::Remote(_) => system_time(),
         }
     }
-}
-
-/// The parameters of a check.
-pub fn query(
-    kind: Option<GrantKind>,
-    subject: &impl ToString,
-    context: &Context,
-) -> Vec<(&'static str, String)> {
-    let mut query = vec![("subject", subject.to_string())];
-    query.extend(kind.map(|kind| ("kind", kind.to_string())));
-    query.extend(
-        context
-            .keys()
-            .filter_map(|key| Some(("context", format!("{key}={}", context.get(key)?)))),
-    );
-    query
 }

@@ -38,6 +38,8 @@ pub struct Holder {
     has_expiring_token: bool,
     /// The last decision, if it allowed.
     allowed: Option<Decision>,
+    /// When the freshness limit of the last decision's grant runs out, if it has one.
+    fresh_until: Option<Instant>,
     /// True if the server has just said that the same grant still allows the lease.
     is_unchanged: bool,
     has_spool: bool,
@@ -85,6 +87,7 @@ impl Holder {
             has_warning: false,
             has_expiring_token: false,
             allowed: None,
+            fresh_until: fresh_until(decision, Instant::now()),
             is_unchanged: false,
             has_spool: true,
             was_denied: false,
@@ -116,12 +119,20 @@ impl Holder {
     }
 
     pub fn decide(&mut self) -> Result<Decision, CliError> {
+        // A renewal does not say how stale the server's ledger is, so under a freshness limit only a check will do.
+        let has_limit = self.fresh_until.is_some() || self.authority.limits_server();
         if std::mem::take(&mut self.is_unchanged)
+            && !has_limit
             && let Some(allowed) = &self.allowed
         {
             return Ok(allowed.clone());
         }
+
+        let asked_at = Instant::now();
         let decision = (self.authority).decide(self.lease.kind, &self.lease.subject, &self.context);
+        if let Ok(decision) = &decision {
+            self.fresh_until = fresh_until(decision, asked_at);
+        }
         self.allowed = decision.as_ref().ok().filter(|it| it.allowed).cloned();
         if let Ok(decision) = &decision
             && decision.allowed
@@ -135,6 +146,12 @@ impl Holder {
             let _ = thread::Builder::new().spawn(move || authority.deliver_spool());
         }
         decision
+    }
+
+    /// Returns whether the last decision is too old for its grant. The group set that limit, so no tolerance outlasts
+    /// it.
+    pub fn is_past_freshness_limit(&self) -> bool {
+        self.fresh_until.is_some_and(|end| Instant::now() >= end)
     }
 
     /// Renews the lease, and returns once the decision may have changed, or after `longest`.
@@ -244,6 +261,10 @@ impl Holder {
         self.has_failed = failure.is_some();
         self.has_warning = warning.is_some();
     }
+}
+
+fn fresh_until(decision: &Decision, asked_at: Instant) -> Option<Instant> {
+    asked_at.checked_add(decision.remaining_freshness()?)
 }
 
 /// The error of a start that the group has not denied, and that may succeed later.

@@ -39,6 +39,7 @@ use guard::{Guard, lock};
 use jobs::CANCEL_TIMEOUT;
 use leases::Interruption;
 use outage::Contact;
+use reply::Refusal;
 use requests::Requests;
 use responses::Responses;
 
@@ -168,7 +169,28 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
         Err(Interruption::Paused) => guard.end_leases("paused", false),
     }
     let _ = responses.join();
+    if let Err(interruption) = &ending {
+        answer_open_requests(guard, interruption);
+    }
     ending.map(ExitReason::Command).map_err(stopped)
+}
+
+/// Gives the client the reason for a stop. Clients don't show standard error, and would report only a closed connection.
+fn answer_open_requests(guard: &Guard, interruption: &Interruption) {
+    let reason = match interruption {
+        Interruption::Denied(decision) => decision.sentence.clone(),
+        Interruption::Unavailable(problem) => format!("No decision was available: {problem}"),
+        Interruption::Paused => "`althing mcp` was paused or hung for too long.".to_owned(),
+    };
+    let text = format!(
+        "Althing stopped the MCP server during this call, which may have been carried out in part. {reason}"
+    );
+
+    let unanswered = lock(&guard.calls).take_unanswered();
+    for (id, takes_tool_result) in unanswered {
+        // The client may have left already.
+        let _ = Refusal::denied(text.clone(), takes_tool_result).send(&id);
+    }
 }
 
 fn stopped(interruption: Interruption) -> CliError {

@@ -1,6 +1,7 @@
 //! Wrappers that enforce the group's decisions on unmodified programs.
 
 pub mod authority;
+pub mod decision;
 mod denied_starts;
 pub mod helpers;
 mod lease;

@@ -1,5 +1,7 @@
 //! The server in `ALTHING_URL`, and the ends of leases that wait on disk until it takes them.
 
+mod checks;
+
 use std::env;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -13,12 +15,14 @@ use super::warnings::warn;
 use crate::commands::join::read_token;
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::Digest;
+use crate::session::CliSession;
 use althing::ledger::clock::system_time;
 use althing::records::RecordEvent;
 use althing::storage::files;
+use althing::{Digest, Seconds};
 use althing_hosting::internal::Lease;
 use althing_hosting::{HostError, ServiceClient};
+pub use checks::query;
 
 /// How long the server may take to store leases.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -49,13 +53,14 @@ pub struct Server {
     token: Mutex<Option<Zeroizing<String>>>,
     /// `None` without a state directory.
     spool: Option<PathBuf>,
+    max_staleness: Option<Seconds>,
 }
 
 impl Server {
     pub fn new(
         url: &str,
         token_file: Option<&Path>,
-        state: Option<&Path>,
+        session: &CliSession,
     ) -> Result<Self, CliError> {
         let client = ServiceClient::new(url)
             .map_err(|error| CliError::usage(error.code(), format!("ALTHING_URL: {error}")))?;
@@ -69,8 +74,10 @@ impl Server {
             None => env::var("ALTHING_TOKEN").ok().map(Zeroizing::new),
         };
         let name = Digest::of(url.trim_end_matches('/').as_bytes()).to_string();
+        let state = session.memory().dir();
         Ok(Self {
             client,
+            max_staleness: session.max_staleness(),
             token_file: token_file.map(Path::to_owned),
             token: Mutex::new(token),
             spool: state.map(|state| files::resolve(state).join("leases-v1").join(name)),
@@ -123,15 +130,6 @@ impl Server {
                 ),
             )
         })
-    }
-
-    /// The gate counts what it denies, for all of the server's clients together.
-    pub fn count_denial(&self, query: &[(&str, String)]) {
-        let token = self.token();
-        let header = token
-            .as_ref()
-            .map(|token| ("x-althing-token", token.as_str()));
-        let _ = self.client.request("/v1/gate", query, header, None);
     }
 
     /// Stores a lease. With `wait`, the server answers early only if the lease is no longer allowed.

@@ -151,7 +151,7 @@ fn authorize(
     let found = check::moment(args.past, None, session)?;
     let answer = check::ask(question, &found, session)?;
     let (state, exit) = (found.settled(), check::exit(answer.allowed));
-    let decision = Decision::read(json!(answer))?;
+    let decision = Decision::from(&answer);
     let files = FilesDenial::default();
     let mut text = Verdict::new(&decision, &context, Some(&state), &files).text(Text::new());
     if args.verb == "why" {

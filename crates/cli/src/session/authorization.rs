@@ -10,6 +10,11 @@ use althing::authorization::{Installation, Unavailable};
 use althing::values::time::Seconds;
 
 impl CliSession {
+    /// The operator's freshness limit.
+    pub const fn max_staleness(&self) -> Option<Seconds> {
+        self.global.max_staleness
+    }
+
     /// Returns whether this user has the host's key. If so, the ledger in `dir` stops counting as a copy.
     pub fn claim_host(&self, dir: &Path, state: &State) -> Result<bool, CliError> {
         for keys in std::iter::once(self.keys.clone()).chain(super::default_keys()) {

@@ -157,7 +157,9 @@ def test_a_stop_is_confirmed_only_after_the_job_has_ended(job, clinic, tmp_path)
             # The SDK sends no response to a cancelled call. It is asked to exit, which needs no signal.
             ending = [] if job == "task" else ["exited"]
             assert events.read_text().split() == ["started", "cancelled", *ending]
-            await asyncio.gather(call, return_exceptions=True)
+            (answer,) = await asyncio.gather(call, return_exceptions=True)
+            if job == "call":
+                assert answer.is_error and "ended its grant" in answer.content[0].text
             if job == "task":  # The server was seen to end it, so the session goes on.
                 assert (await client.list_tools()).tools
 

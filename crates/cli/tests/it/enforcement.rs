@@ -296,6 +296,23 @@ fn an_outage_prevents_a_start_but_stops_a_command_only_after_the_tolerance() {
     assert!(group.stop_report()["stopped_at"].is_string());
 }
 
+#[test]
+fn a_revoked_delegate_is_denied_and_counted_although_a_model_has_its_name() {
+    const NAME: &str = "did:example:helper";
+    let group = Group::granting(&format!("authorize-model {NAME}"));
+    let lead = group.decide("authorize-agent lead");
+    group.decide(&format!("delegation {NAME} --parent {lead}"));
+    let (server, url) = group.serve();
+    let run = || group.start_remote(&url, &format!("run {NAME} --kind agent -- /bin/true"));
+    assert_eq!(run().exit_code(), Some(0));
+
+    group.decide(&format!("revoke-agent {NAME}"));
+    assert_eq!(run().exit_code(), Some(3));
+    server.signal(Signal::TERM);
+    server.exit_code();
+    assert!(group.run("records find").stdout.contains("denied"));
+}
+
 #[cfg(target_os = "linux")]
 #[test]
 fn the_exit_code_passes_through_although_the_parent_ignores_sigchld() {

@@ -37,7 +37,7 @@ pub(crate) struct Endpoint {
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
 /// Parameters by their names, which mean the same everywhere: an example, and what each is for.
-const PARAMETERS: [(&str, &str, &str); 54] = [
+const PARAMETERS: [(&str, &str, &str); 55] = [
     (
         "about",
         "about",
@@ -68,6 +68,11 @@ const PARAMETERS: [(&str, &str, &str); 54] = [
         "context",
         "environment=prod",
         "One item of context, as KEY=VALUE",
+    ),
+    (
+        "delegations",
+        "true",
+        "Whether an agent's delegations count too. The default is true without `kind`, and false with it",
     ),
     (
         "files",

@@ -45,8 +45,8 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// The questions that programs and members ask most.
 fn questions() -> Vec<Endpoint> {
-    let check =
-        "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean?";
+    let check = "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean? \
+                 staleness_seconds:integer? override_until:string? warning:string?";
     let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
                   outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean \
         confirmations:array leases:array notices:array unjudged:array not_switched_off:array refused_batches:object? \
@@ -55,7 +55,7 @@ fn questions() -> Vec<Endpoint> {
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
             .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")
-            .takes("subject! kind context* files at as_known_at")
+            .takes("subject! kind delegations context* files at as_known_at")
             .shows::<CheckView>(&format!("{check} approved_files:array?")),
         post("recordUse", records::ROUTE, records::record, Record)
             .says("Records a log of what a model or agent did: JSON Lines, JSON, CSV or text, optionally gzipped")
@@ -72,7 +72,7 @@ fn questions() -> Vec<Endpoint> {
         records::traces::endpoint(),
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, with the grants, freezes and votes that explain its answer")
-            .takes("subject! kind context* at as_known_at")
+            .takes("subject! kind delegations context* at as_known_at")
             .shows::<WhyView>(check),
         get("getStatus", "/v1/status", group::status, Read)
             .says("Proposals awaiting a member's vote, and votes that ended after a given entry")

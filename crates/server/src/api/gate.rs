@@ -15,6 +15,7 @@ use crate::auth::access::{self, Client, TokenScope};
 use crate::error::HttpError;
 use crate::http::parameters::Parameters;
 use crate::service::Service;
+use althing::authorization::Health;
 use althing::records::DeniedRequest;
 use althing_views::answer::AnswerView;
 
@@ -22,9 +23,10 @@ pub(crate) fn endpoint() -> Endpoint {
     // No scope here: the handler authenticates, from its own header.
     let mut endpoint = get("gate", "/v1/gate", gate, None)
         .says("Forward authentication, for any method: 200 if allowed, 403 if denied, otherwise 503. \
-               A token with the scope `check` goes in `X-Althing-Token`. Errors have OpenAI's shape")
-        .takes("subject! kind context*")
-        .gives("", "allowed:boolean");
+               A token with the scope `check` goes in `X-Althing-Token`. Errors have OpenAI's shape. \
+               A 200 from a server that may be missing decisions has its health state in `X-Althing-Warning`")
+        .takes("subject! kind delegations context*")
+        .gives("", "allowed:boolean warning:string?");
     endpoint.handler = any(gate);
     let mut schema = object("error:object");
     schema["properties"]["error"] = object("message:string type:string param:string? code:string");
@@ -87,14 +89,7 @@ async fn decide(
         if client.is_own {
             service.gates.passed(client, question, &answer);
         }
-        let headers = [
-            (
-                header::CONTENT_TYPE,
-                HeaderValue::from_static("application/json"),
-            ),
-            (header::CACHE_CONTROL, HeaderValue::from_static("no-store")),
-        ];
-        return Ok((headers, r#"{"allowed":true}"#).into_response());
+        return Ok(permission(&authorizer.health()));
     }
     // Strangers may ask an open server, but must not add to the member's records.
     if client.is_own {
@@ -109,6 +104,18 @@ async fn decide(
         answer.reason(),
         &view.sentence,
     )))
+}
+
+fn permission(health: &Health) -> Response {
+    let mut body = json!({"allowed": true});
+    if let Some(warning) = health.warning() {
+        body["warning"] = json!(warning);
+    }
+    // Proxies discard the body of a 200, but can log its headers or pass them on.
+    let warning = health
+        .problem()
+        .map(|_| [("x-althing-warning", health.state())]);
+    ([(header::CACHE_CONTROL, "no-store")], warning, Json(body)).into_response()
 }
 
 fn refusal(error: HttpError) -> Response {

@@ -104,14 +104,13 @@ pub(crate) struct CheckQuery {
     pub(crate) subject: Subject,
     pub(crate) kind: GrantKind,
     pub(crate) context: Context,
-    /// True if no kind was given, so that delegations count too.
-    is_shared: bool,
+    includes_delegations: bool,
 }
 
 impl CheckQuery {
     pub(crate) const fn question(&self) -> Question<'_> {
         let question = Question::new(self.kind, &self.subject, &self.context);
-        if self.is_shared {
+        if self.includes_delegations {
             question.with_delegations()
         } else {
             question
@@ -123,6 +122,7 @@ impl CheckQuery {
 pub(crate) struct CheckRequest {
     name: SubjectName,
     kind: Option<GrantKind>,
+    delegations: Option<bool>,
     context: Context,
 }
 
@@ -130,6 +130,7 @@ impl CheckRequest {
     pub(crate) fn take(parameters: &mut Parameters) -> Result<Self, HttpError> {
         Ok(Self {
             kind: parameters.take("kind")?,
+            delegations: parameters.take("delegations")?,
             name: parameters.require("subject")?,
             context: take_context(parameters)?.0,
         })
@@ -147,7 +148,7 @@ impl CheckRequest {
             subject,
             kind,
             context: self.context,
-            is_shared: self.kind.is_none(),
+            includes_delegations: self.delegations.unwrap_or(self.kind.is_none()),
         })
     }
 }

@@ -5,17 +5,17 @@ use serde_json::Value;
 
 use super::{CheckArgs, exit, report};
 use crate::artifact::FilesDenial;
-use crate::enforcement::authority::{Decision, query};
-use crate::enforcement::server::{Server, is_given};
+use crate::enforcement::server::{Server, is_given, query};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
+use crate::session::CliSession;
 use crate::verdict::Verdict;
 use althing::Context;
 use althing::artifact::Artifact;
 use althing_views::View;
 use althing_views::authorizations::CheckView;
-use althing_views::layout::Text;
+use althing_views::layout::{Text, escaped};
 
 const LOCAL_OPTIONS: [&str; 7] = [
     "--why",
@@ -46,20 +46,24 @@ pub(super) fn check(
     url: &str,
     context: &Context,
     artifact: Option<&Artifact>,
+    session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    let server = Server::new(url, asked.token_file.as_deref(), None)?;
-    let question = query(asked.kind, &asked.subject, context);
-    let json = server.send("/v1/check", &question, None).map_err(|error| {
-        error.hint("check ALTHING_URL, the token (scope check) and the server's /readyz")
+    let server = Server::new(url, asked.token_file.as_deref(), session)?;
+    let checked = server.check(query(asked.kind, &asked.subject, context));
+    let (decision, json) = checked.map_err(|error| match error.code.as_str() {
+        "host.silent" => error,
+        _ => error.hint("check ALTHING_URL, the token (scope check) and the server's /readyz"),
     })?;
-    let decision = Decision::read(json.clone())?;
+    if let Some(warning) = json["warning"].as_str() {
+        session.warn(&escaped(&format!("{url} says: {warning}")));
+    }
 
     let mut denial = FilesDenial::default();
     if let Some(artifact) = artifact
         && decision.outside.contains("artifact")
     {
-        denial = FilesDenial::from_server(artifact, &server, &question);
+        denial = FilesDenial::from_server(artifact, &server, &decision.query);
     }
     let text = Verdict::new(&decision, context, None, &denial).text(Text::new());
     report(ServerAnswer(json), &denial, text, output);

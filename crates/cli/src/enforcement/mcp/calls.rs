@@ -26,6 +26,8 @@ pub struct Pending {
     pub calls: Vec<Call>,
     pub is_listing: bool,
     unanswered: usize,
+    /// The id as the client spelled it.
+    id: Box<RawValue>,
 }
 
 impl Pending {
@@ -46,6 +48,7 @@ pub struct Calls {
 impl Calls {
     pub fn sent(&mut self, id: &RawValue, method: &str, call: Option<Call>) {
         let pending = self.pending.entry(key(id)).or_default();
+        pending.id = id.to_owned();
         pending.unanswered += 1;
         pending.is_listing |= method == "tools/list";
         let call = call.filter(|call| pending.calls.last() != Some(call));
@@ -60,6 +63,16 @@ impl Calls {
             return Some(pending.clone());
         }
         self.pending.remove(&key)
+    }
+
+    /// Takes the ids of the requests that still await a response, each with whether it accepts a tool's result.
+    pub fn take_unanswered(&mut self) -> Vec<(Box<RawValue>, bool)> {
+        let pending = std::mem::take(&mut self.pending).into_values();
+        let with_form = |pending: Pending| {
+            let call = pending.calls.last();
+            (pending.id, call.is_some_and(|call| call.takes_tool_result))
+        };
+        pending.map(with_form).collect()
     }
 
     /// The allowed calls that have no response yet.

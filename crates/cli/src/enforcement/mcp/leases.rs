@@ -61,6 +61,9 @@ impl Guard {
                 let decision = holder.decide();
                 lock(&guard.contact).note(&decision);
                 let Ok(decision) = decision else {
+                    if holder.is_past_freshness_limit() {
+                        guard.cancel_undecided_jobs();
+                    }
                     // Ask again soon, or the next decision could come too late for the open jobs.
                     pause = POLL;
                     continue;
@@ -86,12 +89,26 @@ impl Guard {
         };
         let contexts = lock(&self.jobs).contexts();
         for context in contexts {
-            lock(&self.leases).interruption = Some(Interruption::Unavailable(problem.clone()));
-            let lines = lock(&self.jobs).cancel(&context, &self.own_id);
-            // A write to a server that no longer reads would block the caller, which has to end that server.
-            let guard = Arc::clone(self);
-            thread::spawn(move || guard.send(&lines));
+            self.cancel_for_outage(&context, problem.clone());
         }
+    }
+
+    /// Cancels the open jobs that get no decision now. Those under a grant with a longer freshness limit may get one.
+    fn cancel_undecided_jobs(self: &Arc<Self>) {
+        let contexts = lock(&self.jobs).contexts();
+        for context in contexts {
+            if let Err(error) = self.decide(&context) {
+                self.cancel_for_outage(&context, error.message.clone());
+            }
+        }
+    }
+
+    fn cancel_for_outage(self: &Arc<Self>, context: &Context, problem: String) {
+        lock(&self.leases).interruption = Some(Interruption::Unavailable(problem));
+        let lines = lock(&self.jobs).cancel(context, &self.own_id);
+        // A write to a server that no longer reads would block the caller, which has to end that server.
+        let guard = Arc::clone(self);
+        thread::spawn(move || guard.send(&lines));
     }
 
     /// Cancels the open jobs that are denied now. Returns whether there are any, or may be.

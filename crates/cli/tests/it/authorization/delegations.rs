@@ -1,15 +1,16 @@
-//! Every interface, asked without a kind about agents and their delegates, also once the ledger is unreadable.
+//! Agents and their delegates: once the ledger is unreadable, while votes are open, and after a failover.
 
 use std::fs;
 use std::io::Write as _;
+use std::process::Stdio;
 
 use althing::Context;
 use althing::authorization::Installation;
 use althing_hosting::Node;
 use serde_json::Value;
 
-use super::table::Outcome::{self, Allowed, Denied, Unavailable};
-use super::{Machine, Server};
+use super::entrances::Outcome::{self, Allowed, Denied, Unavailable};
+use super::{Machine, Server, wait_until};
 use crate::harness::{Place, ran};
 
 /// Each subject, with its answer from a readable ledger and from an unreadable one.
@@ -74,26 +75,11 @@ fn commands(host: &Machine, subject: &str) -> [Outcome; 2] {
 }
 
 #[test]
-fn every_interface_gives_the_same_answer_without_a_kind() {
+fn an_unreadable_ledger_allows_nothing_and_keeps_its_blocks() {
     let host = agents();
     let (server, node) = (host.serve(""), Node::builder(host.dir()).open().unwrap());
-    let log = host.0.path(host.0.file("log", "{\"tool\":\"search\"}\n"));
     for (subject, expected, _) in SUBJECTS {
         assert_eq!(running(&server, &node, subject), [expected; 3], "{subject}");
-        assert_eq!(commands(&host, subject), [expected; 2], "{subject}");
-
-        let line = format!("record action --subject urn:agent:{subject} --json");
-        let recorded = host
-            .0
-            .command(&line)
-            .stdin(fs::File::open(&log).unwrap())
-            .output();
-        let recorded = ran(&line, recorded.unwrap()).exits(0).json();
-        assert_eq!(
-            recorded["denied"],
-            u64::from(expected == Denied),
-            "{subject}"
-        );
     }
 
     let mut segment = fs::File::options()
@@ -115,6 +101,29 @@ fn every_interface_gives_the_same_answer_without_a_kind() {
         );
         assert!(!commands(&host, subject).contains(&Allowed), "{subject}");
     }
+}
+
+#[test]
+fn a_running_wrapper_applies_its_own_limit_while_its_server_says_that_nothing_has_changed() {
+    let host = agents();
+    let upstream = host.serve("");
+    let replica = host.replica(&upstream.url);
+    let server = replica.serve("--max-staleness 1h");
+    wait_until("the replica follows", || server.get("/readyz").0 == 200);
+
+    let line = "run delegate --max-staleness 20s --tolerance 0 -- /bin/cat";
+    let mut command = replica.0.command(line);
+    command
+        .env("ALTHING_URL", &server.url)
+        .stdin(Stdio::piped());
+    let mut wrapper = command.spawn().unwrap();
+    let leases = || replica.ok("leases --json").json()["leases"][0].clone();
+    wait_until("the lease", || leases().is_object());
+
+    drop(upstream);
+    wait_until("the stop", || wrapper.try_wait().unwrap().is_some());
+    let ended = ran(line, wrapper.wait_with_output().unwrap()).exits(1);
+    assert!(ended.stderr.contains("host.silent"), "{ended:?}");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 #![allow(deprecated, reason = "these tests follow a host without joining it")]
 
 mod delegations;
+mod entrances;
 mod operator;
 mod table;
 mod writes;
@@ -69,6 +70,11 @@ impl Machine {
     /// A host that last signed two hours ago. `plain` has a grant, `fresh` has one for answers up to half an hour
     /// old, `revoked` had one, and `pending` stood at 3 of 5 before a deadline that passed an hour ago.
     fn host() -> Self {
+        Self::host_with(|_, _| {})
+    }
+
+    /// As [`host`](Self::host). `add` makes further decisions, and gets a time between the votes and their deadline.
+    fn host_with(add: impl FnOnce(&Self, Timestamp)) -> Self {
         let host = Self(Place::empty());
         let now = system_time().as_micros();
         let ago = |seconds: u64| Timestamp::from_micros(now - seconds * 1_000_000).unwrap();
@@ -94,6 +100,7 @@ impl Machine {
             let id = proposed["proposal_id"].as_str().unwrap();
             then(&format!("vote {id} approve --as ada"));
         }
+        add(&host, ago(3 * HOUR));
         host.ok(&format!(
             "checkpoint create --as ada --out {LEDGER}/checkpoint.txt --now {}",
             ago(2 * HOUR)
@@ -235,6 +242,12 @@ impl Server {
     }
 
     fn request(&self, line: &str, token: Option<&str>, body: &str) -> (u16, String) {
+        let (head, body) = self.exchange(line, token, body);
+        (head[9..12].parse().unwrap(), body)
+    }
+
+    /// Returns the head and the body of the response.
+    fn exchange(&self, line: &str, token: Option<&str>, body: &str) -> (String, String) {
         let address = self.url.trim_start_matches("http://");
         let token = token
             .map(|token| format!("authorization: Bearer {token}\r\n"))
@@ -248,7 +261,7 @@ impl Server {
         let mut response = String::new();
         stream.read_to_string(&mut response).unwrap();
         let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        (head[9..12].parse().unwrap(), body.to_owned())
+        (head.to_owned(), body.to_owned())
     }
 
     fn check(&self, model: &str) -> Value {

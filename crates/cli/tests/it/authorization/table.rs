@@ -1,49 +1,119 @@
-//! Every interface against every situation in `docs/reference/authorization.md`.
+//! Every cause of a denial, at every entrance, in every role and situation of `docs/reference/authorization.md`.
 
 #![allow(deprecated, reason = "these tests follow a host without joining it")]
 
 use std::fs;
 
-use althing::authorization::{Fault, Installation, PinnedHeads, Question};
+use althing::authorization::{Fault, Installation};
 use althing::ledger::clock::system_time;
 use althing::side_files::LEASES;
-use althing::testing::actions;
-use althing::values::time::Seconds;
-use althing::{Context, GrantKind, Ledger};
-use serde_json::Value;
+use althing::{GrantKind, Seconds, SubjectName, Timestamp};
 
-use super::{DEAD_HOST, LEDGER, Machine, NO_QUORUM, fake_host, wait_until};
-use crate::harness::{Place, ran};
-use Outcome::{Allowed, Denied, Unavailable};
+use super::entrances::Outcome::{self, Allowed, Denied, Unavailable};
+use super::entrances::{Case, Entrances};
+use super::{DEAD_HOST, LEDGER, Machine, NO_QUORUM, Server, fake_host, wait_until};
+use crate::harness::Place;
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Outcome {
-    Allowed,
-    Denied,
-    Unavailable,
-}
-
-impl Outcome {
-    pub(super) fn of(is_allowed: Option<bool>) -> Self {
-        is_allowed.map_or(
-            Unavailable,
-            |is_allowed| if is_allowed { Allowed } else { Denied },
-        )
-    }
-}
-
-/// The models of [`Machine::host`], and their outcomes in the same order.
+/// The models of [`Machine::host`], whose answers depend on the situation, and their outcomes in the same order.
 const MODELS: [&str; 4] = ["plain", "fresh", "pending", "revoked"];
 const CURRENT: &[Outcome] = &[Allowed, Allowed, Allowed, Denied];
 const IN_CLUSTER: &[Outcome] = &[Allowed, Allowed, Denied, Denied];
 const AGING: &[Outcome] = &[Allowed, Unavailable, Denied, Denied];
 const HALTED: &[Outcome] = &[Unavailable, Unavailable, Denied, Denied];
 
+/// Agents that fare like the first two of those models.
+const AGENTS: [&str; 2] = ["delegate", "fresh-agent"];
+
+/// The causes that deny in every situation. Each is the name of a model and, with `-agent`, of an agent. The last
+/// column is the cause that the server has to state, so that no case passes by accident.
+const CAUSES: [(&str, &str); 8] = [
+    ("stranger", "no-grant"),
+    ("ended", "revoked"),
+    ("expired", "expired"),
+    ("early", "not-yet-valid"),
+    ("elsewhere", "out-of-scope"),
+    ("frozen", "frozen"),
+    ("blocked", "blocked"),
+    ("dropped", "dropped"),
+];
+
+/// The causes that only an agent with a delegation can have.
+const DELEGATES: [(&str, &str); 5] = [
+    ("revoked-delegate", "revoked"),
+    ("delegate-of-ended", "parent-not-live"),
+    ("delegate-of-frozen", "parent-not-live"),
+    ("delegate-of-blocked", "blocked"),
+    ("delegate-of-dropped", "dropped"),
+];
+
+/// A cause that only a member's machine without its host can have.
+const PENDING_STOP: (&str, &str) = ("stopped", "pending");
+
+/// The model and the agent that are named after a cause.
+fn subjects(cause: &str) -> [(GrantKind, String); 2] {
+    [
+        (GrantKind::Model, cause.to_owned()),
+        (GrantKind::Agent, format!("{cause}-agent")),
+    ]
+}
+
+/// Passes a proposal, and returns its id.
+fn pass(host: &Machine, action: &str, at: Timestamp) -> String {
+    let line = format!("propose {action} --title Test --approve --as bea --json --now {at}");
+    let proposed = host.ok(&line).json();
+    let id = proposed["proposal_id"].as_str().unwrap();
+    if proposed["status"] != "passed" {
+        host.ok(&format!("vote {id} approve --as ada --now {at}"));
+    }
+    id.to_owned()
+}
+
+/// Makes the group's decisions for all causes.
+fn decide_causes(host: &Machine, at: Timestamp) {
+    let lead = pass(host, "authorize-agent lead", at);
+    pass(host, "authorize-agent fresh-agent --fresh-within 30m", at);
+    for delegate in ["delegate", "revoked-delegate"] {
+        pass(host, &format!("delegation {delegate} --parent {lead}"), at);
+    }
+    pass(host, "revoke-agent revoked-delegate", at);
+
+    let later = at.saturating_add(Seconds::days(30));
+    for (cause, terms) in [
+        ("ended", ""),
+        ("expired", "--duration 1m"),
+        ("early", &format!("--not-before {later}")),
+        ("elsewhere", "--scope environment=prod"),
+        ("frozen", ""),
+        ("blocked", ""),
+        ("dropped", ""),
+        ("stopped", ""),
+    ] {
+        for (kind, name) in subjects(cause) {
+            let grant = pass(host, &format!("authorize-{kind} {name} {terms}"), at);
+            let delegate = format!("delegate-of-{cause}");
+            if kind == GrantKind::Agent && DELEGATES.iter().any(|(it, _)| *it == delegate) {
+                pass(host, &format!("delegation {delegate} --parent {grant}"), at);
+            }
+        }
+    }
+    for (kind, name) in subjects("ended") {
+        pass(host, &format!("revoke-{kind} {name}"), at);
+    }
+    for (_, name) in subjects("frozen") {
+        pass(host, &format!("emergency-freeze {name}"), at);
+    }
+}
+
 struct Row {
     situation: &'static str,
     machine: Machine,
     expected: &'static [Outcome],
+    /// Further subjects that are denied, each with its cause.
+    denials: Vec<(Case, &'static str)>,
+    /// Clients only pass on what their server says, so one row for each role and outcome is enough for them.
+    has_clients: bool,
     is_ready: bool,
+    is_overridden: bool,
     max_staleness: Option<Seconds>,
 }
 
@@ -52,169 +122,172 @@ fn row(situation: &'static str, machine: Machine, expected: &'static [Outcome]) 
         situation,
         machine,
         expected,
+        denials: Vec::new(),
+        has_clients: false,
         is_ready: expected[0] != Unavailable,
+        is_overridden: false,
         max_staleness: None,
     }
 }
 
 impl Row {
-    fn not_ready(self) -> Self {
-        Self {
-            is_ready: false,
-            ..self
+    fn not_ready(mut self) -> Self {
+        self.is_ready = false;
+        self
+    }
+
+    fn limited(mut self) -> Self {
+        self.max_staleness = Some(Seconds::HOUR);
+        self
+    }
+
+    fn with_clients(mut self) -> Self {
+        self.has_clients = true;
+        self
+    }
+
+    fn overridden(mut self) -> Self {
+        self.machine.ok("override --for 1h --reason Test");
+        self.is_ready = true;
+        self.is_overridden = true;
+        self
+    }
+
+    fn denying(&mut self, kind: GrantKind, name: String, cause: &'static str) {
+        let case = Case {
+            kind,
+            name,
+            expected: Denied,
+        };
+        self.denials.push((case, cause));
+    }
+
+    /// Makes this the row of a role. `lost` is the ledger of a former host, with the revocations that were dropped.
+    fn with_every_cause(mut self, lost: &Machine) -> Self {
+        let local = Installation::at(self.machine.dir());
+        let kept = local.keep_dropped(&lost.view().state, &self.machine.view().state);
+        kept.unwrap();
+        for (kind, name) in subjects("blocked") {
+            let subject = name.parse::<SubjectName>().unwrap().subject(kind);
+            local.block(&subject, "ada", "Test", system_time()).unwrap();
         }
-    }
 
-    fn limited(self) -> Self {
-        Self {
-            max_staleness: Some(Seconds::HOUR),
-            ..self
+        for (name, cause) in CAUSES {
+            for (kind, name) in subjects(name) {
+                self.denying(kind, name, cause);
+            }
         }
+        for (name, cause) in DELEGATES {
+            self.denying(GrantKind::Agent, name.to_owned(), cause);
+        }
+        self.with_clients()
     }
 
-    fn options(&self) -> String {
-        let limit = self
-            .max_staleness
-            .map(|limit| format!("--max-staleness {}s", limit.get()));
-        format!("--state state {}", limit.unwrap_or_default())
+    fn with_pending_stop(mut self) -> Self {
+        let (name, cause) = PENDING_STOP;
+        for (kind, name) in subjects(name) {
+            for member in ["bea", "ada"] {
+                // The exit code depends on the count so far. The server's stated cause shows that the stop is complete.
+                let line = format!("stop {name} --revoke --reason Test --as {member}");
+                self.machine.run(&line);
+            }
+            self.denying(kind, name, cause);
+        }
+        self
     }
 
-    #[track_caller]
-    fn expect(&self, interface: &str, ask: impl Fn(&str) -> Outcome) {
-        let found: Vec<Outcome> = MODELS[..self.expected.len()]
-            .iter()
-            .map(|model| ask(model))
-            .collect();
-        assert_eq!(found, self.expected, "{}: {interface}", self.situation);
+    /// The cases whose outcome depends on the situation.
+    fn cases(&self, expected: &[Outcome]) -> Vec<Case> {
+        let of_kind = |kind, names: &[&str]| {
+            let case = |(name, expected): (&&str, &Outcome)| Case {
+                kind,
+                name: (*name).to_owned(),
+                expected: *expected,
+            };
+            Vec::from_iter(names.iter().zip(expected).map(case))
+        };
+        let mut cases = of_kind(GrantKind::Model, &MODELS);
+        if self.has_clients {
+            cases.extend(of_kind(GrantKind::Agent, &AGENTS));
+        }
+        cases
     }
 
-    fn command_line(&self) {
+    fn verify(&self) {
         // A replica that is cut off starts no first model, so these machines have run one before.
         fs::create_dir_all(LEASES.path(&self.machine.dir())).unwrap();
+        let mut cases = self.cases(self.expected);
+        let situational = cases.len();
+        cases.extend(self.denials.iter().map(|(case, _)| case.clone()));
+        let entrances = Entrances {
+            situation: self.situation,
+            machine: &self.machine,
+            cases: &cases,
+            max_staleness: self.max_staleness,
+        };
+        entrances.commands(None);
+        entrances.library();
+        let reports = Entrances {
+            cases: &cases[..situational],
+            ..entrances
+        };
+        reports.reports();
 
-        let options = self.options();
-        for (command, rest) in [
-            ("check", ""),
-            ("check --why", ""),
-            ("run", "-- /bin/sh -c :"),
-        ] {
-            self.expect(command, |model| {
-                match self
-                    .machine
-                    .run(&format!("{command} {model} --kind model {options} {rest}"))
-                    .code
-                {
-                    0 => Allowed,
-                    3 => Denied,
-                    1 | 12 => Unavailable,
-                    other => panic!("{}: exit code {other}", self.situation),
-                }
-            });
-        }
-        let place = &self.machine.0;
-        let log = place.path(place.file("log", "{\"score\":1}\n"));
-        self.expect("record", |model| {
-            let line = format!("record prediction --subject urn:model:{model} {options}");
-            ran(
-                &line,
-                place
-                    .command(&line)
-                    .stdin(fs::File::open(&log).unwrap())
-                    .output()
-                    .unwrap(),
-            )
-            .exits(0);
-            self.last_record(model)
-        });
-    }
-
-    fn last_record(&self, model: &str) -> Outcome {
-        let records = fs::read_to_string(
-            self.machine
-                .dir()
-                .join("records/ledger/00000000000000000001.jsonl"),
-        )
-        .unwrap();
-        let line = records
-            .lines()
-            .rfind(|line| line.contains("\"prediction\""))
-            .unwrap();
-        let record = &serde_json::from_str::<Value>(line).unwrap()["data"];
-        assert_eq!(record["subject"], actions::model(model).as_str());
-        assert!(record["judgement"]["entry"].as_u64().unwrap() <= self.machine.view().head.seq);
-        match (
-            record["judgement"]["reason"] == "granted",
-            line.contains("unavailable"),
-        ) {
-            (true, _) => Allowed,
-            (false, true) => Unavailable,
-            (false, false) => Denied,
-        }
-    }
-
-    fn library(&self) {
-        let ledger = Ledger::open(self.machine.dir()).unwrap();
-        ledger.set_max_staleness(self.max_staleness);
-        // Ignoring the error must not be a way around the pinned head.
-        let _ = ledger.pin(&PinnedHeads::new(self.machine.0.path("state")));
-        let context = Context::default();
-        self.expect("Ledger::authorize", |model| {
-            let answer = ledger.authorize(Question::new(
-                GrantKind::Model,
-                &actions::model(model),
-                &context,
-            ));
-            Outcome::of(answer.ok().map(|answer| answer.is_allowed()))
-        });
-        self.expect("Ledger::check", |model| {
-            let verdict = ledger.check(GrantKind::Model, &actions::model(model), &context);
-            Outcome::of(verdict.ok().map(|verdict| verdict.is_allowed()))
-        });
-    }
-
-    fn server(&self) {
-        let server = self.machine.serve(&self.options());
+        let limit = self.max_staleness.map(Seconds::get);
+        let limit = limit.map_or(String::new(), |limit| format!("--max-staleness {limit}s"));
+        let server = self.machine.serve(&format!("--state state {limit}"));
         if self.is_ready {
             wait_until(self.situation, || server.get("/readyz").0 == 200);
         } else {
             assert_eq!(server.get("/readyz").0, 503, "{}", self.situation);
         }
-        let get =
-            |route: &str, model: &str| server.get(&format!("{route}kind=model&subject={model}"));
-        for route in [
-            "/v1/check?",
-            "/v1/why?",
-            &format!("/v1/check?at={}&", system_time()),
-        ] {
-            self.expect(route, |model| {
-                let (status, body) = get(route, model);
-                let allowed = serde_json::from_str::<Value>(&body).unwrap()["allowed"].as_bool();
-                assert_eq!(status, allowed.map_or(503, |_| 200), "{body}");
-                Outcome::of(allowed)
-            });
+        for (Case { name, .. }, cause) in &self.denials {
+            let (_, body) = server.get(&format!("/v1/check?subject={name}"));
+            let answer: serde_json::Value = serde_json::from_str(&body).unwrap();
+            let stated = answer["local_denial"]
+                .as_str()
+                .or(answer["reason"].as_str());
+            assert_eq!(stated, Some(*cause), "{}: {body}", self.situation);
         }
-        self.expect("/v1/gate", |model| match get("/v1/gate?", model) {
-            (200, _) => Allowed,
-            (403, _) => Denied,
-            (503, _) => Unavailable,
-            other => panic!("{other:?}"),
-        });
-        self.expect("page", |model| {
-            let (_, page) = get("/authorizations?context=&", model);
-            let page = scraper::Html::parse_document(&page);
-            let answer = page
-                .select(&scraper::Selector::parse("#answer").unwrap())
-                .next();
-            let reason = answer.unwrap().attr("data-reason").unwrap();
-            // Error codes have a dot, and reasons don't.
-            Outcome::of((!reason.contains('.')).then_some(reason == "granted"))
-        });
-        self.expect("/v1/records", |model| {
-            let route = format!("POST /v1/records/prediction?subject=urn:model:{model}");
-            let (status, body) = server.request(&route, None, "{\"score\":1}");
-            assert_eq!(status, 200, "{body}");
-            self.last_record(model)
-        });
+
+        let clients = Entrances {
+            max_staleness: None,
+            ..entrances
+        };
+        clients.routes(&server);
+        reports.page(&server);
+        if self.has_clients {
+            self.verify_clients(&clients, &server);
+        }
+    }
+
+    fn verify_clients(&self, clients: &Entrances<'_>, server: &Server) {
+        clients.commands(Some(server));
+        let is_role = !self.denials.is_empty();
+        let log = clients.python(server, is_role);
+
+        // A cluster's mock signs only once, so whether it warns depends on the time.
+        if [CURRENT, AGING].contains(&self.expected) {
+            let is_cut_off = self.expected == AGING;
+            let warnings = (clients.warnings(server), log.contains("may be missing"));
+            assert_eq!(
+                warnings,
+                ([is_cut_off; 4], is_cut_off),
+                "{}",
+                self.situation
+            );
+        }
+
+        let is_stale = self.expected == AGING && !self.is_overridden;
+        let expected = if is_stale { HALTED } else { self.expected };
+        let strict = Entrances {
+            situation: &format!("{}, with a client's own limit", self.situation),
+            cases: &self.cases(&expected[..1]),
+            max_staleness: Some(Seconds::HOUR),
+            ..*clients
+        };
+        strict.commands(Some(server));
+        strict.python(server, is_stale);
     }
 }
 
@@ -267,8 +340,16 @@ fn removed_member(host: &Machine) -> Machine {
 }
 
 #[test]
-fn every_interface_gives_the_same_answer_in_every_situation() {
-    let host = Machine::host();
+fn every_entrance_gives_the_same_answer_for_every_cause_in_every_situation() {
+    let host = Machine::host_with(decide_causes);
+    let lost = host.twin();
+    for (kind, name) in subjects("dropped") {
+        pass(
+            &lost,
+            &format!("revoke-{kind} {name}"),
+            host.view().state.now,
+        );
+    }
     let live = host.twin();
     let live_server = live.serve("");
     wait_until("the deadline is recorded", || {
@@ -301,21 +382,27 @@ fn every_interface_gives_the_same_answer_in_every_situation() {
             live.dir().display()
         ))
     };
-    let overridden = || faulty(Fault::Fork).after("override --for 1h --reason Test");
+    let member = host.twin();
+    althing_hosting::set_followed_host(&member.dir(), Some(DEAD_HOST.as_str())).unwrap();
 
     let rows = [
-        row("host", host.twin(), CURRENT).limited(),
+        row("host", host.twin(), CURRENT)
+            .limited()
+            .with_every_cause(&lost),
         row(
             "following",
             host.replica(&live_server.url).after("status"),
             CURRENT,
         )
-        .limited(),
-        row("unreachable", cut_off(), AGING),
+        .limited()
+        .with_every_cause(&lost),
+        row("unreachable", member, AGING)
+            .with_every_cause(&lost)
+            .with_pending_stop(),
         row("past --max-staleness", cut_off(), HALTED).limited(),
         row("error page", host.replica(&error_page), AGING),
         row("login refused", host.replica(&refusing), AGING).not_ready(),
-        row("imported", copied(format!("import {original}")), AGING),
+        row("imported", copied(format!("import {original}")), AGING).with_every_cause(&lost),
         row(
             "exported",
             copied(format!(
@@ -333,7 +420,8 @@ fn every_interface_gives_the_same_answer_in_every_situation() {
             cluster_node().with_checkpoint(&by_quorum),
             IN_CLUSTER,
         )
-        .limited(),
+        .limited()
+        .with_every_cause(&lost),
         row("quorum, as released", marked, IN_CLUSTER).limited(),
         row(
             "a cluster's replica",
@@ -350,7 +438,7 @@ fn every_interface_gives_the_same_answer_in_every_situation() {
         row("no quorum, past --max-staleness", cluster_node(), HALTED).limited(),
         row("can't store", faulty(Fault::CannotStore), HALTED),
         row("can't understand", faulty(Fault::UpgradeRequired), HALTED),
-        row("fork", faulty(Fault::Fork), HALTED),
+        row("fork", faulty(Fault::Fork), HALTED).with_clients(),
         row("removed", removed_member(&host), HALTED),
         // The command line reports a rollback even for a subject without a grant.
         row("restored replica", restored(cut_off()), &[Unavailable; 2]),
@@ -360,20 +448,16 @@ fn every_interface_gives_the_same_answer_in_every_situation() {
             host.twin().with_fault(Fault::HostBehind),
             &[Unavailable, Unavailable, Unavailable, Denied],
         ),
-        row("override", overridden(), AGING),
-        row(
-            "block",
-            overridden().after("block plain").after("block fresh"),
-            &[Denied; 4],
-        ),
+        row("override", faulty(Fault::Fork), AGING)
+            .overridden()
+            .with_every_cause(&lost),
+        row("override of an outage", cut_off(), AGING)
+            .overridden()
+            .with_clients(),
     ];
     std::thread::scope(|scope| {
         for row in rows {
-            scope.spawn(move || {
-                row.command_line();
-                row.library();
-                row.server();
-            });
+            scope.spawn(move || row.verify());
         }
     });
 }

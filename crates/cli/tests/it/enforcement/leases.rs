@@ -485,6 +485,9 @@ fn an_mcp_session_has_stopped_once_its_jobs_have_ended_or_its_server_has() {
             let cancel = r#"{"id":3,"method":"tasks/cancel","params":{"taskId":"t"}}"#;
             assert_eq!(session.send(cancel).json(), json!({"id": 3, "result": {}}));
         } else {
+            if tool == "hang" {
+                assert_eq!(session.json()["id"], 1);
+            }
             assert_eq!(session.exit_code(), Some(3));
         }
     }
@@ -515,6 +518,14 @@ fn revoked_during_a_call(group: &Group, behaviour: &str) -> Running {
     session
 }
 
+/// Reads the error with which the wrapper answers the first call.
+fn tool_error(session: &Running) -> String {
+    let response = session.json();
+    assert_eq!(response["id"], 1);
+    assert_eq!(response["result"]["isError"], true);
+    response["result"]["content"][0]["text"].to_string()
+}
+
 #[test]
 fn a_server_that_cancels_silently_is_asked_to_exit_and_has_stopped_only_then() {
     let group = Group::granting("authorize-agent booker");
@@ -524,6 +535,7 @@ fn a_server_that_cancels_silently_is_asked_to_exit_and_has_stopped_only_then() {
     assert_ne!(group.outcome()[0], "stopped");
 
     group.0.file("may-exit", "");
+    assert!(tool_error(&session).contains("ended its grant"));
     assert_eq!(session.exit_code(), Some(3));
     eventually(|| group.outcome() == json!(["stopped", 1, 1]));
 }
@@ -557,10 +569,27 @@ fn an_outage_cancels_open_calls_and_ends_only_a_server_that_does_not_show_their_
             assert_eq!(session.json()["id"], 1);
             assert_eq!(session.send(r#"{"id":3,"method":"ping"}"#).json()["id"], 3);
         } else {
+            assert!(tool_error(&session).contains("No decision"));
             session.says("run.unavailable");
             assert_eq!(session.exit_code(), Some(1));
         }
     }
+}
+
+#[test]
+fn no_tolerance_keeps_a_call_open_past_its_grants_freshness_limit() {
+    let group = Group::granting("authorize-agent booker --fresh-within 2s");
+    group.0.file("server.py", CANCELLING_SERVER);
+    group.0.file("may-exit", "");
+    let (server, url) = group.serve();
+    let line = "mcp booker --tolerance 600 -- python3 server.py silent";
+    let mut session = group.start_remote(&url, line);
+    session.send(r#"{"id":1,"method":"tools/call","params":{"name":"pay"}}"#);
+    assert_eq!(session.send(r#"{"id":2,"method":"ping"}"#).json()["id"], 2);
+
+    drop(server);
+    assert!(tool_error(&session).contains("No decision"));
+    assert_eq!(session.exit_code(), Some(1));
 }
 
 #[test]

@@ -1,0 +1,117 @@
+//! The answer to a check as the command line uses it, whether a ledger, a receipt or a server gave it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde::{Deserialize, Deserializer};
+
+use althing::authorization::LocalDenial;
+use althing::rules::grants::CheckReason;
+use althing::{GrantId, GrantKind, Seconds, Subject, Timestamp};
+use althing_views::answer::AnswerView;
+use althing_views::authorizations::CheckView;
+
+/// The fields have the names of a check's JSON form. Older servers leave out the later ones.
+#[derive(Clone, Deserialize)]
+pub struct Decision {
+    pub allowed: bool,
+    pub sentence: String,
+    pub grant: Option<GrantId>,
+    pub obligations: BTreeMap<String, u64>,
+    pub outside: BTreeSet<String>,
+    pub as_of_seq: u64,
+    pub kind: GrantKind,
+    pub subject: Subject,
+    pub reason: CheckReason,
+    pub at: Timestamp,
+    pub fresh_within: Option<Seconds>,
+    #[serde(default, deserialize_with = "known_denial")]
+    pub local_denial: Option<LocalDenial>,
+    pub host_age_seconds: Option<Seconds>,
+    #[serde(default)]
+    pub overridden: bool,
+    staleness_seconds: Option<Seconds>,
+    override_until: Option<Timestamp>,
+    /// The parameters of the check that a server answered with this. Empty if no server did.
+    #[serde(skip)]
+    pub query: Box<[(&'static str, String)]>,
+}
+
+/// A newer server may have further causes. Its denial has to stop a wrapper at once, which an error would not.
+fn known_denial<'de, D: Deserializer<'de>>(json: D) -> Result<Option<LocalDenial>, D::Error> {
+    let name = Option::<String>::deserialize(json)?;
+    Ok(name.and_then(|name| name.parse().ok()))
+}
+
+impl Decision {
+    /// The reason in a word, such as `revoked` or `blocked`.
+    pub fn cause(&self) -> &'static str {
+        self.local_denial
+            .map_or(self.reason.name(), LocalDenial::name)
+    }
+
+    pub fn is_blocked(&self) -> bool {
+        self.local_denial == Some(LocalDenial::Blocked)
+    }
+
+    pub fn is_out_of_scope(&self) -> bool {
+        self.local_denial.is_none() && self.reason == CheckReason::OutOfScope
+    }
+
+    /// The age that freshness limits are compared with. Older servers state only that of the host's signature.
+    pub fn staleness(&self) -> Option<Seconds> {
+        self.staleness_seconds.or(self.host_age_seconds)
+    }
+
+    /// Returns whether an operator has suspended `--max-staleness`. Older servers say so only if it made a difference.
+    pub const fn has_override(&self) -> bool {
+        self.override_until.is_some() || self.overridden
+    }
+
+    /// How much longer the grant's freshness limit lets anybody rely on this answer; `None` without such a limit.
+    pub fn remaining_freshness(&self) -> Option<Duration> {
+        let limit = self.fresh_within?.get();
+        let staleness = self.staleness().map_or(0, Seconds::get);
+        Some(Duration::from_secs(limit.saturating_sub(staleness)))
+    }
+}
+
+impl From<&CheckView> for Decision {
+    fn from(view: &CheckView) -> Self {
+        let obligations = view.obligations.iter();
+        Self {
+            allowed: view.allowed,
+            sentence: view.sentence.clone(),
+            grant: view.grant,
+            obligations: obligations
+                .map(|(key, limit)| (key.to_string(), *limit))
+                .collect(),
+            outside: view.outside.iter().map(ToString::to_string).collect(),
+            as_of_seq: view.as_of_seq,
+            kind: view.kind,
+            subject: view.subject.clone(),
+            reason: view.reason,
+            at: view.at,
+            fresh_within: view.fresh_within,
+            local_denial: None,
+            host_age_seconds: None,
+            overridden: false,
+            staleness_seconds: None,
+            override_until: None,
+            query: Box::default(),
+        }
+    }
+}
+
+impl From<&AnswerView> for Decision {
+    fn from(answer: &AnswerView) -> Self {
+        Self {
+            local_denial: answer.local_denial,
+            host_age_seconds: answer.host_age_seconds,
+            overridden: answer.overridden,
+            staleness_seconds: answer.staleness_seconds,
+            override_until: answer.override_until,
+            ..Self::from(&answer.view)
+        }
+    }
+}

@@ -1,0 +1,128 @@
+//! Checks that a server answers. It decides; this side adds only its own operator's freshness limit.
+
+use serde::Deserialize as _;
+use serde_json::Value;
+
+use super::Server;
+use crate::enforcement::decision::Decision;
+use crate::error::CliError;
+use crate::exit::ExitReason;
+use althing::rules::grants::CheckReason;
+use althing::{Context, GrantKind, Subject};
+use althing_views::layout::{duration, elapsed};
+
+impl Server {
+    /// Asks a wrapper's question, in which an agent's delegations count too.
+    pub fn decide(
+        &self,
+        kind: GrantKind,
+        subject: &Subject,
+        context: &Context,
+    ) -> Result<Decision, CliError> {
+        let mut asked = query(Some(kind), subject, context);
+        if kind == GrantKind::Agent {
+            asked.push(("delegations", true.to_string()));
+        }
+        match self.check(asked) {
+            // An older server does not know that parameter. Any other error is the answer.
+            Err(error) if kind == GrantKind::Agent && error.code == "request.query" => {
+                self.ask_older_server(subject, context)
+            }
+            checked => checked.map(|(decision, _)| decision),
+        }
+    }
+
+    /// Servers up to 0.1.4 count an agent's delegations only in a check without a kind.
+    fn ask_older_server(&self, agent: &Subject, context: &Context) -> Result<Decision, CliError> {
+        let ask = |kind| {
+            let checked = self.check(query(kind, agent, context));
+            checked.map(|(decision, _)| decision)
+        };
+        match ask(None) {
+            Ok(decision) if decision.kind != GrantKind::Model => Ok(decision),
+            // The server knows no agent of this name.
+            Ok(_) => ask(Some(GrantKind::Agent)),
+            // A model has the same name. No other check shows that the holder of a delegation was revoked, so only the
+            // agent's own grants count.
+            Err(error) if error.code == "subject.ambiguous" => ask(Some(GrantKind::Agent)),
+            // Version 0.1.0 needs a kind, and has no rule that ends the delegations of a revoked agent.
+            Err(error) if error.code == "request.query" => {
+                let own = ask(Some(GrantKind::Agent))?;
+                if own.allowed || own.reason == CheckReason::Revoked {
+                    return Ok(own);
+                }
+                let delegated = ask(Some(GrantKind::Delegation))?;
+                let has_delegation = delegated.grant.is_some();
+                Ok(if has_delegation { delegated } else { own })
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the answer, also as the server's JSON. A yes that is too stale for this machine is an error.
+    pub fn check(&self, query: Vec<(&'static str, String)>) -> Result<(Decision, Value), CliError> {
+        let json = self.send("/v1/check", &query, None)?;
+        let mut decision = Decision::deserialize(&json).map_err(|error| {
+            let message = format!("the server returned an invalid decision: {error}");
+            CliError::new(ExitReason::Failure, "host.malformed", message)
+        })?;
+        decision.query = query.into();
+
+        if decision.allowed && !decision.has_override() {
+            self.require_fresh(&decision)?;
+        }
+        Ok((decision, json))
+    }
+
+    fn require_fresh(&self, decision: &Decision) -> Result<(), CliError> {
+        let (Some(limit), Some(staleness)) = (self.max_staleness, decision.staleness()) else {
+            return Ok(());
+        };
+        // The age is rounded down, so an equal one is past the limit.
+        if staleness < limit {
+            return Ok(());
+        }
+
+        let message = format!(
+            "--max-staleness requires a ledger at most {} old, and the server's was last confirmed {} ago",
+            duration(limit),
+            elapsed(staleness.get())
+        );
+        Err(CliError::new(ExitReason::Failure, "host.silent", message)
+            .hint("run `althing status` on the server, which says whom it can't reach")
+            .detail("as_of_seq", decision.as_of_seq)
+            .detail("host_age_seconds", decision.host_age_seconds.map(u64::from)))
+    }
+
+    pub const fn has_max_staleness(&self) -> bool {
+        self.max_staleness.is_some()
+    }
+
+    /// Puts a denied question to the gate, which counts what it denies for all of the server's clients together.
+    pub fn count_denial(&self, decision: &Decision) {
+        let token = self.token();
+        let header = token
+            .as_ref()
+            .map(|token| ("x-althing-token", token.as_str()));
+        // The gate's denial arrives as an error, and a lost count must not hide the denial itself.
+        let _ = self
+            .client
+            .request("/v1/gate", &decision.query, header, None);
+    }
+}
+
+/// The parameters of a check.
+pub fn query(
+    kind: Option<GrantKind>,
+    subject: &impl ToString,
+    context: &Context,
+) -> Vec<(&'static str, String)> {
+    let mut query = vec![("subject", subject.to_string())];
+    query.extend(kind.map(|kind| ("kind", kind.to_string())));
+    query.extend(
+        context
+            .keys()
+            .filter_map(|key| Some(("context", format!("{key}={}", context.get(key)?)))),
+    );
+    query
+}

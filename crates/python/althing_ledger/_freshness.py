@@ -1,0 +1,106 @@
+"""Freshness limits, which say for how long a yes may be relied on: the grant's, and the operator's."""
+
+import os
+import re
+import time
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from ._server import Rejected, address
+from ._spool import log
+
+MAX_CONTEXTS = 1_000
+"""The most contexts of one model whose last yes is remembered. Further ones count as contexts that were never asked."""
+
+# The units that the `althing` command takes.
+_UNITS = {"second": 1, "minute": 60, "hour": 3_600, "day": 86_400, "week": 604_800}
+_UNITS |= {"month": 30 * _UNITS["day"], "year": 365 * _UNITS["day"]}
+_ABBREVIATIONS = {"s": "second", "m": "minute", "min": "minute", "h": "hour", "d": "day", "w": "week", "y": "year"}
+
+# On Linux, the monotonic clock stands still while the machine sleeps.
+_CLOCK: int = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
+
+
+class _Yes(NamedTuple):
+    confirmed_at: float
+    """When the server's ledger was last known to have every decision."""
+    fresh_within: int | None
+
+
+_ANY_CONTEXT = ""
+
+_last_yes: dict[tuple[str, str], dict[str, _Yes]] = {}
+"""For each server and model, by context. Under `_ANY_CONTEXT` is the one that stands in for a new context."""
+
+_cut_off: set[str] = set()
+"""The servers whose last answer had a warning."""
+
+
+def now() -> float:
+    return time.clock_gettime(_CLOCK)
+
+
+def max_staleness() -> int | None:
+    """The operator's limit in seconds."""
+    text = os.environ.get("ALTHING_MAX_STALENESS", "").strip()
+    if not text:
+        return None
+    # A capital M means months in some tools and minutes in others.
+    if (found := re.fullmatch(r"([0-9]{1,12})\s*([A-Za-z]+)", text)) and found[2] != "M":
+        unit = found[2].lower()
+        if seconds := _UNITS.get(_ABBREVIATIONS.get(unit) or unit.removesuffix("s")):
+            return int(found[1]) * seconds
+    raise Rejected(f"ALTHING_MAX_STALENESS: expected a duration such as 90s, 10m or 4h, found {text!r}")
+
+
+def _staleness(answer: Mapping[str, Any]) -> int | None:
+    """Older servers state only the age of the host's signature."""
+    seconds: int | None = answer.get("staleness_seconds", answer.get("host_age_seconds"))
+    return seconds
+
+
+def require_fresh(answer: Mapping[str, Any]) -> None:
+    """Raises `Rejected` if a yes is too stale for the operator. The server has applied the grant's limit itself."""
+    limit, staleness = max_staleness(), _staleness(answer)
+    has_override = answer.get("override_until") or answer.get("overridden")
+    # The age is rounded down, so an equal one is past the limit.
+    if limit is not None and staleness is not None and staleness >= limit and not has_override:
+        raise Rejected(
+            f"ALTHING_MAX_STALENESS requires a ledger at most {limit} seconds old, "
+            f"and the one at {address()} was last confirmed {staleness} seconds ago"
+        )
+
+
+def remember_yes(subject: str, query: str, answer: Mapping[str, Any], asked_at: float) -> None:
+    yes = _Yes(asked_at - (_staleness(answer) or 0), answer.get("fresh_within"))
+    known = _last_yes.setdefault((address(), subject), {})
+
+    # A new context may fall under any of the model's grants, so a yes without a limit does not displace one that has
+    # a limit, unless it shows that this limit is gone.
+    stand_in = known.get(_ANY_CONTEXT, yes)
+    if yes.fresh_within is not None or stand_in.fresh_within is None or known.get(query) is stand_in:
+        known[_ANY_CONTEXT] = yes
+    if query in known or len(known) <= MAX_CONTEXTS:
+        known[query] = yes
+
+
+def exceeded_limit(subject: str, query: str) -> str | None:
+    """Describes the limit that keeps a model from running during an outage, if one does."""
+    known = _last_yes.get((address(), subject), {})
+    yes = known.get(query) or known.get(_ANY_CONTEXT)
+    if yes and yes.fresh_within is not None and now() >= yes.confirmed_at + yes.fresh_within:
+        return f"its grant requires an answer at most {yes.fresh_within} seconds old"
+    limit = max_staleness()
+    if limit is not None and (yes is None or now() >= yes.confirmed_at + limit):
+        return f"ALTHING_MAX_STALENESS requires an answer at most {limit} seconds old"
+    return None
+
+
+def pass_on_warning(answer: Mapping[str, Any]) -> None:
+    """Logs that the server may be missing a stop, once each time that this begins."""
+    server = address()
+    if not answer.get("warning"):
+        _cut_off.discard(server)
+    elif server not in _cut_off:
+        _cut_off.add(server)
+        log.warning("A stop may not reach this process. %s says: %s", server, answer["warning"])
