@@ -87,14 +87,20 @@ pub(super) fn seconds(text: &str) -> Result<Duration, &'static str> {
     duration.ok_or("expected a number of seconds, such as 5 or 0.5")
 }
 
-/// A decision, or why there is none and since when.
-type News = Result<Decision, (CliError, Instant)>;
+enum News {
+    Decided(Decision),
+    /// Why there is no decision, and since when.
+    Outage(CliError, Instant),
+    /// There is no decision, and the last one is too old for its grant.
+    Stale(CliError),
+}
 
 enum Ending {
     Exited(u8),
     Daemonized,
     Denied(Decision),
     Unavailable(CliError),
+    Stale(CliError),
     /// The watchdog has signaled the command.
     Paused,
 }
@@ -106,7 +112,7 @@ impl Ending {
             Self::Exited(code) => format!("exit code {code}"),
             Self::Daemonized => "daemonized".to_owned(),
             Self::Denied(decision) => decision.cause().to_owned(),
-            Self::Unavailable(_) => "unavailable".to_owned(),
+            Self::Unavailable(_) | Self::Stale(_) => "unavailable".to_owned(),
             Self::Paused => "paused".to_owned(),
         }
     }
@@ -394,6 +400,7 @@ impl Wrapper<'_> {
             Ending::Daemonized => return Err(daemonized()),
             Ending::Denied(decision) => self.stop(&decision),
             Ending::Unavailable(error) => Obstacle::long_outage(error, self.args.tolerance),
+            Ending::Stale(error) => Obstacle::stale(error),
             Ending::Paused => Obstacle::pause(self.args.tolerance),
         };
         if is_terminated {
@@ -423,9 +430,12 @@ impl Wrapper<'_> {
             for decision in decisions.try_iter() {
                 silence = Duration::ZERO;
                 outage = match decision {
-                    Ok(decision) if decision.allowed => None,
-                    Ok(decision) => return Ending::Denied(decision),
-                    Err((error, since)) => Some((error, outage.map_or(since, |(_, first)| first))),
+                    News::Decided(decision) if decision.allowed => None,
+                    News::Decided(decision) => return Ending::Denied(decision),
+                    News::Stale(error) => return Ending::Stale(error),
+                    News::Outage(error, since) => {
+                        Some((error, outage.map_or(since, |(_, first)| first)))
+                    }
                 };
             }
             if outage.is_none() && silence > beat + HUNG {
@@ -506,10 +516,12 @@ fn follow(mut holder: Holder, beat: Duration, waker: Waker) -> Receiver<News> {
             // A server that hangs shows it only by a timeout, so its outage counts from the request.
             let has_hung = asked_at.elapsed() > beat + lease::TICK;
             let since = if has_hung { asked_at } else { Instant::now() };
-            if sender
-                .send(decision.map_err(|error| (error, since)))
-                .is_err()
-            {
+            let news = match decision {
+                Ok(decision) => News::Decided(decision),
+                Err(error) if holder.is_past_freshness_limit() => News::Stale(error),
+                Err(error) => News::Outage(error, since),
+            };
+            if sender.send(news).is_err() {
                 return;
             }
             if is_news {

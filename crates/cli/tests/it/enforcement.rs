@@ -297,6 +297,16 @@ fn an_outage_prevents_a_start_but_stops_a_command_only_after_the_tolerance() {
 }
 
 #[test]
+fn no_tolerance_keeps_a_command_running_past_its_grants_freshness_limit() {
+    let group = Group::granting("authorize-model triage --fresh-within 2s");
+    let (server, url) = group.serve();
+    let mut model = group.start_remote(&url, "run triage --tolerance 600 -- cat");
+    assert_eq!(model.send("up").line(), "up");
+    drop(server);
+    assert_eq!(model.exit_code(), Some(1));
+}
+
+#[test]
 fn a_revoked_delegate_is_denied_and_counted_although_a_model_has_its_name() {
     const NAME: &str = "did:example:helper";
     let group = Group::granting(&format!("authorize-model {NAME}"));

@@ -73,12 +73,18 @@ impl Obstacle {
     }
 
     /// No decision was available for longer than the tolerance.
-    pub fn long_outage(mut error: CliError, tolerance: Duration) -> Self {
-        let reason = format!(
-            "no decision was available for {}: {}",
-            in_words(tolerance),
-            error.message
-        );
+    pub fn long_outage(error: CliError, tolerance: Duration) -> Self {
+        let cause = format!("no decision was available for {}", in_words(tolerance));
+        Self::stop_in_outage(error, &cause)
+    }
+
+    /// No decision was available within the grant's freshness limit.
+    pub fn stale(error: CliError) -> Self {
+        Self::stop_in_outage(error, "its grant's freshness limit has run out")
+    }
+
+    fn stop_in_outage(mut error: CliError, cause: &str) -> Self {
+        let reason = format!("{cause}: {}", error.message);
         error.message = format!("stopped the command, because {reason}");
         Self::new(error, escaped(&reason))
     }
