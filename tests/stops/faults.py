@@ -209,9 +209,6 @@ class Nemesis:
         url = deployment.url(candidate)
         self.kill_server(fault)
         for member, words in ((candidate, ["stand", "--url", url]), ("c", ["sign", url])):
-            # These commands look the member up by its voting key, which may be on a laptop.
-            if self._plan.voter(member) != member:
-                deployment[member].copy_key(deployment["laptop"].keys, member, can_vote=True)
             deployment[member].must("host", *words)
 
     def restore(self, fault: Fault) -> None:

@@ -230,7 +230,7 @@ fn resume(session: &CliSession) -> Result<String, CliError> {
 fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError> {
     let view = session.view()?;
     let state = &view.state;
-    let mut key = session.head_key(&session.key_name(stand.signer.as_deref())?, state)?;
+    let mut key = session.election_key(stand.signer.as_deref(), state)?;
     let url = stand.url.clone();
     let count = view.head.seq;
     warn_if_restored(
@@ -269,8 +269,7 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
         }
     })?;
     let state = std::sync::Arc::clone(&node.ledger().view().map_err(NodeError::from)?.state);
-    let name = session.key_name(sign.signer.as_deref())?;
-    let mut key = session.head_key(&name, &state)?;
+    let mut key = session.election_key(sign.signer.as_deref(), &state)?;
     let election = Elections::of(node).candidacy_at(&sign.url)?;
     let change = election.statement.content();
     let host = state.members.name_of(change.host.node);

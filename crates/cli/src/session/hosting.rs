@@ -45,6 +45,21 @@ impl CliSession {
         self.head_key_of(node, state)
     }
 
+    /// The key that signs a failover. A member who votes from a laptop has only the machine key on its server.
+    pub fn election_key(
+        &self,
+        name: Option<&str>,
+        state: &State,
+    ) -> Result<JournaledKey, CliError> {
+        if name.is_none()
+            && self.keys.list()?.is_empty()
+            && let Some(member) = self.unsynced_node()?.own_member(state)
+        {
+            return self.head_key_of(member, state);
+        }
+        self.head_key(&self.key_name(name)?, state)
+    }
+
     /// The key that signs heads for a member.
     pub fn head_key_of(&self, node: NodeId, state: &State) -> Result<JournaledKey, CliError> {
         let missing = || {

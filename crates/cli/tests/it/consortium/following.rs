@@ -560,6 +560,24 @@ fn a_server_that_joins_itself_recovers_and_nobody_stands_at_an_impossible_port()
 }
 
 #[test]
+fn servers_that_have_only_their_machine_keys_elect_a_host() {
+    let group = group();
+    group.stop("a");
+    for name in ["b", "c"] {
+        let keys = group.one(name).home.join(".local/share/althing/keys");
+        for ending in ["pem", "pub.json"] {
+            fs::remove_file(keys.join(format!("{name}.{ending}"))).unwrap();
+        }
+    }
+
+    let url = group.url("b");
+    group.serve_with("b", &format!("--url {url}"));
+    group.ok("b", &format!("host stand --url {url}"));
+    group.ok("c", &format!("host sign {url}"));
+    eventually(|| group.json("b", "status")["health"]["role"] == "host");
+}
+
+#[test]
 fn a_token_replica_that_joins_itself_returns_to_a_host_without_an_address() {
     let group = Year::begin(&["a", "z"]);
     group.ok("a", "key new a");
