@@ -58,7 +58,7 @@ impl Node {
                 continue;
             };
             if !has_majority(&checkpoint, &view.state) {
-                return older.ok_or_else(|| too_few(&checkpoint, &view.state));
+                return older.ok_or_else(|| too_few(&checkpoint, &view.state, self.is_cache));
             }
 
             if let Some(change) = MemberChange::last(&view.state) {
@@ -164,7 +164,7 @@ const fn refusal(hint: &'static str) -> Reason {
     Reason::Guarded { code, hint }
 }
 
-fn too_few(checkpoint: &Checkpoint, state: &State) -> NodeError {
+fn too_few(checkpoint: &Checkpoint, state: &State, is_on_database: bool) -> NodeError {
     let (signed, missing): (Vec<_>, Vec<_>) = state.members.iter().partition(|(node, member)| {
         let key = member.head_key();
         key.is_some_and(|key| checkpoint.cosignature_of(*node, key).is_some())
@@ -176,7 +176,10 @@ fn too_few(checkpoint: &Checkpoint, state: &State) -> NodeError {
     let missing: Vec<_> = missing.iter().map(|(_, member)| name(member)).collect();
     let weight: u64 = signed.iter().map(|(_, member)| member.weight.get()).sum();
 
-    let hint = if can_be_cosigned(state) {
+    let hint = if can_be_cosigned(state) && is_on_database {
+        "only replicas send their signatures, and machines on the database don't: ask those members to `althing join` \
+         the host's server from another directory, or add --as NAME for each member whose key is on this machine"
+    } else if can_be_cosigned(state) {
         "ask them to start `althing serve` or to run `althing status`, then run this again; add --as NAME for each \
          member whose key is on this machine"
     } else {
