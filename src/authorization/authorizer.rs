@@ -572,22 +572,23 @@ impl Authorizer {
         contacts.informed_at(self.local.role, &self.view.state, self.clock)
     }
 
-    /// Describes which members' servers the host has not heard from. A replica knows only for how long, and not the
-    /// names.
+    /// Describes which members' servers the host has not heard from. A replica knows only for how long, and neither
+    /// the names nor which link is down.
     pub(super) fn isolation(&self, since: Timestamp, at: Timestamp) -> String {
+        let length = time::elapsed(elapsed(since, at).get());
         let servers = self.local.facts.contacts.servers.iter();
         let unheard = servers.filter(|(_, heard)| **heard <= since);
         let names: Vec<_> = unheard
             .map(|(member, _)| self.state.members.name_of(*member))
             .collect();
-        let whom = if names.is_empty() {
-            "some members".to_owned()
-        } else {
-            names.join(", ")
-        };
+        if names.is_empty() {
+            return format!(
+                "for {length} the server that this replica follows has been cut off from members who could revoke without it"
+            );
+        }
         format!(
-            "for {} the host has not heard from the servers of {whom}, who could revoke without it",
-            time::elapsed(elapsed(since, at).get())
+            "for {length} the host has not heard from the servers of {}, who could revoke without it",
+            names.join(", ")
         )
     }
 

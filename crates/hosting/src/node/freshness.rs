@@ -9,7 +9,7 @@ use super::Node;
 use super::parts::Replication;
 use crate::lock;
 use crate::time::difference;
-use althing::authorization::Contacts;
+use althing::authorization::{Contacts, Fault};
 use althing::side_files::CONTACTS;
 use althing::{Head, NodeId, Seconds, Timestamp};
 
@@ -27,9 +27,32 @@ pub(super) struct Freshness {
 }
 
 impl Replication<'_> {
-    /// For how long the host could have missed a revocation. `None` while it is only between two polls.
+    /// For how long this server could have missed a revocation, because the host is cut off from the members' servers
+    /// or this server from the host. Its replicas are no better informed, so they are told.
     #[must_use]
     pub fn isolation(&self) -> Option<Duration> {
+        self.isolation_of_host().max(self.outage())
+    }
+
+    /// The age of the ledger, if this installation has noticed that it gets no new entries.
+    fn outage(&self) -> Option<Duration> {
+        if self.node.is_host() {
+            return None;
+        }
+        let health = self.node.authorizer().ok()?.health();
+        let cut_off = [
+            Fault::Unreachable.name(),
+            Fault::LoginRefused.name(),
+            "no-quorum",
+        ];
+        if !cut_off.contains(&health.state()) && health.is_ready() {
+            return None;
+        }
+        Some(Duration::from_secs(health.host_age()?.get()))
+    }
+
+    /// For how long the host could have missed a revocation. `None` while it is only between two polls.
+    fn isolation_of_host(&self) -> Option<Duration> {
         let node = self.node;
         let view = node.ledger.last_view()?;
         let since = Contacts::load(node.dir()).informed_at(node.role(), &view.state, node.now())?;
@@ -146,7 +169,10 @@ impl Node {
     /// Starts an exchange with a host that reports itself isolated, in case it can't open connections to the members'
     /// servers.
     pub(crate) fn reassure_host(&self) {
-        if self.is_announced() && !self.is_host() && Replication::of(self).isolation().is_some() {
+        if self.is_announced()
+            && !self.is_host()
+            && Replication::of(self).isolation_of_host().is_some()
+        {
             self.exchange_with_followed();
         }
     }

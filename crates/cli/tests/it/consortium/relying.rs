@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use rustix::process::Signal;
 
 use super::Year;
-use super::following::{eventually, group};
+use super::following::{eventually, group, read_token};
 use super::stopping::{four_members, signal_host};
 use crate::harness::Says as _;
 
@@ -105,6 +105,26 @@ fn a_wrapper_that_started_in_an_outage_takes_over_from_one_that_lacks_the_ca() {
     group.ok("a", stop);
     proper.awaits_denial();
     assert_names_the_variables(&group, "distrustful");
+}
+
+#[test]
+fn a_replica_warns_while_the_server_that_it_follows_is_cut_off() {
+    let group = group();
+    group.serve("c");
+    let token = read_token(&group, "c");
+    group.ok("z", &format!("join {} --token {token}", group.url("c")));
+    let health = || group.json("z", "status")["health"]["state"].clone();
+    assert_eq!(health(), "ok");
+
+    group.stop("a");
+    for name in ["a", "c", "z"] {
+        group.set_clock(name, 70);
+    }
+    eventually(|| health() == "isolated");
+    assert!(group.json("z", "check urn:m:x")["warning"].is_string());
+
+    group.serve("a");
+    eventually(|| health() == "ok");
 }
 
 #[test]
