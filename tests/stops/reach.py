@@ -45,7 +45,9 @@ class Reach:
     def _outlets(self, name: str) -> set[str]:
         """The sources that can also take a statement."""
         is_locked = self.suffers(DATABASE, "pause-holding-advisory-lock")
-        return self.sources(name) - ({DATABASE} if is_locked else set())
+        # Only a machine with the host's key writes to the database. The others send to the host's server.
+        can_write = self.plan.machine(name).member == HOST and not is_locked
+        return self.sources(name) - (set() if can_write else {DATABASE})
 
     def signers_can_meet(self) -> bool:
         if any(self.lacks_database(signer) for signer in self.plan.signers):

@@ -56,6 +56,12 @@ class Oracle(unittest.TestCase):
         self.assertEqual(found, [(1, "not acknowledged although the signers could meet")])
         self.assertEqual(broken(plan_of("serverless", host_down), late, without=[3]), [])
 
+    def test_1_a_database_takes_stops_only_from_machines_with_the_hosts_key(self):
+        late = Signed(200.5, "b", is_acknowledged=True)
+        found = broken(plan_of("all-database"), late, without=[3])
+        self.assertEqual(found, [(1, "not acknowledged although the signers could meet")])
+        self.assertEqual(broken(plan_of("all-database", Fault("kill-server", "a")), late, without=[3]), [])
+
     def test_1_a_stop_is_acknowledged_at_the_latest_after_the_faults(self):
         self.assertEqual(broken(plan_of(), without=[3]), [(1, "never acknowledged")])
 
