@@ -229,6 +229,9 @@ def outcome(statements, entry, time):
         return "lost contact"
     if not current or max(len(counts), len(enrolled)) >= 64 or any(enrolled.get(one, True) for one in awaited - current):
         return "no confirmation"
+    retired = {one["installation"] for one in statements if not one.keys() & {"stop", "since"} and one["at"] > time}
+    if any(other in retired and other not in counts for count in counts.values() for other in count["others"]):
+        return "no confirmation"
     if any(count["outlasted"] for count in counts.values()):
         return "ran until it was allowed again"
     if any(count["stopped"] and not count.keys() & {"last_stopped_at", "within_ms"} for count in counts.values()):

@@ -96,6 +96,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} enforcement points under {{ $labels.instance }} are lost. See `althing leases`."
+      - alert: AlthingWrapperWaiting
+        expr: althing_waiting_wrappers > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.subject }} is approved, but its wrapper under {{ $labels.instance }} can't start it. See `althing status`."
       # Shorten these two for certificates that last less than a month.
       - alert: AlthingCertificateExpiresSoon
         expr: althing_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400

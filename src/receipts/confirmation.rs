@@ -237,9 +237,13 @@ impl MemberOutcome {
         // The installations whose reports are about the current decision. An older report may be stale, because the
         // model can start again if a changed vote ends a pending stop or a failover drops an entry.
         let mut current = BTreeSet::new();
+        let mut retired_since = BTreeSet::new();
         for statement in statements {
             let is_current = match &statement.stop {
                 None => {
+                    if statement.since.is_none() && statement.at > decided_at {
+                        retired_since.insert(statement.installation);
+                    }
                     enrolled.insert(statement.installation, statement.enrols_for(entry));
                     entry.is_some() && current.contains(&statement.installation)
                 }
@@ -261,7 +265,13 @@ impl MemberOutcome {
             !current.contains(installation) && enrolled.get(installation) != Some(&false)
         };
         let named = counts.values().flat_map(|count| &count.others);
+        // A retirement after the decision comes with a report in that installation's name, which says that an operator
+        // has declared it stopped. The retirement alone would hide that.
+        let lacks_last_report = |installation: &Uuid| {
+            retired_since.contains(installation) && !counts.contains_key(installation)
+        };
         let is_silent = current.is_empty()
+            || named.clone().any(lacks_last_report)
             || counts.len().max(enrolled.len()) >= MAX_INSTALLATIONS
             || enrolled.keys().chain(named).any(is_awaited);
 
@@ -493,6 +503,9 @@ pub fn duration(millis: u64) -> String {
         _ => format!("{} h {} min", minutes / 60, minutes % 60),
     }
 }
+
+#[cfg(test)]
+mod editing_tests;
 
 #[cfg(test)]
 mod tests {

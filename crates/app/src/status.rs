@@ -20,13 +20,15 @@ use crate::mail::{MailFailure, MailLog};
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
 use crate::{Access, blocks};
-use althing::authorization::{Block, DroppedDecision, Health, Role};
+use althing::authorization::{Block, DroppedDecision, Health, Permission, Role};
 use althing::records::{
     Completeness, RecordLog, RecordsError, RefusedBatches, UseCounts, day_before,
 };
 use althing::rules::state::ProposalState;
 use althing::{NodeId, Subject};
-use althing_hosting::internal::{ConfirmedStop, EnforcementPoints, OtherMachine, Replication};
+use althing_hosting::internal::{
+    ConfirmedStop, EnforcementPoints, OtherMachine, Replication, WaitingWrapper,
+};
 use althing_hosting::{NodeError, NodeReport};
 use althing_views::evidence::{EvidenceSummary, open_conflicts};
 use althing_views::model::notices::Notice;
@@ -90,6 +92,9 @@ pub struct OwnFacts<'a> {
     lost_leases: Vec<Subject>,
     has_silent_machine: bool,
     unretired_originals: Vec<Uuid>,
+    /// The installations that this server may have replaced.
+    predecessors: Vec<OtherMachine>,
+    waiting: Vec<WaitingWrapper>,
     unserved_address: Option<String>,
     has_second_server: bool,
     expiring_tokens: Vec<ExpiringToken>,
@@ -156,6 +161,17 @@ impl<'a> Status<'a> {
         }
     }
 
+    /// The wrappers that wait although their subject may run. That is an outage which the group has not asked for.
+    pub fn held_down(&self) -> impl Iterator<Item = &WaitingWrapper> {
+        self.own.waiting.iter().filter(|wrapper| {
+            let standing = self
+                .situation
+                .authorizer
+                .standing(wrapper.kind, &wrapper.subject);
+            standing.permission != Permission::Denied
+        })
+    }
+
     /// Whether a pending stop knows more about `vote` than the ledger does, so that the ledger's count would mislead.
     pub fn is_outdated(&self, vote: &ProposalState) -> bool {
         self.pending_stops.iter().any(|stop| stop.is_ahead_of(vote))
@@ -188,6 +204,8 @@ impl<'a> OwnFacts<'a> {
             lost_leases: leases.into_iter().map(|lease| lease.subject).collect(),
             has_silent_machine,
             unretired_originals: points.unretired_originals().unwrap_or_default(),
+            predecessors: points.possible_predecessors().unwrap_or_default(),
+            waiting: points.waiting().unwrap_or_default(),
             unserved_address: Replication::of(node).unserved_address(authorizer.state()),
             has_second_server: Replication::of(node).has_second_server(),
             expiring_tokens: inquiry.expiring_tokens.clone(),

@@ -18,7 +18,7 @@ use althing::rules::state::ProposalState;
 use althing::rules::statements::Founder;
 use althing::storage::LedgerFiles;
 use althing::values::merkle::{ConsistencyProof, TreeRoot};
-use althing::{Checkpoint, Command, Digest, Entry, Event, Head, PublicKey, State};
+use althing::{Checkpoint, Command, Digest, Entry, Event, Head, NodeId, PublicKey, State};
 
 /// Bytes of lines per request: well below the 1 MiB body limit of the server and of a default nginx.
 const CHUNK: usize = 384 << 10;
@@ -195,6 +195,44 @@ pub(crate) fn read_batches(
         }
     }
     Ok((lines, last))
+}
+
+/// Every key with which `member` has signed heads, up to the entry `head`.
+pub(crate) fn head_keys_of(
+    member: NodeId,
+    files: &LedgerFiles,
+    head: u64,
+) -> io::Result<Vec<PublicKey>> {
+    let mut found = Vec::new();
+    for raw in files.range(1, head)? {
+        let raw = raw?;
+        let line = Line::decode(&raw).map_err(io::Error::other)?;
+        let entry = Entry::read(&line).map_err(io::Error::other)?;
+        let keys = match &entry.event {
+            Event::LedgerCreated(genesis) => {
+                let founders = genesis.statement.content().founders.iter();
+                let own = founders.filter(|founder| founder.node() == member);
+                found.extend(
+                    own.map(|it| it.machine_key.as_ref().unwrap_or(&it.voting_key).clone()),
+                );
+                continue;
+            }
+            Event::NodeAdded { member, .. } => &member.keys,
+            Event::KeyRotated(rotation) => &rotation.content().keys,
+            Event::KeyReplaced { keys, .. } => keys,
+            _ => continue,
+        };
+
+        if keys.node == member {
+            found.push(
+                keys.machine_key
+                    .as_ref()
+                    .unwrap_or(&keys.voting_key)
+                    .clone(),
+            );
+        }
+    }
+    Ok(found)
 }
 
 /// Finds the entry, up to `head`, that replaced `key` as the key with which a member signs heads.

@@ -80,7 +80,7 @@ pub mod internal {
     pub use crate::node::{Original, OtherMachine, set_original};
     pub use crate::peers::{PeerRequest, StopFeed, SyncMessage};
     pub use crate::protocol::exchange::Summary;
-    pub use crate::protocol::leases::{Lease, Point, ReplicaReport, UNLISTED};
+    pub use crate::protocol::leases::{Lease, Point, ReplicaReport, UNLISTED, WaitingWrapper};
     pub use crate::protocol::role::Reason;
     pub use crate::protocol::stops::open_stop;
     pub use crate::store::confirmations::Holdings;

@@ -14,7 +14,7 @@ use althing::plan::outgrown::is_outgrown;
 use althing::records::RefusedBatches;
 use althing::{Subject, Timestamp};
 use althing_hosting::SentStatement;
-use althing_hosting::internal::ConfirmedStop;
+use althing_hosting::internal::{ConfirmedStop, OtherMachine, WaitingWrapper};
 use althing_views::evidence::EvidenceSummary;
 use althing_views::model::notices::{Notice, Topic};
 use althing_views::model::switch_off::StoppedUse;
@@ -38,6 +38,9 @@ pub enum Alert<'a> {
     /// Another server answers at the address of this one, whose ledger is in a database.
     SecondServer,
     OriginalNotRetired(&'a Uuid),
+    /// The installations that this server may have replaced.
+    Reinstalled(&'a [OtherMachine]),
+    WaitingWrapper(&'a WaitingWrapper),
     WebhookFailing(&'a StuckWebhook),
     ExpiringToken(&'a ExpiringToken),
     /// The latest of the failures, and how many there are. A relay that is down fails for every address.
@@ -82,6 +85,7 @@ impl Status<'_> {
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
         alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
+        alerts.extend(self.held_down().map(Alert::WaitingWrapper));
 
         // Whether stops take effect.
         if !own.lost_leases.is_empty() {
@@ -98,6 +102,9 @@ impl Status<'_> {
                 .iter()
                 .map(Alert::OriginalNotRetired),
         );
+        if !own.predecessors.is_empty() {
+            alerts.push(Alert::Reinstalled(&own.predecessors));
+        }
 
         // Whether others can reach the server, and hear from it.
         alerts.extend(own.expiring_tokens.iter().map(Alert::ExpiringToken));
@@ -178,6 +185,8 @@ impl Alert<'_> {
             Self::ServerDown(_) => "server_down",
             Self::SecondServer => "second_server",
             Self::OriginalNotRetired(_) => "original_not_retired",
+            Self::Reinstalled(_) => "reinstalled",
+            Self::WaitingWrapper(_) => "waiting_wrapper",
             Self::WebhookFailing(_) => "webhook_failing",
             Self::ExpiringToken(_) => "expiring_token",
             Self::MailNotSent(..) => "mail_failing",
@@ -218,6 +227,7 @@ impl Alert<'_> {
             Self::DroppedDecision(stop) => holders.iter().any(|it| stop.target.covers(it)),
             Self::PendingStop(stop) => holders.iter().any(|it| stop.covers(it)),
 
+            Self::WaitingWrapper(wrapper) => wrapper.subject == *subject,
             Self::LostLease(subjects) => subjects.contains(subject),
             Self::StillRunning(stop) => stop.subject.covers(subject),
             Self::Unconfirmed(overdue) => overdue.stop.subject.covers(subject),
@@ -232,6 +242,7 @@ impl Alert<'_> {
             Self::SilentMachine
             | Self::SecondServer
             | Self::OriginalNotRetired(_)
+            | Self::Reinstalled(_)
             | Self::WebhookFailing(_)
             | Self::ExpiringToken(_)
             | Self::MailNotSent(..)

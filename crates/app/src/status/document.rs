@@ -14,7 +14,7 @@ use althing::Subject;
 use althing::authorization::{Block, DroppedDecision, Health};
 use althing::records::{Completeness, RefusedBatches};
 use althing_hosting::NodeReport;
-use althing_hosting::internal::{ConfirmedStop, OpenLease};
+use althing_hosting::internal::{ConfirmedStop, OpenLease, WaitingWrapper};
 use althing_views::View;
 use althing_views::model::notices::Notice;
 use althing_views::model::refusals::Refusal;
@@ -45,6 +45,8 @@ pub struct StatusDocument<'a> {
     pub stops: Vec<StopReport>,
     confirmations: &'a [ConfirmedStop],
     pub leases: Vec<OpenLease>,
+    #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    waiting_wrappers: &'a [WaitingWrapper],
     expiring_tokens: &'a [ExpiringToken],
     mail_failures: &'a [MailFailure],
     webhook_failure: Option<&'a StuckWebhook>,
@@ -121,6 +123,7 @@ impl Status<'_> {
             stops,
             confirmations: &self.confirmations,
             leases,
+            waiting_wrappers: &self.own.waiting,
             expiring_tokens: &self.own.expiring_tokens,
             mail_failures: &self.own.mail_failures,
             webhook_failure: self.own.stuck_webhook.as_ref(),

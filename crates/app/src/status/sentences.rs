@@ -6,6 +6,7 @@ use crate::webhook::StuckWebhook;
 use althing::authorization::{Block, Role};
 use althing::rules::statements::id_of;
 use althing::{Command, NodeId, State};
+use althing_hosting::internal::{OtherMachine, WaitingWrapper};
 use althing_hosting::{SentStatement, StopProgress, StopState};
 use althing_views::layout::{shell_word, time};
 use althing_views::uses::plural_uses;
@@ -30,6 +31,8 @@ impl Alert<'_> {
             Self::ServerDown(_) => "SERVER DOWN:",
             Self::SecondServer => "TWO SERVERS:",
             Self::OriginalNotRetired(_) => "RESTORED:",
+            Self::Reinstalled(_) => "REINSTALLED:",
+            Self::WaitingWrapper(_) => "NOT RUNNING:",
             Self::WebhookFailing(_) => "WEBHOOK:",
             Self::Notice(_) => "NOTICE:",
             Self::Conflict(_) => "CONFLICT:",
@@ -81,6 +84,8 @@ impl Alert<'_> {
                  stop without it. Once it is gone, with everything that it ran: althing leases --clear {id:.8}",
                 id = id.to_string()
             ),
+            Self::Reinstalled(predecessors) => reinstalled(predecessors),
+            Self::WaitingWrapper(wrapper) => waiting_wrapper(wrapper, names),
             Self::WebhookFailing(webhook) => webhook_failing(webhook),
             Self::Notice(notice) => format!("{}.", notice.headline.trim_end_matches('.')),
             Self::Conflict(found) => found.sentence.clone(),
@@ -162,6 +167,38 @@ fn unconfirmed(overdue: &OverdueStop, names: &Names<'_>) -> String {
         stop.cause,
         time(stop.decided_at),
         words::joined(members, "and").unwrap_or_default()
+    )
+}
+
+fn reinstalled(predecessors: &[OtherMachine]) -> String {
+    let commands = predecessors.iter().map(|machine| {
+        let command = format!("`althing leases --clear {:.8}`", machine.id.to_string());
+        match machine.last_signed_at {
+            Some(at) => format!("{command} (last signed on {})", time(at)),
+            None => command,
+        }
+    });
+    format!(
+        "an earlier installation announced this server's address, and the next stop can't be confirmed without it. \
+         If it is gone, with everything that it ran, retire it before then: {}.",
+        words::joined(commands, "or").unwrap_or_default()
+    )
+}
+
+fn waiting_wrapper(wrapper: &WaitingWrapper, names: &Names<'_>) -> String {
+    let keys = words::joined(wrapper.outside.iter().cloned(), "and");
+    let cause = match keys {
+        Some(_) if wrapper.outside.contains("artifact") => {
+            "It does not have the approved files, and starts once they are in place".to_owned()
+        }
+        Some(keys) => format!("No grant covers its {keys}"),
+        None => format!("The cause is `{}`; its log says more", wrapper.cause),
+    };
+    format!(
+        "the wrapper of {} on {} has been waiting since {}. {cause}.",
+        names.identifier(wrapper.subject.as_str()),
+        wrapper.machine,
+        time(wrapper.since)
     )
 }
 

@@ -9,7 +9,7 @@ use super::{Alert, PendingStop, RefusalView, Status};
 use crate::situation::Situation;
 use althing::authorization::{Block, Health, Standing};
 use althing::{GrantId, GrantKind, GrantTerms, Subject, Timestamp};
-use althing_hosting::internal::ConfirmedStop;
+use althing_hosting::internal::{ConfirmedStop, WaitingWrapper};
 use althing_views::View;
 use althing_views::model::notices::Notice;
 use althing_views::model::switch_off::StoppedUse;
@@ -30,6 +30,8 @@ pub struct SubjectStatus<'a> {
     #[serde(flatten)]
     pub details: AlertDetails<'a>,
     pub refused: Vec<RefusalView>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    waiting_wrappers: Vec<&'a WaitingWrapper>,
     health: &'a Health,
     awaits_replicas: bool,
     pub notices: Vec<&'a Notice>,
@@ -93,6 +95,9 @@ impl Status<'_> {
             alerts,
             details,
             refused: self.refusal_views(Some(subject)),
+            waiting_wrappers: Vec::from_iter(
+                self.own.waiting.iter().filter(|it| it.subject == *subject),
+            ),
             health: &self.health,
             awaits_replicas: self.node.awaits_replicas,
             notices,

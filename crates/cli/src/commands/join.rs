@@ -66,6 +66,8 @@ struct JoinReport {
     entries: u64,
     directory: String,
     is_known: bool,
+    #[serde(skip)]
+    needs_server: bool,
 }
 
 impl CommandReport for JoinReport {
@@ -85,7 +87,9 @@ impl CommandReport for JoinReport {
             ("entries", format!("{}, all verified", self.entries)),
             ("directory", escaped(&self.directory)),
         ]));
-        text.line("Once a model has run here, the group can't confirm a stop without this replica, until it is retired. On short-lived machines, set ALTHING_URL instead of joining.");
+        if self.needs_server {
+            text.line("Models have run here, so the group can't confirm a stop without this replica. Keep `althing serve` running.");
+        }
         if !self.is_known {
             text.warning("Compare the ledger id with another member's: anyone can create a group with the same name.");
         }
@@ -135,7 +139,8 @@ pub fn run(
             error => error.into(),
         })?;
     session.report_sync(&node, &synced);
-    EnforcementPoints::of(&node).begin_confirming();
+    let points = EnforcementPoints::of(&node);
+    points.begin_confirming();
     let view = node.ledger().view().map_err(NodeError::from)?;
     let state = &view.state;
     session.pin_created(&view);
@@ -148,6 +153,7 @@ pub fn run(
         entries: view.head.seq,
         directory: session.ledger_name(),
         is_known: join.group.is_some(),
+        needs_server: points.has_run_models() && points.is_unserved_replica(),
     });
     Ok(ExitReason::Ok)
 }

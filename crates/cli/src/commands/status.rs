@@ -106,6 +106,9 @@ pub fn run(
     let checkpoint = status.node.checkpoint.as_ref();
     output.show(&StatusReport {
         status: &status,
+        only_votes: status.member.is_some()
+            && EnforcementPoints::of(node).is_unserved_replica()
+            && !EnforcementPoints::of(node).has_run_models(),
         unenforced: situation.unenforced_decisions(&status.confirmations),
         has_looked: since.is_some(),
         unsigned_stops: Vec::from_iter(

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use clap::Args;
 use serde_json::json;
+use uuid::Uuid;
 
 pub use super::decision::Decision;
-use super::denied_starts;
 use super::server::{Server, query, server_url, token_without_server};
 use super::warnings::warn;
 use crate::artifact::FilesDenial;
@@ -21,7 +21,7 @@ use althing::model_files::ApprovedFiles;
 use althing::records::{DeniedRequest, EventKind, LogForm, RecordEvent, RecordKind};
 use althing::{Context, DenialLog, Digest, GrantKind, Records, Subject, Timestamp};
 use althing_hosting::Node;
-use althing_hosting::internal::BackgroundWorker;
+use althing_hosting::internal::{BackgroundWorker, EnforcementPoints, WaitingWrapper};
 use althing_views::answer::AnswerView;
 
 /// How a wrapper logs in to the server in `ALTHING_URL`.
@@ -52,9 +52,17 @@ impl Authority {
     ) -> Result<T, CliError> {
         let authority = Arc::new(Self::open(session, token.token_file.as_deref())?);
         let outcome = work(&authority);
-        if let Self::Local { worker, .. } = &*authority {
+        if let Self::Local { node, worker, .. } = &*authority {
             let worker = worker.lock().unwrap_or_else(PoisonError::into_inner).take();
             worker.into_iter().for_each(BackgroundWorker::finish);
+
+            let points = EnforcementPoints::of(node);
+            if points.has_run_models() && points.is_unserved_replica() {
+                warn(
+                    "the group can't confirm a stop without this replica, and no server runs here",
+                    "keep `althing serve` running on a lasting machine; give a short-lived one ALTHING_URL instead of a replica",
+                );
+            }
         }
         outcome
     }
@@ -177,11 +185,12 @@ impl Authority {
     }
 
     /// Counts a denial that ends this process.
-    pub fn count_denied_start(&self, dir: &Path, decision: &Decision, context: &Context) {
-        let Self::Local { records, .. } = self else {
+    pub fn count_denied_start(&self, decision: &Decision, context: &Context) {
+        let Self::Local { node, records, .. } = self else {
             return self.count_denial(decision, context);
         };
-        let problem = match denied_starts::count(dir, &decision.subject, decision.at) {
+        let due = EnforcementPoints::of(node).count_denied_start(&decision.subject, decision.at);
+        let problem = match due {
             Ok(None) => None,
             Ok(Some(count)) => {
                 let event = RecordEvent::new(EventKind::Denied, decision.at)
@@ -198,6 +207,19 @@ impl Authority {
         };
         if let Some(problem) = problem {
             warn("the denial was not recorded", &problem);
+        }
+    }
+
+    /// Tells the installation that a wrapper waits, or has stopped waiting.
+    pub fn note_waiting(&self, id: Uuid, wrapper: &WaitingWrapper) -> Result<(), CliError> {
+        match self {
+            Self::Local { node, .. } => {
+                Ok(EnforcementPoints::of(node).note_waiting(id, wrapper.clone())?)
+            }
+            Self::Remote(server) => {
+                let body = json!({"leases": [], "waiting": {id.to_string(): wrapper}});
+                server.send("/v1/leases", &[], Some(&body)).map(drop)
+            }
         }
     }
 

@@ -52,7 +52,7 @@ pub fn tied_to_this_thread() -> io::Result<Command> {
 
 fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
     let (wrapper, program) = (parse_pid(args.next()?.to_str()?), args.next()?);
-    // Covers a kill by name, which hits the watchdog too.
+    // Covers a kill by path, which hits the watchdog too.
     #[cfg(target_os = "linux")]
     let _ = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL));
     if getppid() != wrapper {

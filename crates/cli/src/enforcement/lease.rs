@@ -296,7 +296,7 @@ fn send_last(authority: &Authority, lease: Lease) {
     }
 }
 
-fn machine_name() -> String {
+pub fn machine_name() -> String {
     rustix::system::uname()
         .nodename()
         .to_string_lossy()

@@ -2,7 +2,6 @@
 
 pub mod authority;
 pub mod decision;
-mod denied_starts;
 pub mod helpers;
 mod lease;
 pub mod mcp;

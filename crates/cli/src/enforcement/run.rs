@@ -1,7 +1,9 @@
 //! `althing run`: run a command only while its model or agent is allowed.
 
+mod expiry;
 mod log;
 mod obstacle;
+mod waiting;
 
 use std::ffi::OsString;
 use std::process::Stdio;
@@ -30,8 +32,10 @@ use althing::{Context, GrantKind, SubjectName};
 use althing_hosting::internal::{Point, RENEWAL};
 use althing_views::SettledState;
 use althing_views::layout::shell_word;
+use expiry::await_expiry;
 use log::ResumeLog;
 use obstacle::Obstacle;
+use waiting::WaitReporter;
 
 /// A command that succeeds within this time and leaves a detached process behind is taken for a daemon's launcher.
 const STARTUP: Duration = Duration::from_secs(30);
@@ -143,7 +147,6 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
 
         let mut wrapper = Wrapper {
             args,
-            session,
             authority,
             signals: &signals,
             interrupts: &interrupts,
@@ -151,8 +154,11 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
             artifact,
             compared: None,
             log,
+            reporter: WaitReporter::new(authority),
         };
-        wrapper.run()
+        let outcome = wrapper.run();
+        wrapper.reporter.end();
+        outcome
     })
 }
 
@@ -170,7 +176,6 @@ fn await_database(session: &CliSession, log: &mut ResumeLog) {
 
 struct Wrapper<'a> {
     args: &'a RunArgs,
-    session: &'a CliSession,
     authority: &'a Arc<Authority>,
     signals: &'a Signals,
     interrupts: &'a Interrupts,
@@ -179,6 +184,7 @@ struct Wrapper<'a> {
     /// The last comparison of denied files with the approved ones.
     compared: Option<Comparison>,
     log: ResumeLog,
+    reporter: WaitReporter<'a>,
 }
 
 /// How files differ from those that were approved as of a ledger entry.
@@ -192,6 +198,7 @@ impl Wrapper<'_> {
     fn run(&mut self) -> Result<ExitReason, CliError> {
         let mut is_waiting = false;
         let mut next_hash = Instant::now();
+        let mut last_kind = self.args.kind.unwrap_or(GrantKind::Model);
         loop {
             let checking = self.interrupts.allow();
             if let Some(code) = self.signals.termination() {
@@ -218,6 +225,9 @@ impl Wrapper<'_> {
                 asked = self.ask();
             }
             drop(checking);
+            if let Ok((kind, _)) = &asked {
+                last_kind = *kind;
+            }
 
             let attempt = match asked {
                 Ok((kind, decision)) if decision.allowed => self.run_once(kind, &decision)?,
@@ -225,14 +235,27 @@ impl Wrapper<'_> {
                 Err(error) if error.exit == ExitReason::Usage => return Err(error),
                 Err(error) => Attempt::Prevented(Obstacle::outage(error)),
             };
-            match attempt {
+            let obstacle = match attempt {
                 Attempt::Finished(code) => return Ok(ExitReason::Command(code)),
                 Attempt::Prevented(obstacle) | Attempt::Stopped(obstacle) if !self.args.resume => {
+                    await_expiry(self.authority, self.signals);
                     return Err(obstacle.error);
                 }
-                Attempt::Prevented(obstacle) => self.log.waiting(&obstacle),
-                Attempt::Stopped(obstacle) => self.log.stopped(&obstacle),
-            }
+                Attempt::Prevented(obstacle) => {
+                    self.log.waiting(&obstacle);
+                    obstacle
+                }
+                Attempt::Stopped(obstacle) => {
+                    self.log.stopped(&obstacle);
+                    obstacle
+                }
+            };
+
+            // A server that hangs must not keep a signal from ending the wrapper.
+            let reporting = self.interrupts.allow();
+            let subject = self.args.subject.subject(last_kind);
+            self.reporter.waiting(last_kind, subject, &obstacle);
+            drop(reporting);
 
             is_waiting = true;
             self.authority.tick();
@@ -252,9 +275,7 @@ impl Wrapper<'_> {
     fn refuse(&mut self, decision: &Decision, is_attempt: bool) -> Obstacle {
         self.authority.deliver_spool();
         if is_attempt {
-            let dir = self.session.ledger_dir();
-            self.authority
-                .count_denied_start(dir, decision, &self.context);
+            self.authority.count_denied_start(decision, &self.context);
         }
 
         let files = self.compare_files(decision);
@@ -325,6 +346,7 @@ impl Wrapper<'_> {
 
     /// Runs the command under a lease. An error ends the wrapper even with `--resume`.
     fn run_once(&mut self, kind: GrantKind, decision: &Decision) -> Result<Attempt, CliError> {
+        self.reporter.end();
         let args = self.args;
         let term = args.tolerance.saturating_add(args.grace);
         let taken = Holder::take(

@@ -14,6 +14,9 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::helpers::{WATCHDOG, helper, parse_pid};
 
+/// The process's name. It does not contain "althing", so that it survives `pkill althing` and ends the command.
+const NAME: &str = "lease-watchdog";
+
 const ALIVE: u8 = b'.';
 const SUSPENDED: u8 = b'z';
 
@@ -41,6 +44,7 @@ impl Watchdog {
             .iter()
             .flat_map(|limits| [limits.silence, limits.grace]);
         let process = helper(WATCHDOG)?
+            .arg0(NAME)
             .args(limits.map(|limit| limit.as_millis().min(u32::MAX.into()).to_string()))
             .process_group(0)
             .stdin(OwnedFd::from(theirs))
@@ -96,6 +100,10 @@ fn listen(link: &mut BufReader<UnixStream>, timeout: Option<Duration>) -> Heard 
 
 /// The helper process.
 pub fn main(args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
+    // Linux names a process after its file. Without /proc it keeps that name, and guards against everything else.
+    #[cfg(target_os = "linux")]
+    let _ = std::fs::write("/proc/self/comm", NAME);
+
     let mut limits = args.filter_map(|arg| arg.to_str()?.parse().ok().map(Duration::from_millis));
     let (silence, grace) = (limits.next(), limits.next());
     let input = io::stdin().as_fd().try_clone_to_owned().ok()?;

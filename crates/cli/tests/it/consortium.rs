@@ -4,6 +4,7 @@ mod confirming;
 mod cursors;
 mod following;
 mod hearing;
+mod machine_list;
 mod proving;
 mod relying;
 mod restoring;

@@ -5,6 +5,7 @@ mod mcp;
 mod model_files;
 #[cfg(target_os = "linux")]
 mod signals;
+mod waiting;
 
 use std::io::{BufRead as _, BufReader, Read, Write as _};
 use std::process::{Child, Command, Stdio};

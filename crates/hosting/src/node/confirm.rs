@@ -8,6 +8,8 @@ mod forwarding;
 mod identity;
 mod listing;
 mod machines;
+mod reinstalled;
+mod returning;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -29,7 +31,7 @@ use althing::authorization::{Authorizer, Fault, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
-use althing::{Digest, NodeId, ProposalId, Records, Seconds, State, Timestamp};
+use althing::{Digest, NodeId, ProposalId, PublicKey, Records, Seconds, State, Timestamp};
 use identity::Identity;
 pub use identity::{Original, set_original};
 pub use machines::OtherMachine;
@@ -50,6 +52,8 @@ pub(super) struct Confirming {
     has_news: AtomicBool,
     /// The confirmations that have been verified, by file name, with the fingerprint of the key.
     pub(super) verified: Mutex<BTreeMap<String, (Digest, Confirmation)>>,
+    /// Every key with which a member has signed heads, by member and current key.
+    pub(super) head_keys: Mutex<BTreeMap<(NodeId, Digest), Vec<PublicKey>>>,
 }
 
 /// The stored state of the confirmation rounds. It is changed only under [`CONFIRMING_LOCK`].
@@ -65,6 +69,12 @@ struct ConfirmationProgress {
     /// The installations whose backups this one was restored from, and of which the operator said nothing at the time.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     restored_from: BTreeSet<Uuid>,
+    /// The ids under which this installation was retired before it returned.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    retired_as: BTreeSet<Uuid>,
+    /// When this directory was set up, unless an earlier release did that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    created_at: Option<Timestamp>,
     /// The last entry when this installation began to keep leases. It can't confirm earlier stops.
     since: u64,
     is_off: bool,
@@ -139,7 +149,7 @@ impl Signer<'_> {
         content.at = content.at.next().max(self.node.ledger.now());
         let signed = self.node.sign(self.member, self.state, content.clone());
         let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
-        if !self.store.admit(&signed, self.state)? {
+        if !self.store.admit(&signed, self.state, |_| Vec::new())? {
             return Ok(());
         }
 
@@ -203,6 +213,7 @@ impl Signer<'_> {
     }
 
     fn enrol(&mut self, progress: &mut ConfirmationProgress) -> io::Result<()> {
+        self.leave_retired_id(progress);
         let known = self.statements(ENROLMENTS).remove(&self.installation);
         let known = known.unwrap_or_else(|| self.blank());
         if known.since.is_some() {
@@ -277,7 +288,9 @@ impl Signer<'_> {
 
         progress.reported = recent;
         for (stop, count) in stops.iter().zip(counts) {
-            self.report(stop, count, progress)?;
+            for installation in self.reporting_ids(stop, progress) {
+                self.report(installation, stop, count.clone(), progress)?;
+            }
         }
         Ok(())
     }
@@ -285,18 +298,26 @@ impl Signer<'_> {
     /// Signs this installation's count for a stop, unless its last report already says the same.
     fn report(
         &mut self,
+        installation: Uuid,
         stop: &Stop,
         mut count: PointCount,
         progress: &mut ConfirmationProgress,
     ) -> io::Result<()> {
         let mut others = self.ever_signed(ENROLMENTS);
-        let enrolment = others.remove(&self.installation);
-        others.retain(|_, other| other.enrols_for(stop.entry));
+        let enrolment = others.remove(&installation);
+        // A retired installation stays named if it has a report, so that a receipt can't leave that report out.
+        let reports = self.ever_signed(stop.proposal);
+        others.retain(|id, other| {
+            other.enrols_for(stop.entry) || other.since.is_none() && reports.contains_key(id)
+        });
         count.others.extend(others.into_keys());
 
         let count = Some(count);
-        let known = self.statements(stop.proposal).remove(&self.installation);
-        let mut known = known.unwrap_or_else(|| self.blank());
+        let known = self.statements(stop.proposal).remove(&installation);
+        let mut known = known.unwrap_or(Confirmation {
+            installation,
+            ..self.blank()
+        });
         let enrolled_at = enrolment.filter(|_| stop.entry.is_none()).map(|it| it.at);
         if known.stop == count && enrolled_at < Some(known.at) {
             return Ok(());
@@ -545,6 +566,8 @@ impl Node {
                 identity: None,
                 original: Original::Unknown,
                 restored_from: BTreeSet::new(),
+                retired_as: BTreeSet::new(),
+                created_at: Some(self.ledger.now()),
                 since: self.ledger.view()?.head.seq,
                 is_off: false,
                 member: None,

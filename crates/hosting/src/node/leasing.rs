@@ -10,9 +10,12 @@ use uuid::Uuid;
 use super::NodeError;
 use super::parts::EnforcementPoints;
 use crate::changes::Changes;
-use crate::protocol::leases::{KILLED, Lease, Point, Stop, Stored};
-use crate::store::leases::{self, MAX_LEASES};
+use crate::protocol::leases::{KILLED, Lease, Point, Stop, Stored, WaitingWrapper};
+use crate::store::denied_starts;
+use crate::store::leases::{self, MAX_LEASES, RENEWAL};
 use crate::time::{difference, shifted};
+use althing::authorization::Role;
+use althing::side_files::LEASES;
 use althing::values::order::OrderBy as _;
 use althing::{GrantId, Subject, Timestamp};
 
@@ -171,6 +174,71 @@ impl EnforcementPoints<'_> {
             )?;
         }
         Ok(lost.len())
+    }
+
+    /// Returns whether a recent stop counts a lease that has missed two renewals, and that expires by `until`.
+    pub fn awaits_expiry(&self, until: Timestamp) -> Result<bool, NodeError> {
+        let authorizer = self.node.ledger.authorizer()?;
+        let now = authorizer.now();
+        let stops = Stop::recent(&authorizer);
+        let is_awaited = |lease: &Lease| {
+            let silence = now
+                .as_micros()
+                .saturating_sub(lease.known_until().as_micros());
+            lease.end.is_none()
+                && u128::from(silence) > (RENEWAL * 2).as_micros()
+                && lease.expires_at().is_some_and(|at| at <= until)
+                && stops
+                    .iter()
+                    .any(|stop| stop.applies_to(lease, stop.start(None), &authorizer))
+        };
+        let stored = leases::load(self.node.dir(), now)?;
+        Ok(stored.iter().any(|stored| is_awaited(&stored.lease)))
+    }
+
+    /// Returns whether an enforcement point has ever worked under this installation.
+    #[must_use]
+    pub fn has_run_models(&self) -> bool {
+        LEASES.exists(self.node.dir())
+    }
+
+    /// Returns whether a server runs in this directory, and so confirms stops when no wrapper is left.
+    #[must_use]
+    pub fn has_server(&self) -> bool {
+        self.node.is_served()
+    }
+
+    /// Returns whether this is a replica without a server, which confirms stops only while a command runs.
+    #[must_use]
+    pub fn is_unserved_replica(&self) -> bool {
+        self.node.role() == Role::Replica && !self.has_server()
+    }
+
+    /// Counts one denied start. At most once a minute for each subject, returns the number to record.
+    pub fn count_denied_start(&self, subject: &Subject, at: Timestamp) -> io::Result<Option<u64>> {
+        denied_starts::count(self.node.dir(), subject, at)
+    }
+
+    /// Stores that the wrapper `id` waits, or has stopped waiting.
+    pub fn note_waiting(&self, id: Uuid, wrapper: WaitingWrapper) -> Result<(), NodeError> {
+        if !wrapper.is_valid() {
+            let message = "expected a waiting wrapper's report of at most 1 KiB";
+            return Err(io::Error::new(io::ErrorKind::InvalidInput, message).into());
+        }
+        Ok(denied_starts::note(
+            self.node.dir(),
+            id,
+            wrapper,
+            self.node.ledger.now(),
+        )?)
+    }
+
+    /// The wrappers that wait to start their commands.
+    pub fn waiting(&self) -> Result<Vec<WaitingWrapper>, NodeError> {
+        Ok(denied_starts::waiting(
+            self.node.dir(),
+            self.node.ledger.now(),
+        )?)
     }
 
     /// A way to wait until an answer may have changed.

@@ -8,6 +8,7 @@ use super::gossip::TIMEOUT;
 use super::parts::{EnforcementPoints, Replication};
 use super::report::remaining_grants;
 use super::{Node, NodeError};
+use crate::history::head_keys_of;
 use crate::lock;
 use crate::protocol::exchange::Budget;
 use crate::protocol::leases::Stop;
@@ -19,7 +20,7 @@ use althing::receipts::confirmation::{
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::values::order::OrderBy as _;
-use althing::{GrantId, ProposalId, Signed, State, Timestamp};
+use althing::{GrantId, NodeId, ProposalId, PublicKey, Signed, State, Timestamp};
 
 /// Roughly how many confirmations peers compare in the background. Older ones are fetched when a report needs them.
 const COMPARED: usize = 2_000;
@@ -120,11 +121,32 @@ impl Node {
             ConfirmationStore::open(self.dir()),
             &authorizer.view().state,
         );
+        let replaced_keys = |member| self.keys_before_replacement(member, state);
         offered
             .iter()
             .filter(|signed| (signed.content().proposal()).is_none_or(|id| stops.contains(&id)))
-            .filter(|signed| store.admit(signed, state).unwrap_or(false))
+            .filter(|signed| store.admit(signed, state, replaced_keys).unwrap_or(false))
             .count()
+    }
+
+    /// If the group has replaced a member's key, returns all keys with which that member has signed heads.
+    fn keys_before_replacement(&self, node: NodeId, state: &State) -> Vec<PublicKey> {
+        let member = state.members.get(node).filter(|it| it.replacements > 0);
+        let Some(current) = member.and_then(|member| member.head_key()) else {
+            return Vec::new();
+        };
+
+        // Finding them reads the whole ledger, which a peer must not be able to cause with every message.
+        let slot = (node, current.fingerprint());
+        if let Some(keys) = lock(&self.confirming.head_keys).get(&slot) {
+            return keys.clone();
+        }
+        // The enrolment is offered again with the next exchange.
+        let Ok(keys) = head_keys_of(node, &self.files(), state.entries) else {
+            return Vec::new();
+        };
+        lock(&self.confirming.head_keys).insert(slot, keys.clone());
+        keys
     }
 
     fn outcomes(&self, mut stops: Vec<Stop>, authorizer: &Authorizer) -> Vec<ConfirmedStop> {

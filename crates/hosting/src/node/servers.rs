@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 
+use super::Node;
 use super::parts::Replication;
 use crate::store::place::Lock;
 use althing::side_files::SERVER_LOCK;
@@ -34,8 +35,7 @@ impl Replication<'_> {
             return None;
         }
 
-        let is_free = matches!(Lock::attempt(node.dir(), SERVER_LOCK), Ok(Some(_)));
-        is_free.then(|| url.to_owned())
+        (!node.is_served()).then(|| url.to_owned())
     }
 
     /// The current members that are known to have a server.
@@ -47,5 +47,12 @@ impl Replication<'_> {
             members.insert(state.host.node);
         }
         members
+    }
+}
+
+impl Node {
+    /// Returns whether a server runs in this directory.
+    pub(super) fn is_served(&self) -> bool {
+        self.server.is_some() || !matches!(Lock::attempt(self.dir(), SERVER_LOCK), Ok(Some(_)))
     }
 }

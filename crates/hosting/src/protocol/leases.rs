@@ -4,9 +4,11 @@
 mod count;
 mod lease;
 mod replica;
+mod waiting;
 
 pub(crate) use count::{Start, Stop};
 pub(crate) use lease::{CLEARED, KILLED, LOST_AFTER, LeaseEnd, Stored};
 pub use lease::{Lease, Point};
 pub(crate) use replica::{ListedReplica, SILENT_REPLICA};
 pub use replica::{ReplicaReport, UNLISTED};
+pub use waiting::WaitingWrapper;

@@ -13,10 +13,14 @@ use crate::store::leases::{create_dir, list};
 use althing::receipts::confirmation::{Confirmation, MAX_INSTALLATIONS};
 use althing::side_files::CONFIRMATIONS;
 use althing::storage::files;
-use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, Signed, State};
+use althing::{Digest, MlDsaVerifier, NodeId, ProposalId, PublicKey, Signed, State, Timestamp};
 
 /// The id under which enrolments are stored, in place of a stop's id.
 pub(crate) const ENROLMENTS: ProposalId = ProposalId::from_uuid(Uuid::nil());
+
+/// An enrolment under a key that the group has replaced is accepted only while its member has fewer than this. The
+/// key's thief could otherwise fill all of the member's places, and the member would never count as confirmed.
+const MAX_UNDER_REPLACED_KEYS: usize = MAX_INSTALLATIONS / 2;
 
 /// For each of some stops, the short ids of the confirmations that an installation has.
 pub type Holdings = BTreeMap<ProposalId, BTreeSet<String>>;
@@ -34,16 +38,17 @@ pub(crate) fn is_valid(signed: &Signed<Confirmation>, state: &State) -> bool {
     Confirmation::is_valid(signed, state.ledger, key, &MlDsaVerifier)
 }
 
-/// Returns whether this is an enrolment under any key that its member has had. After a rotation, that installation may
-/// still be running, so the member's other installations must learn of it. Accepting it can only make them wait longer.
-fn is_former_enrolment(signed: &Signed<Confirmation>, state: &State) -> bool {
+/// Returns whether this is an enrolment under one of `keys`, which its member has had. That installation may still be
+/// running, so the member's other installations must learn of it. Accepting it can only make them wait longer.
+fn is_enrolment_under<'a>(
+    signed: &Signed<Confirmation>,
+    mut keys: impl Iterator<Item = &'a PublicKey>,
+    state: &State,
+) -> bool {
     let content = signed.content();
-    let is_signed_by =
-        |key| Confirmation::is_valid(signed, state.ledger, Some(key), &MlDsaVerifier);
-    let member = state.members.get(content.member);
     content.stop.is_none()
         && content.since.is_some()
-        && member.is_some_and(|member| member.keys().any(is_signed_by))
+        && keys.any(|key| Confirmation::is_valid(signed, state.ledger, Some(key), &MlDsaVerifier))
 }
 
 /// The confirmations directory, with its listing at the time when it was opened.
@@ -82,6 +87,14 @@ impl ConfirmationStore {
         self.names.is_empty()
     }
 
+    /// Returns whether any stored statement of an installation is dated `at` or later.
+    pub(crate) fn has_signed_since(&self, installation: Uuid, at: Timestamp) -> bool {
+        let slot = format!(".{installation}.");
+        let times = self.names.iter().filter_map(|name| name.split_once(&slot));
+        let mut times = times.filter_map(|(_, time)| time.parse::<u64>().ok());
+        times.any(|time| time >= at.as_micros())
+    }
+
     /// A file's content, which is not verified.
     pub(crate) fn read(&self, name: &str) -> Option<Signed<Confirmation>> {
         let text = files::read_if_there(&self.dir.join(name), 32 << 10).ok()??;
@@ -106,11 +119,12 @@ impl ConfirmationStore {
     }
 
     /// Stores a confirmation if its member signed it and it is the latest of its installation on its stop. Returns
-    /// whether it did.
+    /// whether it did. `replaced_keys` finds the keys that the group has taken from a member, which the state forgets.
     pub(crate) fn admit(
         &mut self,
         signed: &Signed<Confirmation>,
         state: &State,
+        replaced_keys: impl Fn(NodeId) -> Vec<PublicKey>,
     ) -> io::Result<bool> {
         let content = signed.content();
         let stop = content.proposal().unwrap_or(ENROLMENTS);
@@ -121,13 +135,23 @@ impl ConfirmationStore {
 
         // A stored confirmation under a key that has since been replaced does not block a new one.
         let holds = |other: &String| self.read(other).is_some_and(|it| is_valid(&it, state));
-        let is_full = older.is_empty() && self.starting_with(member).count() >= MAX_INSTALLATIONS;
+        let installations = self.starting_with(member).count();
+        let is_full = older.is_empty() && installations >= MAX_INSTALLATIONS;
         if is_full || older.iter().any(|other| *other >= name && holds(other)) {
             return Ok(false);
         }
+        let is_under_rotated_key = || {
+            let member = state.members.get(content.member);
+            member.is_some_and(|member| is_enrolment_under(signed, member.keys(), state))
+        };
+        let is_under_replaced_key = || {
+            older.is_empty()
+                && installations < MAX_UNDER_REPLACED_KEYS
+                && is_enrolment_under(signed, replaced_keys(content.member).iter(), state)
+        };
         let fills_gap = || {
             older.iter().all(|other| *other < name && !holds(other))
-                && is_former_enrolment(signed, state)
+                && (is_under_rotated_key() || is_under_replaced_key())
         };
         if !is_valid(signed, state) && !fills_gap() {
             return Ok(false);

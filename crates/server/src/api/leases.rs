@@ -2,6 +2,7 @@
 
 mod gates;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -11,6 +12,7 @@ use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::timeout;
+use uuid::Uuid;
 
 use crate::api::description::{Endpoint, post};
 use crate::api::hosting::MAX_WAIT;
@@ -25,6 +27,7 @@ use althing::receipts::confirmation::Confirmation;
 use althing::{Signed, Timestamp};
 use althing_hosting::internal::{
     BackgroundWorker, EnforcementPoints, Holdings, Lease, ReplicaReport, Replication,
+    WaitingWrapper,
 };
 pub(crate) use gates::{Gates, keep_gates};
 
@@ -54,6 +57,9 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 struct Leases {
     leases: Vec<Lease>,
     replica: Option<ReplicaReport>,
+    /// The wrappers that wait to start, by id. Earlier releases ignore this field.
+    #[serde(default)]
+    waiting: BTreeMap<Uuid, WaitingWrapper>,
 }
 
 async fn hold(
@@ -74,11 +80,16 @@ async fn hold(
     let Leases {
         mut leases,
         replica,
+        waiting,
     } = body.parse()?;
     drop(body);
     let is_long = |lease: &Lease| lease.machine.len() > 255 || lease.context.len() > 128;
     if leases.len() > MAX_BATCH || leases.iter().any(is_long) {
         let message = "expected at most 100 leases, each with up to 128 context keys and a machine name of 255 bytes";
+        return Err(HttpError::bad_request("body.malformed", message));
+    }
+    if waiting.len() > 1 || !waiting.values().all(WaitingWrapper::is_valid) {
+        let message = "expected at most one waiting wrapper, in at most 1 KiB";
         return Err(HttpError::bad_request("body.malformed", message));
     }
     let token = asker.token()?;
@@ -94,7 +105,11 @@ async fn hold(
     let client = asker.replica();
     service
         .on_node(move |node| {
-            EnforcementPoints::of(node).receive(client.as_ref(), &stored, replica.as_ref(), clocks)
+            let points = EnforcementPoints::of(node);
+            for (id, wrapper) in waiting {
+                points.note_waiting(id, wrapper)?;
+            }
+            points.receive(client.as_ref(), &stored, replica.as_ref(), clocks)
         })
         .await?;
 

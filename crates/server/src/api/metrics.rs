@@ -145,8 +145,27 @@ pub(crate) fn attention(status: &Status<'_>) -> String {
             "1 while the webhook does not accept a post, otherwise 0.",
             u8::from(webhook.is_some()),
         ),
+        waiting_wrappers(status),
     ]
     .concat()
+}
+
+fn waiting_wrappers(status: &Status<'_>) -> String {
+    let mut counts = BTreeMap::<_, usize>::new();
+    for wrapper in status.held_down() {
+        let labels = (wrapper.subject.as_str(), &wrapper.cause);
+        *counts.entry(labels).or_default() += 1;
+    }
+
+    let help =
+        "Wrappers that wait although their subject has a grant in force, by `subject` and `cause`.";
+    let mut out = header("althing_waiting_wrappers", "gauge", help);
+    for ((subject, cause), count) in counts {
+        // Both are printable ASCII, for which Rust's escapes are those of Prometheus.
+        out +=
+            &format!("althing_waiting_wrappers{{subject={subject:?},cause={cause:?}}} {count}\n");
+    }
+    out
 }
 
 /// Everything that waits for somebody, as gauges that people can be warned by.

@@ -42,6 +42,9 @@ pub(super) struct StatusReport<'a> {
     /// Whether the decisions are those since this user's last `status`.
     #[serde(skip)]
     pub(super) has_looked: bool,
+    /// Whether the reader is a member who has never run a model or a server here, and has no use for news of replicas.
+    #[serde(skip)]
+    pub(super) only_votes: bool,
     /// The stops that are identical to one that the member has approved, and lack its approval.
     #[serde(skip)]
     pub(super) unsigned_stops: Vec<ProposalId>,
@@ -78,6 +81,9 @@ impl CommandReport for StatusReport<'_> {
         }
 
         let mut stops = Stops::new(state, names, &self.status.confirmations, &self.unenforced);
+        if self.only_votes {
+            stops.for_voter();
+        }
         for (heading, body) in self.lists(&mut stops) {
             text.gap().heading(heading).indented(body);
         }
@@ -331,10 +337,12 @@ impl StatusReport<'_> {
     fn warnings(&self) -> Text {
         let node = &self.status.node;
         let mut text = Text::new();
-        for problem in node.reach.iter().flat_map(|reach| &reach.problems) {
-            text.warning(escaped(&format!("A stop may not reach {problem}")));
+        if !self.only_votes {
+            for problem in node.reach.iter().flat_map(|reach| &reach.problems) {
+                text.warning(escaped(&format!("A stop may not reach {problem}")));
+            }
         }
-        if !node.outdated_replicas.is_empty() {
+        if !self.only_votes && !node.outdated_replicas.is_empty() {
             let replicas = escaped(&node.outdated_replicas.join(", "));
             text.warning(format!("These replicas may need an upgrade: {replicas}."));
         }

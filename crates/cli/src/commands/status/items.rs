@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use althing::authorization::{Block, VoteBrief};
+use althing::receipts::confirmation::Outcome;
 use althing::rules::state::ProposalState;
 use althing::values::order::OrderBy as _;
 use althing::{Action, NodeId, ProposalId, State, Timestamp};
@@ -181,6 +182,7 @@ pub(super) struct Stops<'a> {
     names: &'a Names<'a>,
     unshown: Vec<&'a ConfirmedStop>,
     unenforced: &'a BTreeSet<ProposalId>,
+    is_for_voter: bool,
 }
 
 impl<'a> Stops<'a> {
@@ -195,7 +197,13 @@ impl<'a> Stops<'a> {
             names,
             unshown: Vec::from_iter(stops),
             unenforced,
+            is_for_voter: false,
         }
+    }
+
+    /// Words the stops for a member who only votes.
+    pub(super) const fn for_voter(&mut self) {
+        self.is_for_voter = true;
     }
 
     /// The confirmations of one stop.
@@ -273,6 +281,7 @@ impl<'a> Stops<'a> {
         let Self { state, names, .. } = *self;
         let sentence = match self.unenforced.contains(&stop.proposal) {
             true => confirmations_beside(names, &stop.members, true),
+            false if self.is_for_voter => Some(for_voter(stop)),
             false => Some(stop.sentence.clone()),
         };
         let Some(sentence) = sentence else {
@@ -294,5 +303,26 @@ impl<'a> Stops<'a> {
             ));
         }
         text
+    }
+}
+
+/// Colleagues who only vote confirm whenever they next run a command, so their silence is normal. If nothing else is
+/// amiss, this says only where the subject has stopped. A silent server has an alert of its own.
+fn for_voter(stop: &ConfirmedStop) -> String {
+    let members = &stop.members;
+    let is_only_silence = members.with(Outcome::Unconfirmed).next().is_some()
+        && members.with(Outcome::Unconfirmed).all(|it| it.running == 0)
+        && (members.0.iter()).all(|it| !it.declared && it.outlasted == 0)
+        && !stop.is_still_running();
+    if !is_only_silence {
+        return stop.sentence.clone();
+    }
+
+    let stopped = members.with(Outcome::Stopped).map(|it| it.member.clone());
+    match joined(stopped, "and") {
+        Some(stopped) => {
+            format!("it has stopped at {stopped}; no other member has reported running it")
+        }
+        None => "no member has reported running it".to_owned(),
     }
 }

@@ -1,5 +1,6 @@
 //! What keeps a wrapped command from running.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::artifact::FilesDenial;
@@ -19,6 +20,10 @@ pub(super) struct Obstacle {
     pub reason: String,
     /// How denied files differ from the approved ones.
     pub files: Option<String>,
+    /// For the status: the reason of the denial, or the error's code.
+    pub cause: String,
+    /// The keys of the context that the closest grant does not cover.
+    pub outside: BTreeSet<String>,
 }
 
 impl Obstacle {
@@ -49,6 +54,8 @@ impl Obstacle {
             error,
             reason,
             files,
+            cause: decision.cause().to_owned(),
+            outside: decision.outside.clone(),
         }
     }
 
@@ -63,7 +70,11 @@ impl Obstacle {
             ),
             details: verdict.details(),
         });
-        Self::new(error, verdict.reason())
+        Self {
+            cause: decision.cause().to_owned(),
+            outside: decision.outside.clone(),
+            ..Self::new(error, verdict.reason())
+        }
     }
 
     /// No decision is available.
@@ -101,8 +112,10 @@ impl Obstacle {
         Self::new(error, reason)
     }
 
-    const fn new(error: CliError, reason: String) -> Self {
+    fn new(error: CliError, reason: String) -> Self {
         Self {
+            cause: error.code.to_string(),
+            outside: BTreeSet::new(),
             error,
             reason,
             files: None,

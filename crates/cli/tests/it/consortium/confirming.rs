@@ -13,7 +13,7 @@ use crate::harness::copy_dir;
 use crate::operations::contents;
 
 /// A wrapper that is killed with its command if the test fails.
-struct Model(Child);
+pub(super) struct Model(Child);
 
 impl Drop for Model {
     fn drop(&mut self) {
@@ -34,7 +34,7 @@ impl Year {
         group
     }
 
-    fn start_model(&self, name: &str) -> Model {
+    pub(super) fn start_model(&self, name: &str) -> Model {
         let line = "run urn:m:x --tolerance 600 -- sh -c 'touch started; exec sleep 600'";
         let model = Model(
             self.command(name, line)
@@ -51,7 +51,7 @@ impl Year {
     }
 
     /// Pauses a wrapper between two of its rounds. Within one, it would keep its installation from confirming.
-    fn pause(&self, name: &str, model: &Model) {
+    pub(super) fn pause(&self, name: &str, model: &Model) {
         let lock = self.one(name).home.join("althing-ledger/confirming.lock");
         let lock = fs::File::open(lock).unwrap();
         lock.lock().unwrap();

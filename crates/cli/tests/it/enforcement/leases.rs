@@ -18,7 +18,7 @@ pub(super) fn eventually(mut holds: impl FnMut() -> bool) {
     }
 }
 
-fn get(url: &str, path: &str) -> String {
+pub(super) fn get(url: &str, path: &str) -> String {
     let mut stream = std::net::TcpStream::connect(&url["http://".len()..]).unwrap();
     write!(
         stream,

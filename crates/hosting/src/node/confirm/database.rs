@@ -9,19 +9,24 @@ use std::io;
 use uuid::Uuid;
 
 use super::identity::id_from;
+use super::returning::ids_from;
 use super::{ConfirmationProgress, Signer};
 use crate::node::Node;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use althing::receipts::confirmation::Confirmation;
 use althing::{LedgerId, State};
 
-pub(super) fn database_id(ledger: LedgerId) -> Uuid {
+fn first_database_id(ledger: LedgerId) -> Uuid {
     id_from(&format!("database {ledger}"))
 }
 
+pub(super) fn is_database_id(id: Uuid, ledger: LedgerId) -> bool {
+    ids_from(first_database_id(ledger)).any(|candidate| candidate == id)
+}
+
 impl Node {
-    /// Enrols the database's machines, unless they are enrolled under the member's current key. A retirement does not
-    /// last while one of them is still in use.
+    /// Enrols the database's machines, unless they are enrolled under the member's current key. If one of them is still
+    /// in use after a retirement, they return under the next id.
     pub(super) fn enrol_database(
         &self,
         state: &State,
@@ -34,9 +39,10 @@ impl Node {
             node: self,
             state,
             member,
-            installation: database_id(state.ledger),
+            installation: first_database_id(state.ledger),
             store: ConfirmationStore::open(self.dir()),
         };
+        signer.installation = signer.unretired_id();
 
         let known = signer.statements(ENROLMENTS).remove(&signer.installation);
         let known = known.unwrap_or_else(|| signer.blank());

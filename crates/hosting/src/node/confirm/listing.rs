@@ -27,7 +27,14 @@ impl EnforcementPoints<'_> {
     /// `replica.unlisted` if it reaches nobody, and no override is in force.
     pub fn ensure_listed(&self) -> Result<(), NodeError> {
         let node = self.node;
-        if node.role() != Role::Replica || LEASES.exists(node.dir()) {
+        if node.role() != Role::Replica {
+            return Ok(());
+        }
+        if LEASES.exists(node.dir()) {
+            // A server enrols again as soon as it hears of its retirement.
+            if node.server.is_none() && node.is_retired() {
+                node.introduce();
+            }
             return Ok(());
         }
         if node.introduce() || node.authorizer()?.health().override_until().is_some() {
@@ -72,6 +79,14 @@ impl Node {
             asks_everyone: false,
         });
         true
+    }
+
+    fn is_retired(&self) -> bool {
+        let (Ok(view), Ok(progress)) = (self.ledger.view(), self.progress()) else {
+            return false;
+        };
+        let signer = self.signer(&view.state, &progress);
+        signer.is_some_and(|signer| signer.unretired_id() != signer.installation)
     }
 
     /// Signs this installation's enrolment, if it has a member's key.

@@ -6,7 +6,7 @@ use std::io;
 use serde::Serialize;
 use uuid::Uuid;
 
-use super::database::database_id;
+use super::database::is_database_id;
 use super::identity::id_from;
 use super::{ConfirmationProgress, Signer};
 use crate::lock;
@@ -131,7 +131,7 @@ impl EnforcementPoints<'_> {
                 machines.push(OtherMachine {
                     id,
                     signs: true,
-                    is_database: id == database_id(authorizer.state().ledger),
+                    is_database: is_database_id(id, authorizer.state().ledger),
                     last_signed_at: reports.map(|report| report.at).chain([enrolment.at]).max(),
                     name: None,
                     token: None,

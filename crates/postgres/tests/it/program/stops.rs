@@ -388,6 +388,12 @@ fn a_laptop_confirms_for_its_member_only_once_the_database_is_retired() {
     let id = database().unwrap();
     assert_eq!(laptop.json(&format!("leases --clear {id}"))["cleared"], 1);
     assert_eq!(database(), None);
+
+    // Under the same id, that retirement could stand in for the database's machines in a receipt.
+    let port = group.url.rsplit(':').next().unwrap().parse().unwrap();
+    let _server = group.ada.serve(port, "");
+    wait_until("the database is enrolled again", || database().is_some());
+    assert_ne!(database(), Some(id));
 }
 
 #[test]

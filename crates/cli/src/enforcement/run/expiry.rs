@@ -1,0 +1,42 @@
+//! Staying for a dead predecessor's lease to expire, as after a quick reboot.
+//!
+//! Without a server, no process would be left to sign that the lease has ended, and the member would stay "still
+//! running".
+
+use std::time::{Duration, Instant};
+
+use crate::enforcement::authority::Authority;
+use crate::enforcement::lease::TICK;
+use crate::enforcement::signals::Signals;
+use crate::enforcement::warnings::warn;
+use althing::Seconds;
+use althing_hosting::internal::EnforcementPoints;
+
+/// A supervisor is waiting for the wrapper's exit code.
+const LONGEST: Duration = Duration::from_secs(60);
+
+/// Returns once no counted lease is about to expire, or at a signal.
+pub(super) fn await_expiry(authority: &Authority, signals: &Signals) {
+    let (Authority::Local { node, .. }, Some(longest)) =
+        (authority, Seconds::new(LONGEST.as_secs()))
+    else {
+        return;
+    };
+    let points = EnforcementPoints::of(node);
+    let until = authority.now().saturating_add(longest);
+    // The last confirmation round reports leases that can't be read.
+    let is_needed = || points.awaits_expiry(until).unwrap_or(false) && !points.has_server();
+    if !is_needed() {
+        return;
+    }
+
+    warn(
+        "staying for up to a minute, to confirm the stop",
+        "the lease of a silent wrapper has to expire first",
+    );
+    let started = Instant::now();
+    while started.elapsed() < LONGEST && signals.termination().is_none() && is_needed() {
+        authority.tick();
+        signals.wait(TICK);
+    }
+}

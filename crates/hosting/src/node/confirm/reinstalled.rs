@@ -1,0 +1,46 @@
+//! The installation that a reinstalled server leaves behind.
+//!
+//! It stays enrolled, so the member can't confirm a stop without it. It looks like a machine that is cut off, so only the
+//! operator can retire it, and has to do that before the next stop.
+
+use super::OtherMachine;
+use crate::node::{EnforcementPoints, NodeError};
+use crate::store::confirmations::ENROLMENTS;
+
+impl EnforcementPoints<'_> {
+    /// If this server's address was announced before its directory was set up, returns the member's installations that
+    /// may have announced it: those that have signed nothing since. Retiring one of them settles the question.
+    pub fn possible_predecessors(&self) -> Result<Vec<OtherMachine>, NodeError> {
+        let node = self.node;
+        let book = node.stored_book();
+        let Some(url) = book.announced_here.as_deref() else {
+            return Ok(Vec::new());
+        };
+        let view = node.ledger.view()?;
+        let progress = node.progress()?;
+        let Some((signer, created_at)) =
+            node.signer(&view.state, &progress).zip(progress.created_at)
+        else {
+            return Ok(Vec::new());
+        };
+
+        let is_inherited = book.address_of(signer.member).is_some_and(|signed| {
+            signed.content().address() == Some(url) && signed.content().at < created_at
+        });
+        let is_settled = || {
+            let mut enrolments = signer.ever_signed(ENROLMENTS).into_values();
+            enrolments.any(|it| it.since.is_none() && it.at > created_at)
+        };
+        if !is_inherited || is_settled() {
+            return Ok(Vec::new());
+        }
+
+        let mut machines = self.other_machines()?;
+        machines.retain(|machine| {
+            machine.signs
+                && !machine.is_database
+                && !signer.store.has_signed_since(machine.id, created_at)
+        });
+        Ok(machines)
+    }
+}
