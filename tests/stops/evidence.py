@@ -56,15 +56,19 @@ class Auditor:
             return None
         evidence = self._show(installation, "receipt")
 
-        if self.kept_statements:
-            receipt = json.loads(file.read_text())
-            body = _body(receipt)
-            replaced = {kept["statement"]["installation"] for kept in self.kept_statements}
-            others = [each for each in body["confirmations"] if each["statement"].get("installation") not in replaced]
-            body["confirmations"] = others + self.kept_statements
-            file.write_text(json.dumps(receipt))
-            self._show(installation, "edited receipt")
+        if evidence and not evidence.is_complete:
+            self._read_edited_receipts(installation, json.loads(file.read_text()))
         return evidence
+
+    def _read_edited_receipts(self, installation: Installation, receipt: dict[str, Any]) -> None:
+        """Leaves out each installation in turn, and puts the kept statements in."""
+        body = _body(receipt)
+        honest = body["confirmations"]
+        for omitted in sorted({each["statement"]["installation"] for each in honest}):
+            others = [each for each in honest if each["statement"]["installation"] != omitted]
+            body["confirmations"] = others + self.kept_statements
+            (installation.directory / "receipt.json").write_text(json.dumps(receipt))
+            self._show(installation, "edited receipt")
 
     def _show(self, installation: Installation, source: Literal["receipt", "edited receipt"]) -> Evidence | None:
         shown = installation.run("receipt", "show", "receipt.json").json
