@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{FileList, ModelContents, ModelFiles, proposed};
 use crate::rules::State;
+use crate::rules::action::Action;
 use crate::rules::kind::GrantKind;
 use crate::values::artifact_scope::ARTIFACT;
 use crate::values::digest::Digest;
@@ -162,6 +163,28 @@ fn closest(found: &FileList, approved: &[ApprovedFiles]) -> Option<Differences> 
 }
 
 impl Differences {
+    /// How a proposed folder differs from the most similar one that the proposal replaces, if both are listed.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn from_replaced(state: &State, action: &Action, model: &ModelFiles) -> Option<Self> {
+        let (_, terms) = action.grants()?;
+        let ModelContents::Folder { files } = &model.contents else {
+            return None;
+        };
+
+        let mut replaced = Vec::new();
+        for &grant in &terms.replaces {
+            let old = &state.grants.get(grant)?.terms;
+            let known = proposed::of_scope(state, &old.subject, &old.scope);
+            replaced.extend(
+                known
+                    .into_iter()
+                    .map(|files| ApprovedFiles { grant, files }),
+            );
+        }
+        closest(files, &replaced)
+    }
+
     fn between(found: &FileList, expected: &FileList, grant: GrantId, digest: Digest) -> Self {
         let mut differences = Self {
             grant,

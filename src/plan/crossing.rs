@@ -13,7 +13,7 @@ use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{GrantId, NodeId};
 use crate::values::scope::Scope;
-use crate::values::time::Seconds;
+use crate::values::time::{Seconds, Timestamp};
 
 /// How long before a vote a revocation that crosses it can have opened. Its own vote lasts a day, but stays open for as
 /// long as there is no host.
@@ -55,6 +55,14 @@ pub fn needless_abstentions<'a>(
     found
 }
 
+/// Whether those who approve a revocation of all of a subject's grants are enough to freeze it.
+#[must_use]
+pub fn could_freeze(state: &State, revocation: &ProposalState, at: Timestamp) -> bool {
+    let revoked = revocation.content.action.revokes();
+    revoked.is_some_and(|(_, terms)| terms.grant_id.is_none())
+        && state.can_freeze(&state.tally(revocation).approving, at)
+}
+
 /// The revocations that `vote` restores and that had not ended when it opened.
 fn crossed_by<'a>(
     state: &'a State,
@@ -78,7 +86,7 @@ fn crossed_by<'a>(
 }
 
 /// Returns whether `action` would allow again what a revocation ends.
-fn restores(state: &State, action: &Action, revocation: &ProposalState) -> bool {
+pub(super) fn restores(state: &State, action: &Action, revocation: &ProposalState) -> bool {
     let (Some((_, new)), Some((kind, revoked))) =
         (action.grants(), revocation.content.action.revokes())
     else {
@@ -103,12 +111,16 @@ fn restores(state: &State, action: &Action, revocation: &ProposalState) -> bool 
         .iter()
         .flat_map(|kind| state.grants.of(*kind, &revoked.subject).iter().rev());
     ids.any(|id| {
-        state.grants.get(*id).is_some_and(|old| {
-            is_ended_by_it(*id, old)
-                && new.scope.overlaps(&old.terms.scope)
-                && !is_fix(&new.scope, &old.terms.scope)
+        let old = state.grants.get(*id);
+        old.is_some_and(|old| {
+            is_ended_by_it(*id, old) && allows_again(&new.scope, &old.terms.scope)
         })
     })
+}
+
+/// Returns whether a new scope allows something that an old one did.
+pub(super) fn allows_again(new: &Scope, old: &Scope) -> bool {
+    new.overlaps(old) && !is_fix(new, old)
 }
 
 /// Returns whether a scope names only new files or, if it names no files, only new versions. The same files under

@@ -9,12 +9,14 @@ mod changes;
 pub mod crossing;
 #[doc(hidden)]
 pub mod dormant;
+mod future;
 mod intent;
 #[doc(hidden)]
 pub mod outgrown;
 mod past;
 mod planner;
 mod prospect;
+mod reversal;
 mod wider;
 
 use std::sync::{Arc, Mutex};
@@ -28,11 +30,13 @@ use crate::model_files::ModelFiles;
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
 use crate::values::digest::Digest;
-use crate::values::id::{LedgerId, NodeId, ProposalId};
+use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
 use crate::values::label::Prose;
 use crate::values::time::Timestamp;
 
 pub use changes::{Consequences, GrantChange};
+#[doc(hidden)]
+pub use future::Future;
 pub use intent::Intent;
 #[doc(hidden)]
 pub use intent::Wish;
@@ -41,6 +45,8 @@ pub use past::past_of;
 #[doc(hidden)]
 pub use planner::{PlanError, Planner, StopCounter, add_kept};
 pub use prospect::Prospect;
+#[doc(hidden)]
+pub use reversal::reversals;
 pub use wider::WiderVote;
 #[doc(hidden)]
 pub use wider::wider_votes;
@@ -185,6 +191,12 @@ pub enum Caution {
     AlreadyPassed(ProposalId),
     /// Another open vote on the subject would allow more.
     Wider(WiderVote),
+    /// This other vote undoes the decision: it changes the same thing later, or allows what the decision replaces.
+    UndoneBy(ProposalId),
+    /// The decision undoes this other vote, if both pass.
+    Undoes(ProposalId),
+    /// The revocation lacks approvals, but those that it has would be enough to freeze this subject.
+    CouldFreeze(Subject),
 }
 
 impl PlanStep {

@@ -1,15 +1,16 @@
 //! What a vote still needs. It asks the real tally, because that depends on weights, roles and the policy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
+use super::Future;
 use super::crossing::undone_by;
 use crate::guards::{Hazard, match_urn};
 use crate::rules::State;
 use crate::rules::state::{ProposalState, ProposalStatus};
-use crate::rules::tally::OtherVotes;
-use crate::values::id::NodeId;
+use crate::rules::tally::{OtherVotes, Shortfall};
+use crate::values::id::{NodeId, ProposalId};
 use crate::values::time::Timestamp;
 
 /// What becomes of a vote.
@@ -46,6 +47,15 @@ pub enum Prospect {
         /// How it ended.
         status: ProposalStatus,
     },
+    /// It has enough approvals today, but will not take effect if nobody signs anything more.
+    Lapses {
+        /// When it ends.
+        at: Timestamp,
+        /// The open vote that is decided first, and supersedes it or changes what it needs.
+        after: Option<ProposalId>,
+        /// The code of the refusal, if it passes and can't be carried out by then.
+        failure: Option<String>,
+    },
 }
 
 /// The guards on anyone's approval. Signing and prospects share them, so nobody is asked for what would be refused.
@@ -55,6 +65,34 @@ pub(super) fn check_approval(state: &State, vote: &ProposalState) -> Result<(), 
 }
 
 impl Prospect {
+    /// What becomes of a vote beside the other open ones. This is what members are told.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn foreseen(state: &State, vote: &ProposalState, future: &Future) -> Self {
+        let counted = Self::of(state, vote);
+        let Some(later) = future.state().proposals.get(vote.id) else {
+            return counted;
+        };
+        let Some(end) = &later.ended else {
+            return counted;
+        };
+
+        match counted {
+            Self::DecidesNow | Self::Ended { .. } => counted,
+            _ if later.status == ProposalStatus::Passed => {
+                Self::PassesAtDeadline { deadline: end.at }
+            }
+            Self::PassesAtDeadline { .. } => Self::Lapses {
+                at: end.at,
+                after: future.obstacle(vote.id),
+                failure: end.failure.clone(),
+            },
+            _ => counted,
+        }
+    }
+
+    /// What today's count says, as if no other vote were open. It is quick enough for a stop, but promises nothing
+    /// about a deadline: [`foreseen`](Self::foreseen) does.
     #[doc(hidden)]
     #[must_use]
     pub fn of(state: &State, vote: &ProposalState) -> Self {
@@ -82,6 +120,13 @@ impl Prospect {
                 .any(|revocation| state.has_approved(revocation, node))
         };
 
+        let mut missing_roles = BTreeSet::new();
+        for shortfall in state.shortfalls(vote, OtherVotes::AsCast) {
+            if let Shortfall::Role { role, .. } = shortfall {
+                missing_roles.insert(role);
+            }
+        }
+
         // Members who count alike are tried once, which keeps this quick in a large group.
         let mut decides_alone = BTreeMap::new();
         let mut undecided = Vec::new();
@@ -95,7 +140,9 @@ impl Prospect {
             }
             let weight = elector.weight.min(member.weight);
             let is_resting = vote.is_brake() && !state.may_brake(*node, vote.opened_at);
-            let alike = decides_alone.entry((weight, &elector.roles, &member.roles, is_resting));
+            let roles = missing_roles.iter();
+            let roles = Vec::from_iter(roles.filter(|role| state.holds_role(vote, *node, role)));
+            let alike = decides_alone.entry((weight, roles, is_resting));
             if *alike.or_insert_with(|| state.would_pass_with(vote, &[*node])) {
                 deciders.push(*node);
             }

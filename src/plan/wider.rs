@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms};
-use crate::rules::state::{Elector, ProposalState};
+use crate::rules::state::{Elector, ProposalState, ProposalStatus};
 use crate::values::id::{NodeId, ProposalId};
 use crate::values::time::Timestamp;
 
@@ -35,6 +35,7 @@ pub fn wider_votes(
         return Vec::new();
     };
 
+    let mut forecast = None;
     let mut found = Vec::new();
     for vote in state.proposals.open_about(own.subject.as_str()) {
         let Some((_, other)) = vote.content.action.grants() else {
@@ -46,10 +47,13 @@ pub fn wider_votes(
             continue;
         }
 
+        let future = forecast.get_or_insert_with(|| state.forecast([&own.subject]));
+        let later = future.proposals.get(vote.id);
+        let passed = later.filter(|later| later.status == ProposalStatus::Passed);
         let elector = member.and_then(|member| vote.electorate.get(&member));
         found.push(WiderVote {
             proposal: vote.id,
-            passes_at: state.would_pass_with(vote, &[]).then_some(vote.deadline),
+            passes_at: passed.and_then(|vote| Some(vote.ended.as_ref()?.at)),
             is_rejected_by_member: elector.is_some_and(Elector::rejects),
         });
     }

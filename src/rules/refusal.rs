@@ -218,6 +218,9 @@ impl Refusal {
             Self::VoteOver => Some("propose the opposite: the later decision stands"),
             Self::OthersVoted => Some("vote against it: your last vote counts"),
             Self::KeyNotClaimed { .. } => Some("ask the key's holder to run `althing key claim`"),
+            Self::KeyMismatch { .. } => Some(
+                "a key that replaces a lost one is claimed with `althing key claim NAME --for MEMBER`, and a newcomer's without --for",
+            ),
             Self::KeyUsed => Some("make a new key with `althing key new`"),
             Self::GrantEnds { .. } => Some("use --duration, which counts from the decision"),
             Self::WiderThanParent => Some("repeat or narrow each limit of the parent grant"),

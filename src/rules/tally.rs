@@ -209,6 +209,29 @@ impl State {
         last.is_none_or(|last| last.saturating_add(Self::BRAKE_REST) <= opened_at)
     }
 
+    /// Returns whether these members could pass a freeze that is proposed at `at`.
+    pub(crate) fn can_freeze(&self, members: &[NodeId], at: Timestamp) -> bool {
+        let eligible = members.iter().filter(|node| self.may_brake(**node, at));
+        let eligible = eligible.filter_map(|node| self.members.present(*node));
+        let weight = eligible.map(|member| member.weight.get()).sum();
+        let share = self.constitution.brake.weight;
+        share.is_none_or(|share| share.is_met(weight, self.members.total_weight()))
+    }
+
+    /// The members who defeat a vote under `rule` by rejecting it, even if all the others approve. This ignores roles.
+    pub(super) fn vetoes_under(&self, rule: &Rule) -> Vec<NodeId> {
+        let total = self.members.total_weight();
+        let count = self.members.iter().count();
+        let needs_everyone = rule.approvers_among(count) == count;
+
+        let vetoing = self.members.iter().filter(|(_, member)| {
+            let others = total - member.weight.get();
+            let mut shares = rule.weight.into_iter().chain(rule.assent);
+            needs_everyone || shares.any(|share| !share.is_met(others, total))
+        });
+        vetoing.map(|(node, _)| node).collect()
+    }
+
     /// Returns the conditions that a proposal does not meet, or none if it passes (CON-7). It must meet both the rules
     /// from its opening and the current ones.
     #[must_use]
@@ -288,8 +311,7 @@ impl State {
             total: tally.total,
         });
 
-        // Capped, so that a group with fewer members than the rule asks for can still decide.
-        let needed = rule.approvers.min(proposal.electorate.len());
+        let needed = rule.approvers_among(proposal.electorate.len());
         let approvers = (tally.approving.len() < needed).then(|| Shortfall::Approvers {
             expected: needed,
             found: tally.approving.len(),
@@ -316,7 +338,7 @@ impl State {
     }
 
     /// A role counts if the member had it at the opening and has it now (CON-12).
-    fn holds_role(&self, proposal: &ProposalState, node: NodeId, role: &Slug) -> bool {
+    pub(crate) fn holds_role(&self, proposal: &ProposalState, node: NodeId, role: &Slug) -> bool {
         let then = proposal.electorate.get(&node);
         let now = self.members.get(node);
         then.is_some_and(|it| it.roles.contains(role))
@@ -335,6 +357,13 @@ impl State {
         let mut rules = proposal.rules.iter().chain(&today);
         !rules.any(|rule| rule.runs_in_full)
             && self.shortfalls(proposal, OtherVotes::Reject).is_empty()
+    }
+}
+
+impl Rule {
+    /// The number of members that must approve. It is capped, so that a group with fewer members can still decide.
+    fn approvers_among(&self, electors: usize) -> usize {
+        self.approvers.min(electors)
     }
 }
 

@@ -36,7 +36,7 @@ use althing_views::model::refusals::Refusal;
 use althing_views::model::switch_off::StoppedUse;
 use althing_views::model::timeline::Timeline;
 use althing_views::uses::{UnauthorizedUse, UnjudgedCalls};
-use althing_views::wording::completeness::RecordGap;
+use althing_views::wording::completeness::{ANCHOR_DUE, RecordGap};
 use althing_views::wording::vocabulary::Vocabulary;
 
 pub use alerts::Alert;
@@ -233,6 +233,9 @@ impl<'a> OwnFacts<'a> {
                 // Skipped rows need attention for 30 days, as refused batches do.
                 let recently = day_before(situation.authorizer.now(), 29);
                 facts.record_gaps = RecordGap::all(&account, recently);
+                facts
+                    .record_gaps
+                    .extend(overdue_anchor(situation, &account));
                 facts.completeness = Some(account);
             }
             Err(error) if facts.records.is_some() => {
@@ -243,6 +246,16 @@ impl<'a> OwnFacts<'a> {
         }
         facts
     }
+}
+
+fn overdue_anchor(situation: &Situation<'_>, account: &Completeness) -> Option<RecordGap> {
+    // Records that can't be read have an alert of their own.
+    let since = RecordLog::at(situation.dir())
+        .unanchored_since(account)
+        .ok()??;
+    let count = account.not_anchored;
+    let is_overdue = since.saturating_add(ANCHOR_DUE) <= situation.authorizer.now();
+    is_overdue.then_some(RecordGap::Unanchored { count, since })
 }
 
 /// Accounts for the installation's records. It names no member, whose anchors might be those of another machine.

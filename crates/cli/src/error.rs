@@ -171,7 +171,7 @@ impl From<SignError> for CliError {
                 let hint = if was_known {
                     "sign with the replacement key: `althing key list`"
                 } else {
-                    "`althing members` shows the members, `althing key list` your keys"
+                    "`althing members` shows the members, `althing key list` your keys. If this key is to replace a lost one, run `althing key claim NAME --for MEMBER`, and ask another member to propose replace-key"
                 };
                 Self::new(ExitReason::NoAuthority, code, text).hint(hint)
             }
@@ -360,11 +360,15 @@ impl From<KeyStoreError> for CliError {
         let (exit, hint) = match error.code() {
             "key.not-found" => (
                 ExitReason::NoAuthority,
-                Some("`althing key list` shows the keys here; `althing key new NAME` makes one"),
+                Some(
+                    "`althing key list` shows the keys here; `althing key new NAME` makes one. If a member's key is lost, make a new one under another name, and run `althing key claim NAME --for MEMBER`",
+                ),
             ),
             "key.exists" => (
                 ExitReason::Failure,
-                Some("use it as it is, or choose another name: no key is ever overwritten"),
+                Some(
+                    "use it as it is, or choose another name: no key is ever overwritten. To replace a lost key, choose another name, and run `althing key claim NAME --for MEMBER`",
+                ),
             ),
             "key.name" => (ExitReason::Usage, None),
             "key.signer" => (

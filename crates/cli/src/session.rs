@@ -259,7 +259,7 @@ impl CliSession {
                     "key.not-found",
                     "there is no key here to sign with",
                 );
-                Err(error.hint("`althing key new NAME` makes one"))
+                Err(error.hint("`althing key new NAME` makes one. If it is to replace a lost key, then run `althing key claim NAME --for MEMBER`"))
             }
             names => {
                 let message = format!("expected --as with one of your keys: {}", names.join(", "));

@@ -29,6 +29,22 @@ impl NodeName {
         let name = state.members.name_of(id);
         Self { id, name }
     }
+
+    /// A member under the name that it had as a vote's proposer.
+    pub(crate) fn of_proposer(state: &SettledState<'_>, vote: &ProposalState) -> Self {
+        let id = vote.content.proposer;
+        Self::formerly(state, id, state.former_names().at(id, vote.entry))
+    }
+
+    /// A member under the name that it had in a vote.
+    pub(crate) fn of_voter(state: &SettledState<'_>, vote: &ProposalState, id: NodeId) -> Self {
+        Self::formerly(state, id, state.former_names().in_vote(id, vote))
+    }
+
+    fn formerly(state: &State, id: NodeId, former_name: Option<&str>) -> Self {
+        let name = former_name.map_or_else(|| state.members.name_of(id), str::to_owned);
+        Self { id, name }
+    }
 }
 
 /// A current or former member.

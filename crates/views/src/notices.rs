@@ -6,6 +6,8 @@
 mod crossing_votes;
 mod freezes;
 mod grants;
+mod reversals;
+mod revocations;
 mod votes;
 
 use std::collections::BTreeMap;
@@ -42,6 +44,7 @@ impl Timeline<'_> {
             now: self.now,
             standings: self.standings(),
             successors: successors(self.state),
+            reversals: reversals::by_open_vote(self.state),
             names,
         };
 
@@ -51,10 +54,13 @@ impl Timeline<'_> {
                 EventKind::VoteEnds(outcome) => {
                     notices.extend(notifier.failed_review(event, outcome));
                     notices.extend(notifier.propose_again(event));
-                    if !event.is_past {
+                    if event.is_past {
+                        notices.extend(notifier.unopposed_revocation(event, outcome));
+                    } else {
                         notices.extend(notifier.open_vote(event));
                         notices.extend(notifier.returning(event));
                         notices.extend(notifier.freeze_instead(event));
+                        notices.extend(notifier.could_freeze(event));
                         notices.extend(notifier.lapsed_revocations(event));
                     }
                 }
@@ -101,6 +107,7 @@ struct Notifier<'a> {
     now: Timestamp,
     standings: Standings<'a>,
     successors: BTreeMap<GrantId, ProposalId>,
+    reversals: BTreeMap<ProposalId, reversals::Reversal<'a>>,
     names: &'a Names<'a>,
 }
 

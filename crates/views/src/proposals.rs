@@ -65,7 +65,7 @@ impl ProposalSummary {
             kind: content.action.kind(),
             subject: content.action.subject(),
             status: proposal.status,
-            proposer: NodeName::of(state, content.proposer),
+            proposer: NodeName::of_proposer(state, proposal),
             approve_weight: count.approve,
             reject_weight: count.reject,
             total_weight: count.total,
@@ -218,7 +218,7 @@ fn member_vote(
     let member = state.members.present(node);
     let is_lost = |it: &CastVote| member.is_some_and(|now| now.replacements != it.replacements);
     MemberVote {
-        voter: NodeName::of(state, node),
+        voter: NodeName::of_voter(state, proposal, node),
         weight: elector.weight.get(),
         weight_now: member.map_or(0, |member| member.weight.get()),
         decision: ballot.map(|ballot| ballot.decision),
@@ -267,7 +267,9 @@ impl ProposalEnd {
             at: ended.at,
             seq: state.entry(ended.entry),
             reasons: reasons(state, proposal, ended),
-            silent: silent.map(|(node, _)| NodeName::of(state, *node)).collect(),
+            silent: silent
+                .map(|(node, _)| NodeName::of_voter(state, proposal, *node))
+                .collect(),
             superseded_by,
         }
     }

@@ -2,8 +2,12 @@
 
 use std::borrow::Cow;
 use std::ops::Deref;
+use std::sync::OnceLock;
 
+use crate::model::former_names::FormerNames;
 use althing::authorization::{Authorizer, Standings};
+use althing::plan::{Future, Prospect};
+use althing::rules::state::ProposalState;
 use althing::{State, Timestamp};
 
 /// A group's state at one time, with the deadlines up to that time applied.
@@ -16,6 +20,8 @@ pub struct SettledState<'a> {
     pub(crate) settled: Cow<'a, State>,
     /// Knows the grants that this installation denies although the group's history doesn't.
     pub(crate) denials: Option<Authorizer>,
+    future: OnceLock<Future>,
+    former_names: OnceLock<FormerNames>,
 }
 
 impl<'a> SettledState<'a> {
@@ -33,6 +39,8 @@ impl<'a> SettledState<'a> {
             recorded,
             settled: recorded.settled(at.min(until)),
             denials: None,
+            future: OnceLock::new(),
+            former_names: OnceLock::new(),
         }
     }
 
@@ -63,7 +71,26 @@ impl<'a> SettledState<'a> {
             recorded,
             settled: Cow::Borrowed(settled),
             denials: None,
+            future: OnceLock::new(),
+            former_names: OnceLock::new(),
         }
+    }
+
+    /// How the open votes end if nobody signs anything more. It is worked out once, on first use.
+    pub(crate) fn future(&self) -> &Future {
+        self.future.get_or_init(|| Future::of(self))
+    }
+
+    /// What becomes of a vote. A stop never waits for its deadline, so it is only counted.
+    pub(crate) fn prospect(&self, vote: &ProposalState) -> Prospect {
+        if vote.ended.is_some() || vote.content.action.is_stop() {
+            return Prospect::of(self, vote);
+        }
+        Prospect::foreseen(self, vote, self.future())
+    }
+
+    pub(crate) fn former_names(&self) -> &FormerNames {
+        self.former_names.get_or_init(|| FormerNames::of(self))
     }
 
     /// The number of an entry; none for what is due, but yet to be recorded.

@@ -21,6 +21,7 @@ pub mod plan;
 pub mod progress;
 pub mod reasons;
 pub mod refusals;
+pub(crate) mod reversals;
 pub mod rules;
 pub(crate) mod shared_model;
 pub mod standing;

@@ -1,10 +1,13 @@
 //! What a member also signs or is told, so that its votes don't work against each other.
 
 use super::Planner;
+use crate::plan::crossing::could_freeze;
+use crate::plan::dormant::is_dormant;
+use crate::plan::reversal::{contemporaries, undoes};
 use crate::plan::{Caution, ExtraStep, Plan, Prospect, Purpose, Wish, outgrown, wider_votes};
 use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::Decision;
-use crate::rules::state::ProposalState;
+use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{ProposalId, Subject};
 use crate::values::label::Prose;
 use crate::values::time::Seconds;
@@ -32,7 +35,11 @@ impl Planner<'_> {
             };
             self.name_successor(plan, &vote);
             self.name_open_stops(plan, &vote);
-            self.name_wider_votes(plan, &vote);
+            let mut decisions = plan.steps.iter().filter_map(|step| step.decision());
+            if decisions.all(|decision| decision == Decision::Approve) {
+                self.name_wider_votes(plan, &vote);
+                self.name_reversals(plan, &vote);
+            }
             if !self.signed.has_approved(&vote, self.member) {
                 continue;
             }
@@ -44,7 +51,10 @@ impl Planner<'_> {
                 } => {
                     self.name_open_revocations(plan, subject);
                 }
-                _ => self.keep_revoked(plan, &vote),
+                _ => {
+                    self.keep_revoked(plan, &vote);
+                    self.offer_freeze(plan, &vote);
+                }
             }
         }
     }
@@ -192,15 +202,63 @@ impl Planner<'_> {
 
     /// Someone who supports a grant should know that another vote would allow more.
     fn name_wider_votes(&self, plan: &mut Plan, vote: &ProposalState) {
-        let mut decisions = plan.steps.iter().filter_map(|step| step.decision());
-        if decisions.any(|decision| decision != Decision::Approve) {
-            return;
-        }
         let action = &vote.content.action;
         for wider in wider_votes(&self.signed, action, Some(self.member), self.now) {
             if self.is_open(wider.proposal) && !self.imagined.contains(&wider.proposal) {
                 plan.cautions.push(Caution::Wider(wider));
             }
+        }
+    }
+
+    /// Nobody signs while a vote waits, so this plan may be the last chance to say that one vote undoes another.
+    fn name_reversals(&self, plan: &mut Plan, vote: &ProposalState) {
+        // `keep_revoked` and `name_open_stops` name the votes that cross a stop.
+        if vote.content.action.is_stop() {
+            return;
+        }
+        for other in contemporaries(&self.signed, vote) {
+            let caution = if other.content.action.is_stop() {
+                continue;
+            } else if undoes(&self.signed, other, vote) {
+                Caution::UndoneBy(other.id)
+            } else if undoes(&self.signed, vote, other) {
+                Caution::Undoes(other.id)
+            } else {
+                continue;
+            };
+
+            // The member's ballot may have superseded the other vote.
+            let matters = self.find(other.id).is_ok_and(|(state, other)| {
+                matches!(other.status, ProposalStatus::Open | ProposalStatus::Passed)
+                    && !is_dormant(state, other)
+            });
+            if matters && !self.imagined.contains(&other.id) {
+                plan.cautions.push(caution);
+            }
+        }
+    }
+
+    /// A freeze needs fewer approvals, so members who are too few to revoke may still be able to pause the subject.
+    fn offer_freeze(&self, plan: &mut Plan, revocation: &ProposalState) {
+        let Some((kind, terms)) = revocation.content.action.revokes() else {
+            return;
+        };
+        let subject = &terms.subject;
+        let is_stopped = plan
+            .all_steps()
+            .any(|step| step.action.is_stop() && step.prospect == Prospect::DecidesNow);
+        if is_stopped
+            || !self.is_open(revocation.id)
+            || !could_freeze(&self.signed, revocation, self.now)
+            || self.ledger.grants.live(kind, subject, self.now).is_empty()
+            || self.stops.left_to_decide(kind, subject, false).is_empty()
+        {
+            return;
+        }
+
+        let caution = Caution::CouldFreeze(subject.clone());
+        if !plan.cautions.contains(&caution) {
+            plan.cautions.push(caution);
         }
     }
 

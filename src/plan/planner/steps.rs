@@ -7,8 +7,8 @@ use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_dormant;
 use crate::plan::prospect::check_approval;
 use crate::plan::wider::is_disowned;
-use crate::plan::{Consequences, PlanStep, Prospect, StatementDraft, crossing, past_of};
-use crate::rules::action::Action;
+use crate::plan::{Consequences, Future, PlanStep, Prospect, StatementDraft, crossing, past_of};
+use crate::rules::action::{Action, Matter};
 use crate::rules::event::Event;
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::Decision;
@@ -249,7 +249,24 @@ impl Planner<'_> {
         if vote.content.action.is_stop() && vote.ended.is_none() {
             return Ok(self.stops.prospect(state, vote));
         }
-        Ok(Prospect::of(state, vote))
+        let counted = Prospect::of(state, vote);
+
+        // Only a change of the members or the policy can help a vote that lacks approvals.
+        let mut open = state.proposals.open();
+        let may_pass = matches!(counted, Prospect::PassesAtDeadline { .. })
+            || open.any(|other| other.content.action.matter() == Matter::Order);
+        if !may_pass {
+            return Ok(counted);
+        }
+
+        let subjects = state.subjects_in(&vote.content.action);
+        let related = state.related_votes(subjects.into_iter().collect());
+        let future = Future::of(&state.with_open_votes(related));
+        let mut prospect = Prospect::foreseen(state, vote, &future);
+        if let Prospect::Lapses { after, .. } = &mut prospect {
+            after.take_if(|other| self.imagined.contains(other));
+        }
+        Ok(prospect)
     }
 
     fn consequences(&self, vote: &ProposalState) -> Option<Consequences> {

@@ -146,6 +146,24 @@ impl RecordLog {
         Ok(account)
     }
 
+    /// When the oldest record that no anchor covers was recorded.
+    #[doc(hidden)]
+    pub fn unanchored_since(
+        &self,
+        account: &Completeness,
+    ) -> Result<Option<Timestamp>, RecordsError> {
+        if account.not_anchored == 0 {
+            return Ok(None);
+        }
+        let Some(line) = self.line(account.anchored.max(account.pruned) + 1)? else {
+            return Ok(None);
+        };
+        // A damaged record is for `records verify` to explain.
+        Ok(StoredRecord::read(&line)
+            .ok()
+            .map(|record| record.line.timestamp))
+    }
+
     /// Adds what the Python package has spooled below a user's state directory.
     #[doc(hidden)]
     pub fn count_spool(&self, state_directory: Option<&Path>, account: &mut Completeness) {

@@ -10,11 +10,12 @@ use crate::rules::action::{Action, FreezeTarget, GrantTerms, Matter};
 use crate::rules::kind::GrantKind;
 use crate::rules::machine::effect::effect;
 use crate::rules::members::Member;
+use crate::rules::policy::{Constitution, Policy, Requirement};
 use crate::rules::state::State;
 use crate::values::id::{ProposalId, Subject};
 use crate::values::scope::{ScopeDimension, ScopeKey};
 use crate::values::slug::Slug;
-use crate::values::time::Timestamp;
+use crate::values::time::{Seconds, Timestamp};
 
 /// A risk in a group's weights or policy. It displays as a sentence (CON-26).
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -83,15 +84,41 @@ impl State {
             .collect()
     }
 
-    /// Returns the [remarks](Self::remarks) as sentences, followed by the vetoes that roles give and the ballots that
-    /// count for several roles.
+    /// Returns the [remarks](Self::remarks) as sentences, followed by the vetoes that requirements give, the ballots
+    /// that count for several roles, and the conditions that have no effect.
     #[must_use]
     pub fn lint(&self) -> Vec<String> {
         let remarks = self.remarks().into_iter().map(|remark| remark.to_string());
         remarks
             .chain(self.role_vetoes())
+            .chain(self.counted_vetoes())
             .chain(self.combined_roles())
+            .chain(self.policy.idle_conditions())
             .collect()
+    }
+
+    /// The vetoes that a requirement's weight or number of approvers gives to members who have none otherwise.
+    fn counted_vetoes(&self) -> Vec<String> {
+        let mut vetoes = Vec::new();
+        if self.policy.requirements.is_empty() {
+            return vetoes;
+        }
+
+        let built_in = BTreeSet::from_iter(self.vetoes_under(&self.constitution.grants));
+        for requirement in &self.policy.requirements {
+            let mut members = self.vetoes_under(&requirement.rule());
+            members.retain(|member| !built_in.contains(member));
+            if members.is_empty() {
+                continue;
+            }
+            let names = Vec::from_iter(members.iter().map(|it| self.members.name_of(*it)));
+            vetoes.push(format!(
+                "The requirement {} can't be met without {}, which is a veto on every grant that it covers.",
+                requirement.name,
+                names.join(" or ")
+            ));
+        }
+        vetoes
     }
 
     /// The members who hold several of the roles that one grant can need.
@@ -306,6 +333,56 @@ impl State {
             })
         })
     }
+}
+
+impl Policy {
+    /// Returns a remark for each requirement that asks for less than the built-in rule, or for nothing more.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn idle_conditions(&self) -> Vec<String> {
+        self.requirements
+            .iter()
+            .filter_map(idle_conditions)
+            .collect()
+    }
+}
+
+fn idle_conditions(requirement: &Requirement) -> Option<String> {
+    let built_in = Constitution::default().grants;
+    let rule = requirement.rule();
+    let name = &requirement.name;
+
+    // The built-in rule asks for a majority, so a share that half of the weight meets is lighter.
+    let is_lighter_weight = rule.weight.is_some_and(|share| share.is_met(1, 2));
+    let adds_weight = rule.weight.is_some() && rule.weight != built_in.weight && !is_lighter_weight;
+    let adds_something = adds_weight
+        || rule.approvers > built_in.approvers
+        || rule.voting > built_in.voting
+        || rule.runs_in_full
+        || rule.roles.values().any(|count| *count > 0);
+    if !adds_something {
+        return Some(format!(
+            "The requirement {name} has no effect. It asks for no more than the built-in rule, which a policy can't relax."
+        ));
+    }
+
+    let mut lighter = Vec::new();
+    if is_lighter_weight {
+        lighter.push("weight");
+    }
+    if (1..built_in.approvers).contains(&rule.approvers) {
+        lighter.push("approvers");
+    }
+    if rule.voting > Seconds::ZERO && rule.voting < built_in.voting {
+        lighter.push("voting_seconds");
+    }
+    if lighter.is_empty() {
+        return None;
+    }
+    Some(format!(
+        "A policy can't relax the built-in rule, so these fields of the requirement {name} have no effect: {}.",
+        lighter.join(", ")
+    ))
 }
 
 /// An end date without a time is read as the start of that day, while people often mean its end.

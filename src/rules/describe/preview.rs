@@ -9,7 +9,7 @@ use crate::rules::action::{Action, FreezeTarget, GrantTerms, MemberChange, Revoc
 use crate::rules::kind::GrantKind;
 use crate::rules::members::Member;
 use crate::rules::policy::{Policy, Requirement, Rule};
-use crate::rules::state::{ProposalState, State};
+use crate::rules::state::{ProposalState, ProposalStatus, State};
 use crate::rules::statements::MemberKeys;
 use crate::values::id::NodeId;
 use crate::values::key::PublicKey;
@@ -42,6 +42,23 @@ pub struct PreviewedChange {
 }
 
 const NOTHING: &str = "–";
+
+const NAME_ROW: &str = "its name";
+
+impl ProposalState {
+    /// The name that this decision took from a member. The state has it nowhere else.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn former_name(&self) -> Option<&str> {
+        if self.status != ProposalStatus::Passed
+            || !matches!(self.content.action, Action::ChangeNode(_))
+        {
+            return None;
+        }
+        let mut rows = self.ended.as_ref()?.preview.changes.iter();
+        Some(&rows.find(|row| row.what == NAME_ROW)?.today)
+    }
+}
 
 fn row(what: &str, today: impl ToString, after: impl ToString) -> PreviewedChange {
     PreviewedChange {
@@ -245,7 +262,7 @@ impl State {
         }
 
         if let Some(new) = &change.name {
-            changes.push(row("its name", &member.name, new));
+            changes.push(row(NAME_ROW, &member.name, new));
         }
         if let Some(new) = &change.roles {
             changes.push(row("its roles", roles(&member.roles), roles(new)));

@@ -328,7 +328,7 @@ fn write_claim(
             let state = session
                 .state(PastArgs::default())
                 .map_err(without_ledger)?
-                .state;
+                .current;
             let node = member.map(|text| resolve::member(&state, text));
             (group.unwrap_or(state.ledger), node.transpose()?)
         }

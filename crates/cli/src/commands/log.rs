@@ -1,6 +1,6 @@
 //! `althing log`: read the history.
 
-mod actor;
+pub(super) mod actor;
 mod row;
 
 use std::collections::VecDeque;

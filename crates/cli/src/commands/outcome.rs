@@ -5,6 +5,7 @@ use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, GrantTerms, ProposalStatus, State};
+use althing_views::SettledState;
 use althing_views::layout::{self, Text, escaped, green};
 use althing_views::model::outcome::Outcome;
 use althing_views::model::standing::end_of;
@@ -23,7 +24,12 @@ pub fn verb(kind: GrantKind) -> &'static str {
 }
 
 /// The result first, and then the next step. `recorded` are the numbers of the entries that the command added.
-pub fn text(state: &State, vote: &ProposalState, view: &ProposalView, recorded: &[u64]) -> Text {
+pub fn text(
+    state: &SettledState<'_>,
+    vote: &ProposalState,
+    view: &ProposalView,
+    recorded: &[u64],
+) -> Text {
     let Some(end) = &vote.ended else {
         return open(state, vote, recorded.contains(&vote.entry));
     };
@@ -50,7 +56,7 @@ pub fn text(state: &State, vote: &ProposalState, view: &ProposalView, recorded: 
 }
 
 /// Where the vote stands that a proposal has repeated.
-pub fn repeated(state: &State, vote: &ProposalState) -> Text {
+pub fn repeated(state: &SettledState<'_>, vote: &ProposalState) -> Text {
     let id = layout::id(state, vote.id);
     if let Some(end) = &vote.ended {
         let outcome = Outcome::of(vote).name();
@@ -64,7 +70,7 @@ pub fn repeated(state: &State, vote: &ProposalState) -> Text {
     ))
 }
 
-fn open(state: &State, vote: &ProposalState, is_new: bool) -> Text {
+fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
     let names = Names::of(state).for_terminal();
     let needs = escaped(&progress::needs(state, &names, vote));
     let deadline = layout::time(vote.deadline);

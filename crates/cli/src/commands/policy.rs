@@ -99,6 +99,7 @@ impl LintReport {
     /// Before a group is founded, only the policy itself can be checked.
     fn without_group(policy: &Policy) -> Self {
         let mut remarks = policy.spelling_warnings();
+        remarks.extend(policy.idle_conditions());
         remarks.extend(evasions(policy));
         for requirement in &policy.requirements {
             let roles = requirement.roles.iter().filter(|(_, needed)| **needed > 0);
@@ -158,7 +159,7 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     match command {
         PolicyCommand::Show(past) => {
-            let state = session.state(*past)?.state;
+            let state = session.state(*past)?.current;
             let written = if output.is_json() {
                 serde_json::to_string(&state.policy)
             } else {
@@ -172,7 +173,7 @@ pub fn run(
                     output.show(&LintReport::without_group(&read_policy(file)?))?;
                     return Ok(ExitReason::Ok);
                 }
-                (found, _) => found?.state.as_ref().clone(),
+                (found, _) => found?.current.as_ref().clone(),
             };
             let mut changes = String::new();
             let mut shown_warnings = Vec::new();

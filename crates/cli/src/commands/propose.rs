@@ -1,5 +1,6 @@
 //! `althing propose`: put something to the vote. Each kind has a form of its own.
 
+mod files;
 mod group;
 mod renewal;
 mod terms;
@@ -12,7 +13,6 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::session::CliSession;
-use althing::artifact::Artifact;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
 use althing::rules::State;
@@ -20,6 +20,7 @@ use althing::rules::action::{Action, GrantTerms, RevocationTerms};
 use althing::rules::kind::GrantKind;
 use althing::values::label::{Prose, Title};
 
+use files::NamedFiles;
 use group::{AddNodeArgs, ChangeNodeArgs, RemoveNodeArgs, ReplaceKeyArgs, UpdatePolicyArgs};
 use renewal::RenewalArgs;
 use terms::{DelegationArgs, FreezeArgs, GrantArgs, LiftArgs, RevocationArgs};
@@ -71,9 +72,10 @@ pub enum ProposeCommand {
         "  althing propose revoke-delegation helper --title 'Ward 7 is closed' --as clinic"
     ))]
     RevokeDelegation(Proposed<RevocationArgs>),
-    /// Replace a grant with a new one that has the same scope.
+    /// Renew, upgrade or roll back a grant, and keep its limits.
     #[command(after_long_help = help!(
         "  althing propose renew triage --approve --as clinic
+  althing propose renew triage --artifact ./triage-1.3 --approve
   althing propose renew 3f2a91c0 --duration 180d --title 'Second half-year'"
     ))]
     Renew(RenewalArgs),
@@ -170,15 +172,18 @@ pub fn run(
         Kind::RevokeModel(args) => desk.revoke(args, GrantKind::Model, Action::RevokeModel),
         Kind::AuthorizeAgent(args) => desk.grant(args, GrantKind::Agent, Action::AuthorizeAgent),
         Kind::RevokeAgent(args) => desk.revoke(args, GrantKind::Agent, Action::RevokeAgent),
-        Kind::Delegation(args) => {
-            desk.propose_files(args, &args.terms.terms, |state, artifacts| {
-                args.terms.action(state, artifacts)
-            })
-        }
+        Kind::Delegation(args) => desk.propose_files(args, &args.terms.terms, |state, files| {
+            args.terms.action(state, files)
+        }),
         Kind::RevokeDelegation(args) => {
             desk.revoke(args, GrantKind::Delegation, Action::RevokeDelegation)
         }
-        Kind::Renew(args) => desk.sign(args.approve, &args.signing, |state| args.draft(state)),
+        Kind::Renew(args) => {
+            let files = args.files()?;
+            desk.sign(args.approve, &args.signing, |state| {
+                args.draft(state, &files, session)
+            })
+        }
         Kind::EmergencyFreeze(args) => desk.propose(args, FreezeArgs::action),
         Kind::LiftFreeze(args) => desk.propose(args, LiftArgs::action),
         Kind::AddNode(it) => desk.propose(it, |it, state| it.action(state, session)),
@@ -201,8 +206,8 @@ impl Desk<'_> {
         kind: GrantKind,
         action: fn(GrantTerms) -> Action,
     ) -> Result<ExitReason, CliError> {
-        self.propose_files(proposed, &proposed.terms, |state, artifacts| {
-            proposed.terms.terms(state, kind, artifacts).map(action)
+        self.propose_files(proposed, &proposed.terms, |state, files| {
+            proposed.terms.terms(state, kind, files).map(action)
         })
     }
 
@@ -211,12 +216,12 @@ impl Desk<'_> {
         &self,
         proposed: &Proposed<T>,
         grant: &GrantArgs,
-        action: impl Fn(&State, &[Artifact]) -> Result<Action, CliError>,
+        action: impl Fn(&State, &NamedFiles) -> Result<Action, CliError>,
     ) -> Result<ExitReason, CliError> {
-        let artifacts = grant.artifacts()?;
+        let files = grant.files()?;
         self.sign(proposed.case.approve, &proposed.case.signing, |state| {
-            let action = action(state, &artifacts)?;
-            let parameters = grant.parameters(&action, &artifacts, self.session);
+            let action = action(state, &files)?;
+            let parameters = files.parameters(&action, grant.lists_names(), self.session);
             Ok(proposed.case.draft(action, parameters))
         })
     }

@@ -5,6 +5,7 @@ use serde::Serialize;
 
 use super::authorization::{self, Times};
 use super::diff::{entries, states_table};
+use super::log::actor;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -59,7 +60,10 @@ pub fn run(
 fn without(what: &str, session: &CliSession) -> Result<WithoutReport, CliError> {
     let without = match what.parse() {
         Ok(seq) => OmittedCause::Entry(seq),
-        Err(_) => OmittedCause::Node(resolve::member(&session.view()?.state, what)?),
+        Err(_) => {
+            let id = actor::id_of(what, session)?;
+            OmittedCause::Node(resolve::member(&session.view()?.state, &id)?)
+        }
     };
     let reader = session.reader()?;
     let differences = counterfactual(reader.reader(), &MlDsaVerifier, without);

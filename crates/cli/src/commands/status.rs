@@ -13,6 +13,7 @@ use crate::resolve;
 use crate::session::CliSession;
 use althing::SubjectName;
 use althing::authorization::PinnedHead;
+use althing::keys::StoredSecret;
 use althing::rules::State;
 use althing::values::id::NodeId;
 use althing_app::Access;
@@ -62,8 +63,11 @@ pub fn run(
     let view = authorizer.view();
     let member = match (&status.name, &status.member) {
         (Some(_), _) => None,
-        (None, Some(text)) => Some(resolve::member(&view.state, text)?),
-        (None, None) => own(&view.state, session)?,
+        (None, Some(text)) => Some(resolve::member(authorizer.state(), text)?),
+        (None, None) => match voters_here(authorizer.state(), session)?[..] {
+            [only] => Some(only),
+            _ => None,
+        },
     };
     let trouble = session.trouble();
     let inquiry = Inquiry {
@@ -111,6 +115,8 @@ pub fn run(
             && !EnforcementPoints::of(node).has_run_models(),
         unenforced: situation.unenforced_decisions(&status.confirmations),
         has_looked: since.is_some(),
+        // With --as, the status works without a readable key directory.
+        lacks_voting_key: lacks_voting_key(authorizer.state(), session).unwrap_or(false),
         unsigned_stops: Vec::from_iter(
             member
                 .into_iter()
@@ -149,13 +155,29 @@ fn with_blocks(mut error: CliError, session: &CliSession) -> CliError {
     error
 }
 
-/// The member whose voting key is in the key directory; `None` where there are several, or none.
-fn own(state: &State, session: &CliSession) -> Result<Option<NodeId>, CliError> {
-    let keys = session.keys().list()?;
-    let members = keys
-        .iter()
-        .filter_map(|key| state.members.with_key(&key.export.key));
-    let mut members: Vec<NodeId> = members.map(|(node, _)| node).collect();
-    let only = members.pop();
-    Ok(only.filter(|_| members.is_empty()))
+/// The members who can vote with a key in the key directory.
+fn voters_here(state: &State, session: &CliSession) -> Result<Vec<NodeId>, CliError> {
+    let keys = session.keys();
+    let mut voters = Vec::new();
+    for key in keys.list()? {
+        let Some((member, _)) = state.members.with_key(&key.export.key) else {
+            continue;
+        };
+        if key.secret != StoredSecret::Missing || keys.signer_program(&key.name)?.is_some() {
+            voters.push(member);
+        }
+    }
+    Ok(voters)
+}
+
+/// A server has no voting key on purpose. So its absence is worth a line only while a vote is open, or if the key
+/// directory has the remains of a voting key, or a new one.
+fn lacks_voting_key(state: &State, session: &CliSession) -> Result<bool, CliError> {
+    if !voters_here(state, session)?.is_empty() {
+        return Ok(false);
+    }
+    let keys = session.keys();
+    let mut voting_keys = state.members.iter().filter_map(|(_, it)| it.voting_key());
+    let has_signed_here = voting_keys.any(|key| keys.journal_path(key).exists());
+    Ok(has_signed_here || !keys.list()?.is_empty() || state.proposals.open().next().is_some())
 }

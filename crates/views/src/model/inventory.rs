@@ -10,6 +10,7 @@ use super::subjects::slug;
 pub use super::subjects::{short_name, system_kind};
 use super::switch_off::StoppedUse;
 use super::system_uses::UseIndex;
+use crate::model::former_names::FormerNames;
 use crate::text::date;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;
@@ -114,10 +115,25 @@ impl<'a> System<'a> {
         })
     }
 
-    /// Their names in the ledger.
+    /// Their names in the ledger at the time.
     pub fn approvers(&self, state: &State) -> Vec<String> {
+        let former_names = FormerNames::of(state);
+        self.approvers_as(|vote, node| {
+            let former = former_names.in_vote(node, vote);
+            former.map_or_else(|| state.members.name_of(node), str::to_owned)
+        })
+    }
+
+    /// The same members, as `name_in` calls them in the deciding vote.
+    pub(crate) fn approvers_as(
+        &self,
+        name_in: impl Fn(&ProposalState, NodeId) -> String,
+    ) -> Vec<String> {
+        let Some(decision) = self.decision else {
+            return Vec::new();
+        };
         self.approving()
-            .map(|node| state.members.name_of(node))
+            .map(|node| name_in(decision, node))
             .collect()
     }
 

@@ -21,9 +21,11 @@ pub(crate) const OBJECTION: &str = "objection:";
 /// What a notice is about, the most urgent first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
-    /// An open freeze would stop a system whose revocation still lacks approvals.
+    /// A freeze would stop a system whose revocation still lacks approvals.
     FreezeInstead,
-    /// An open vote would allow a revoked system again.
+    /// A revocation lapsed although nobody objected, and the system may still run.
+    RevocationUnopposed,
+    /// An open vote would undo a decision, such as by allowing a revoked system or a replaced version again.
     Returning,
     FreezeEnding,
     Frozen,
@@ -47,7 +49,8 @@ impl Topic {
     const fn words(self) -> (&'static str, &'static str) {
         match self {
             Self::FreezeInstead => ("freeze_instead", "A freeze would stop it sooner"),
-            Self::Returning => ("revoked_returning", "Revoked, but about to return"),
+            Self::Returning => ("revoked_returning", "One vote undoes another"),
+            Self::RevocationUnopposed => ("revocation_unopposed", "Not revoked for lack of votes"),
             Self::RevocationLapsed => ("revocation_lapsed", "Free to vote again"),
             Self::FreezeEnding => ("freeze_ending", "Frozen, but not for long"),
             Self::Frozen => ("frozen", "Frozen"),
@@ -76,6 +79,14 @@ impl Topic {
     /// Whether a system is stopped, or runs although the group had doubts.
     pub fn is_alarm(self) -> bool {
         self <= Self::ReviewFailed
+    }
+
+    /// Whether the terminal shows it as a warning at the top of the status, rather than under a heading of its own.
+    pub const fn is_warning(self) -> bool {
+        matches!(
+            self,
+            Self::FreezeInstead | Self::Returning | Self::RevocationUnopposed
+        )
     }
 
     /// Whether the notice is about a grant, rather than about a vote or a freeze.

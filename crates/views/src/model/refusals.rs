@@ -1,4 +1,7 @@
-//! What this installation has refused lately and would still refuse, and what would allow it.
+//! What this installation has refused lately and would still refuse.
+//!
+//! Callers choose what they ask for, and grants add up. A grant drafted from a refused call could therefore lift the
+//! group's limits, so a proposal is suggested only for a model that has never had a grant.
 
 use std::cmp::Reverse;
 
@@ -36,7 +39,7 @@ pub struct Refusal {
 /// What would allow a request, or why no new grant would.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Remedy {
-    /// A grant with these `KEY=VALUE` limits.
+    /// A first grant for a model, with these `KEY=VALUE` limits.
     Propose(Vec<String>),
     /// This open vote.
     Vote(ProposalId),
@@ -47,7 +50,7 @@ pub enum Remedy {
     /// A stop that the ledger does not show denies it.
     Stopped,
     NotYetValid,
-    /// The context is incomplete, was not recorded or can't be written as a scope, or the installation can't answer checks.
+    /// It is an agent or has had a grant, its context can't be written as a scope, or the installation can't answer checks.
     Unknown,
 }
 
@@ -94,11 +97,9 @@ impl Refusal {
             (None, Some(answer)) if answer.reason() == CheckReason::NotYetValid.name() => {
                 Remedy::NotYetValid
             }
-            // An unlimited grant would allow it, but is no advice for a subject that the group has limited.
-            _ if context.is_none() && !standing.grants.is_empty() => Remedy::Unknown,
-            // The caller has to state them. A grant without those limits would undo the group's.
+            // The caller only has to state them.
             _ if !unstated.is_empty() => Remedy::Unknown,
-            _ => new_grant(state, &standing, &asked),
+            _ => new_grant(state, kind, subject, &asked),
         };
 
         Some(Self {
@@ -140,20 +141,27 @@ fn obstacle(authorizer: &Authorizer, standing: &Standing) -> Option<Remedy> {
     }
 }
 
-fn new_grant(state: &State, standing: &Standing, context: &Context) -> Remedy {
+fn new_grant(state: &State, kind: GrantKind, subject: &Subject, context: &Context) -> Remedy {
     let admitting = Vec::from_iter(state.proposals.open().filter(|vote| {
         let granted = vote.content.action.grants();
-        granted.is_some_and(|(_, it)| it.subject == standing.subject && it.scope.admits(context))
+        granted.is_some_and(|(_, it)| it.subject == *subject && it.scope.admits(context))
     }));
+    let mut kinds = GrantKind::ALL.iter();
+    let is_new_model = kind == GrantKind::Model
+        // A short name would be read as a model's, which a caller's `urn:agent:` model is not.
+        && !subject.as_str().starts_with("urn:agent:")
+        && kinds.all(|kind| state.grants.of(*kind, subject).is_empty());
+
     match admitting.iter().find(|vote| !is_dormant(state, vote)) {
         Some(vote) => Remedy::Vote(vote.id),
         None if !admitting.is_empty() => Remedy::Rejected,
-        None => limits_for(state, standing, context).map_or(Remedy::Unknown, Remedy::Propose),
+        None if is_new_model => limits_for(context).map_or(Remedy::Unknown, Remedy::Propose),
+        None => Remedy::Unknown,
     }
 }
 
 /// The narrowest limits that admit `context`, as `--scope` takes them.
-fn limits_for(state: &State, standing: &Standing, context: &Context) -> Option<Vec<String>> {
+fn limits_for(context: &Context) -> Option<Vec<String>> {
     let mut scope = Scope::unrestricted();
     let mut limits = Vec::new();
     for key in context.keys() {
@@ -162,15 +170,7 @@ fn limits_for(state: &State, standing: &Standing, context: &Context) -> Option<V
             continue;
         }
         let value = context.get(key)?;
-
-        // A grant for one exact amount would be of no use.
-        let mut maximums = live_scopes(state, standing).flat_map(Scope::obligations);
-        let maximum = maximums.find(|(limit, _)| limit.covers(key) && value.parse::<u64>().is_ok());
-        let key = match maximum {
-            Some((limit, _)) => limit.as_str(),
-            None if key.as_str() == "amount" && value.parse::<u64>().is_ok() => "max_amount",
-            None => key.as_str(),
-        };
+        let key = key.as_str();
 
         // `--scope` reads `a=1, b=2` as two limits, so a caller could smuggle one in.
         let limit = format!("{key}={value}");
@@ -179,16 +179,6 @@ fn limits_for(state: &State, standing: &Standing, context: &Context) -> Option<V
         }
         scope.allow(key, value).ok()?;
         limits.push(limit);
-    }
-
-    // Grants add up, so one without the group's maximums would lift them.
-    let mut maximums = Vec::from_iter(live_scopes(state, standing).flat_map(Scope::obligations));
-    maximums.sort();
-    maximums.dedup_by_key(|(key, _)| *key);
-    for (key, maximum) in maximums {
-        if context.about(key).is_none() {
-            limits.push(format!("{key}={maximum}"));
-        }
     }
     scope.admits(context).then_some(limits)
 }

@@ -6,7 +6,6 @@
 //! **Promise:** whenever a system's permission changes with time alone, its timeline has an event at that instant, and
 //! has had it since the last signed statement. [`notices`](super::notices) decides when to tell people.
 
-use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::notices::{NEWS, RECENT};
@@ -49,7 +48,7 @@ pub struct Timeline<'a> {
     pub state: &'a SettledState<'a>,
     pub now: Timestamp,
     /// The state once every open vote has ended.
-    future: Cow<'a, State>,
+    future: &'a State,
     events: Vec<Event<'a>>,
 }
 
@@ -121,12 +120,12 @@ impl<'a> Timeline<'a> {
     ) -> Self {
         let now = state.at;
         let standings = state.standings();
-        let future = state.settled(Timestamp::MAX);
+        let future = state.future().state();
         let mut events = Vec::new();
         let mut reviews = ReviewDates::default();
         for proposal in proposals {
             let ended = future.proposals.get(proposal.id).unwrap_or(proposal);
-            for (at, kind) in consequences(&future, ended) {
+            for (at, kind) in consequences(future, ended) {
                 // A replica leaves a vote open past its deadline until it has heard from the host.
                 let is_past = at <= now && proposal.ended.is_some();
                 events.push(Event {
@@ -212,7 +211,7 @@ impl<'a> Timeline<'a> {
 
     /// What holds at this installation at any time, past or future.
     pub fn standings(&self) -> Standings<'_> {
-        Standings::of(&self.future).with_denials(self.state.denials.as_ref())
+        Standings::of(self.future).with_denials(self.state.denials.as_ref())
     }
 
     /// A grant, including one that an open vote will issue.

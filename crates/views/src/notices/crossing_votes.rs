@@ -3,61 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::Notifier;
-use crate::model::inventory::Status;
 use crate::model::notices::{Notice, Topic};
-use crate::model::outcome::Outcome;
 use crate::model::timeline::{Event, system_of};
 use crate::wording::progress::awaited;
 use crate::wording::words::listed;
+use althing::Action;
 use althing::plan::crossing;
 use althing::rules::action::FreezeTarget;
-use althing::rules::state::ProposalState;
-use althing::{Action, Subject};
 
 impl Notifier<'_> {
-    /// Older releases do not abstain when they revoke, so their earlier approvals can still bring a system back.
-    pub(super) fn returning(&self, event: &Event<'_>) -> Option<Notice> {
-        let vote = event.proposal;
-        let subject = &self.timeline.grant(vote.id)?.terms.subject;
-        if !self.survives_revocation(vote, subject) {
-            return None;
-        }
-
-        let headline = format!(
-            "{} was revoked, but an open vote would approve it again",
-            self.name(subject)
-        );
-        let mut notice = Notice::new(Topic::Returning, "returns", event, headline);
-        notice.detail = format!(
-            "The vote has enough approvals, and passes on {} unless members change their votes.",
-            self.names.moment(event.at)
-        );
-        notice.offer("Go to the vote", notice.link());
-        Some(notice)
-    }
-
-    /// Whether the subject has been revoked since a vote on it opened, in the ledger or by a pending stop.
-    fn survives_revocation(&self, vote: &ProposalState, subject: &Subject) -> bool {
-        if crossing::undone_by(self.state, vote).any(|revocation| revocation.ended.is_some()) {
-            return true;
-        }
-
-        match self.status(subject, self.now) {
-            // A grant that is revoked without having ended has a pending stop, which may cover the new grant too.
-            Some(Status::Revoked) => !self.standings.periods(vote.id, self.now).is_empty(),
-            Some(_) => false,
-            // A new version undoes no revocation, but the system still returns with it.
-            None => self.state.proposals.about(subject.as_str()).any(|other| {
-                other.content.action.revokes().is_some()
-                    && Outcome::of(other) == Outcome::Passed
-                    && other
-                        .ended
-                        .as_ref()
-                        .is_some_and(|end| end.entry > vote.entry)
-            }),
-        }
-    }
-
     /// Approvals of a revocation and of a freeze do not add up, so a system can run although enough members want it stopped.
     pub(super) fn freeze_instead(&self, event: &Event<'_>) -> Option<Notice> {
         let state = self.state;

@@ -329,6 +329,7 @@ fn alarm_row(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
         .map(|proposal| Card::of(state, names, proposal));
     let reason = card.and_then(|card| match notice.topic {
         Topic::ReviewFailed | Topic::Returning => card.objection(),
+        Topic::RevocationUnopposed => None,
         _ => card
             .cause()
             .map(|cause| format!("Reason for the freeze: {cause}")),

@@ -2,6 +2,8 @@
 
 mod markup;
 
+use std::collections::BTreeMap;
+
 use crate::SettledState;
 use crate::model::conditions::has_conditions;
 use crate::model::facts::{CONDITIONS, FactChange};
@@ -12,6 +14,7 @@ use crate::proposals::ProposalView;
 use crate::text::escaped_lines;
 use crate::wording::consequences;
 use crate::wording::effect::Effect;
+use crate::wording::model_files::changes;
 use crate::wording::names::Names;
 pub(crate) use crate::wording::objections::objections_first;
 use crate::wording::objections::{Reason, earlier_rejections, reasons};
@@ -19,6 +22,7 @@ pub use crate::wording::objections::{earlier_objections, objections_after};
 use crate::wording::owners::is_question;
 use crate::wording::progress::{self, CANCELLED, OUTGROWN};
 use crate::wording::words::{self, shortened};
+use althing::Digest;
 use althing::model_files::{ModelFiles, ProposedFiles};
 use althing::plan::outgrown;
 use althing::rules::action::Matter;
@@ -51,6 +55,8 @@ pub struct Card {
     pub outlook: Option<String>,
     /// The files behind the digests that it approves.
     pub model_files: Vec<ModelFiles>,
+    /// How each folder differs from the one that it replaces.
+    pub file_changes: BTreeMap<Digest, String>,
     needed: u64,
     /// The approving weight that ends the vote at once, if any does.
     decisive: Option<u64>,
@@ -66,10 +72,10 @@ pub struct Card {
 impl Card {
     pub fn of(state: &SettledState<'_>, names: &Names<'_>, proposal: &ProposalState) -> Self {
         let (mut view, action) = (ProposalView::of(state, proposal), &proposal.content.action);
-        let voters = view.votes.iter_mut().map(|vote| &mut vote.voter);
-        for member in voters.chain([&mut view.summary.proposer]) {
-            member.name = names.person(member.id);
+        for vote in &mut view.votes {
+            vote.voter.name = names.voter(proposal.id, vote.voter.id);
         }
+        view.summary.proposer.name = names.proposer(proposal.id, proposal.content.proposer);
 
         view.summary.preview.changes = words::table_rows(action, view.summary.preview.changes);
         view.summary.title = words::title_of(names, &proposal.content);
@@ -92,8 +98,15 @@ impl Card {
         }
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
         let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
+        let model_files = ProposedFiles::of(state, action, &proposal.content.parameters).files;
+        let file_changes = model_files
+            .iter()
+            .map(|model| (model.digest, changes(state, action, model)));
+        let file_changes = file_changes
+            .filter_map(|(digest, changes)| Some((digest, changes?)))
+            .collect();
         let mut all_reasons = earlier_rejections(state, names, proposal);
-        all_reasons.extend(reasons(&|node| names.person(node), proposal));
+        all_reasons.extend(reasons(&|node| names.voter(proposal.id, node), proposal));
         Self {
             heading: view.summary.title.clone(),
             effect: words::effect(state, names, proposal),
@@ -102,7 +115,8 @@ impl Card {
             consequences,
             if_rejected,
             outlook,
-            model_files: ProposedFiles::of(state, action, &proposal.content.parameters).files,
+            model_files,
+            file_changes,
             needed,
             decisive,
             status: progress::freeze_status(state, proposal, state.at, names)

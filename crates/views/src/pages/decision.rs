@@ -98,6 +98,7 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
                 @if !use_facts.0.is_empty() { h3.label { "About this use" } (use_facts) }
                 h3.label { "What members said" }
                 (votes.list())
+                @for changes in card.file_changes.values() { p.soft.hash { (parts::said(changes)) } }
                 (model_files::all(&card.model_files))
                 div.cards.folded {
                     (extras.details)

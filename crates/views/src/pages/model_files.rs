@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
+use super::card::Card;
 use super::parts;
 use crate::wording::model_files::{SHOWN_FILES, WRONG_LIST, first_names, heading};
 use althing::model_files::{ModelContents, ModelFiles, PARAMETER, ProposedFiles};
@@ -42,10 +43,12 @@ pub(super) fn stated(proposed: &ProposedFiles) -> Markup {
 }
 
 /// One paragraph for each folder, for a page with many proposals.
-pub(super) fn brief(models: &[ModelFiles]) -> Markup {
+pub(super) fn brief(card: &Card) -> Markup {
     html! {
-        @for model in models {
-            @if let Some(heading) = heading(model) {
+        @for model in &card.model_files {
+            @if let Some(changes) = card.file_changes.get(&model.digest) {
+                p.soft.hash { (parts::said(changes)) }
+            } @else if let Some(heading) = heading(model) {
                 p.soft.hash {
                     (heading)
                     @if let ModelContents::Folder { files } = &model.contents { ": " (parts::said(&first_names(files))) }

@@ -214,7 +214,7 @@ impl Report<'_> {
                     td { (seats.last().map_or(member.weight, |seat| seat.weight)) }
                     td { (parts::day(member.joined_at)) }
                     td { @if let Some(left) = member.left_at.filter(|left| *left <= last) { (parts::day(left)) } }
-                    td { (seats.iter().filter(|seat| seat.vote.is_some()).count()) " of " (plural(seats.len(), "decision")) }
+                    td { (said(&self.participation(node, decided))) }
                 }
             }
         };
@@ -223,6 +223,27 @@ impl Report<'_> {
             &["Member", "Votes", "Joined", "Left", "Voted on"],
             &rows,
         )
+    }
+
+    /// "7 of 9 decisions", or one such count for each name if the member was renamed or its seat changed hands.
+    fn participation(&self, node: althing::NodeId, decided: &[Decided<'_>]) -> String {
+        let mut ballots = Vec::new();
+        for (_, proposal) in decided {
+            if let Some(seat) = proposal.electorate.get(&node) {
+                ballots.push((self.names.voter(proposal.id, node), seat.vote.is_some()));
+            }
+        }
+        let count = |ballots: &[(String, bool)]| {
+            let cast = ballots.iter().filter(|(_, has_voted)| *has_voted).count();
+            format!("{cast} of {}", plural(ballots.len(), "decision"))
+        };
+
+        let today = self.names.person(node);
+        if ballots.iter().all(|(name, _)| *name == today) {
+            return count(&ballots);
+        }
+        let terms = ballots.chunk_by(|one, next| one.0 == next.0);
+        Vec::from_iter(terms.map(|term| format!("{} as {}", count(term), term[0].0))).join(", ")
     }
 
     fn stops(&self, decided: &[Decided<'_>]) -> Markup {

@@ -332,7 +332,7 @@ impl<'a> Story<'a> {
                 (effect::verb(shown.verb, Outcome::of(vote)))
                 div.lede {
                     h4.effect { (effect::name(&shown.label, Some(link))) " " span.term { (escaped(&shown.term)) } }
-                    p.said { (parts::said(&self.names.person(vote.content.proposer))) ": " q { (parts::said(&title)) } }
+                    p.said { (parts::said(&self.names.proposer(vote.id, vote.content.proposer))) ": " q { (parts::said(&title)) } }
                     @if let Some(reason) = reason.filter(|reason| !reason.is_empty() && *reason != title) {
                         p.soft {
                             @if Some(reason) == objection { "Objection: " } @else { "Reason: " }

@@ -132,7 +132,7 @@ fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
         }
     };
     let label = Label::of_use(names, system.kind, system.id, system.name());
-    let approvers = Vec::from_iter(system.approving().map(|node| names.person(node)));
+    let approvers = system.approvers_as(|vote, node| names.voter(vote.id, node));
 
     html! {
         tr {

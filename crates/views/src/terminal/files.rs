@@ -1,23 +1,30 @@
 //! The files that a proposal approves. Eight digits can be forged, so digests and layouts are shown whole.
 
 use crate::layout::{Text, escaped, plural, shell_word};
-use crate::wording::model_files::{NAME_CHARS, SHOWN_FILES};
+use crate::wording::model_files::{NAME_CHARS, SHOWN_FILES, changes};
 use crate::wording::words::shortened;
 use althing::model_files::{ModelContents, ModelFiles};
 use althing::values::scope::ScopeDimension;
-use althing::{Action, Scope};
+use althing::{Action, Scope, State};
 
 /// Each digest of a proposed grant, with every file that is known to be behind it.
 pub fn all_files(action: &Action, known: &[ModelFiles]) -> Text {
-    listed(action, known, usize::MAX)
+    listed(action, known, usize::MAX, |_| None)
 }
 
-/// As [`all_files`], with only the first files of each folder.
-pub(super) fn first_files(action: &Action, known: &[ModelFiles]) -> Text {
-    listed(action, known, SHOWN_FILES)
+/// As [`all_files`], with only what has changed in a folder that replaces another, or else its first files.
+pub(super) fn first_files(state: &State, action: &Action, known: &[ModelFiles]) -> Text {
+    listed(action, known, SHOWN_FILES, |model| {
+        changes(state, action, model)
+    })
 }
 
-fn listed(action: &Action, known: &[ModelFiles], most: usize) -> Text {
+fn listed(
+    action: &Action,
+    known: &[ModelFiles],
+    most: usize,
+    changes_of: impl Fn(&ModelFiles) -> Option<String>,
+) -> Text {
     let mut text = Text::new();
     let Some((_, terms)) = action.grants() else {
         return text;
@@ -44,7 +51,9 @@ fn listed(action: &Action, known: &[ModelFiles], most: usize) -> Text {
         for value in [digest].into_iter().chain(layouts(&terms.scope, &short)) {
             text.verbatim(format!("  {}", shell_word(value)));
         }
-        if let Some(ModelContents::Folder { files }) = contents {
+        if let Some(changes) = model.and_then(&changes_of) {
+            text.line(escaped(&changes));
+        } else if let Some(ModelContents::Folder { files }) = contents {
             for (name, hash) in files.iter().take(most) {
                 let name = escaped(&shortened(name, NAME_CHARS));
                 text.hanging(format!("    {}  ", hash.short()), Text::of(name));

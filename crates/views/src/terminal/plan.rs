@@ -28,7 +28,7 @@ pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text
         text.append(signed(plan, step, state, names));
     }
     match plan.steps.first() {
-        Some(step) => text.append(first_files(&step.action, &plan.model_files)),
+        Some(step) => text.append(first_files(state, &step.action, &plan.model_files)),
         None => text.line("It is stopped already."),
     };
 
@@ -164,7 +164,8 @@ fn other_votes(plan: &Plan, state: &State, names: &Names<'_>) -> Text {
     ids.dedup();
 
     let mut text = Text::new();
-    for vote in ids.into_iter().filter_map(|id| state.proposals.get(id)) {
+    let votes = ids.into_iter().filter_map(|id| state.proposals.get(id));
+    for vote in votes.filter(|vote| vote.ended.is_none()) {
         if text.is_empty() {
             text.line("Other open votes:");
         }

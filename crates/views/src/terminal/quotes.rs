@@ -54,7 +54,7 @@ pub fn proposer(
     detail: Detail,
 ) -> Text {
     case(
-        &names.person(vote.proposer),
+        &names.proposer(vote.proposal, vote.proposer),
         own_title(subject, vote.title.as_str()),
         vote.description.as_str(),
         detail,
@@ -84,7 +84,11 @@ pub fn debate(
 
     let mut text = proposer(names, subject, vote, detail);
     for comment in vote.comments.iter().filter(|it| !repeats_description(it)) {
-        let speaker = format!("{} {}s", names.person(comment.member), comment.decision);
+        let speaker = format!(
+            "{} {}s",
+            names.voter(vote.proposal, comment.member),
+            comment.decision
+        );
         text.append(reason(&speaker, comment.reason.as_str(), detail));
     }
     text
@@ -98,12 +102,14 @@ pub fn past(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> Text {
     if let Some(words) = prevailing_reason(vote) {
         let mut comments = vote.comments.iter();
         let speaker = match comments.find(|comment| comment.reason.as_str() == words) {
-            Some(comment) if is_rejected || words != vote.description.as_str() => comment.member,
-            _ => vote.proposer,
+            Some(comment) if is_rejected || words != vote.description.as_str() => {
+                names.voter(vote.proposal, comment.member)
+            }
+            _ => names.proposer(vote.proposal, vote.proposer),
         };
-        text.append(reason(&names.person(speaker), words, Detail::Brief));
+        text.append(reason(&speaker, words, Detail::Brief));
     } else if !is_rejected && let Some(title) = own_title(action.subject(), vote.title.as_str()) {
-        text.quote(&names.person(vote.proposer), title);
+        text.quote(&names.proposer(vote.proposal, vote.proposer), title);
     }
     text
 }

@@ -28,7 +28,7 @@ fn a_bare_need_of_one_approval_names_exactly_those_who_pass_it_at_once() {
                 for member in 1..weights.len() - usize::from(is_opposed) {
                     let (mut group, id) = opened(weights, &action, is_opposed);
                     let (state, vote) = (&group.state, group.proposal(id));
-                    let said = needs(state, &Names::of(state), vote);
+                    let said = needs(&super::settled(&group), &Names::of(state), vote);
                     let name = state.members.name_of(group.id(member));
                     let decides = deciders(state, vote).contains(&group.id(member));
 

@@ -10,6 +10,7 @@ use crate::model::inventory::short_name;
 use crate::model::standing::covers;
 use althing::authorization::{DenialCause, LocalDenial, Period};
 use althing::plan::{Consequences, GrantChange};
+use althing::rules::action::Matter;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind, State, Timestamp};
@@ -196,7 +197,11 @@ pub(super) fn warnings(
         .iter()
         .filter_map(|id| state.proposals.get(*id));
     if let Some(votes) = listed(superseded.map(|vote| cited(names, vote))) {
-        sentences.push(format!("Passing this also ends the voting on {votes}."));
+        sentences.push(match action.matter() {
+            // An older vote on the group has the earlier deadline, so it comes first if both have to wait.
+            Matter::Order => format!("If this passes first, it ends the voting on {votes}."),
+            _ => format!("Passing this also ends the voting on {votes}."),
+        });
     }
     sentences.dedup();
     sentences
@@ -274,8 +279,8 @@ fn interruption(
         )
     } else if is_other_version && names.is_for_terminal() {
         format!(
-            "The running version stops at the deciding vote. To overlap the two versions, propose this without \
-             --replaces, and revoke {} later.",
+            "The running version stops at the deciding vote. To overlap the two versions, propose the new one as a \
+             separate grant, and revoke {} later.",
             old.grant?.short()
         )
     } else if is_other_version {

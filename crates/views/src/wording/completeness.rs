@@ -2,8 +2,8 @@
 
 use crate::layout::time;
 use crate::text::plural;
-use althing::Timestamp;
 use althing::records::Completeness;
+use althing::{Seconds, Timestamp};
 
 /// Calls that should be in the records and are not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -11,8 +11,19 @@ pub enum RecordGap {
     Missing(u64),
     Waiting(u64),
     Refused(u64),
-    Skipped { rows: u64, last_at: Timestamp },
+    Skipped {
+        rows: u64,
+        last_at: Timestamp,
+    },
+    /// Records that have waited too long for an anchor, and so could be removed without a trace.
+    Unanchored {
+        count: u64,
+        since: Timestamp,
+    },
 }
+
+/// How long records may wait for an anchor. A server signs one every day by default.
+pub const ANCHOR_DUE: Seconds = Seconds::days(7);
 
 impl RecordGap {
     /// The gaps in an account. Skipped rows stay counted forever, so they are a gap only if some were skipped `since`.
@@ -50,6 +61,12 @@ impl RecordGap {
                 "{} not in the log, because a server refused the request. The files are in \
                  `spool/*/refused` in the state directory; correct them and move them to `waiting`.",
                 counted(count, "record")
+            ),
+            Self::Unanchored { count, since } => format!(
+                "{} not anchored, the oldest since {}. A change would leave no trace. To anchor \
+                 them: althing records anchor",
+                counted(count, "record"),
+                time(since)
             ),
             Self::Skipped { rows, last_at } => format!(
                 "Imports have skipped {} that they could not read, most recently on {}. The output \

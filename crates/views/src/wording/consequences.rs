@@ -111,6 +111,7 @@ pub(super) fn worded(
         sentences.extend(warnings::revoked_weights(state, names, terms));
         sentences.extend(warnings::failed_review(state, names, action, now));
     }
+    sentences.extend(warnings::stopped_machines(state, names, action));
     sentences
 }
 

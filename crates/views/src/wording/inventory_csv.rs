@@ -35,7 +35,7 @@ pub fn csv_by_use(names: &Names<'_>, uses: &[System<'_>], tells_lapsed: bool) ->
     for row in uses {
         let each =
             |cell: &dyn Fn(&Grant) -> String| Vec::from_iter(row.live(state).map(cell)).join(" | ");
-        let approvers = Vec::from_iter(row.approving().map(|node| names.person(node)));
+        let approvers = row.approvers_as(|vote, node| names.voter(vote.id, node));
         let terms = [
             each(&|grant| {
                 words::extent(&grant.terms.scope, has_conditions(&row.approved.conditions))

@@ -80,6 +80,16 @@ fn names<'a>(all: impl ExactSizeIterator<Item = &'a str>) -> String {
     }
 }
 
+/// What a proposed folder changes, if it replaces one whose files are listed.
+pub fn changes(state: &State, action: &Action, model: &ModelFiles) -> Option<String> {
+    let found = Differences::from_replaced(state, action, model)?;
+    let (new, old) = (model.digest.short(), found.digest.short());
+    Some(match lists(&found, "removed").as_str() {
+        "" => format!("Folder {new} has the same files as before."),
+        lists => format!("Folder {new} replaces {old}; {lists}. Any other files are the same."),
+    })
+}
+
 /// The hint for a denial of these files.
 pub fn mismatch(mismatch: &Mismatch) -> String {
     match mismatch {
@@ -117,9 +127,14 @@ fn differences(found: &Differences) -> String {
 
 /// `missing: "README.md"; changed: "config.json"`.
 pub fn changed_files(found: &Differences) -> String {
+    lists(found, "missing")
+}
+
+/// `absent` is the label of the files that only the approved folder has.
+fn lists(found: &Differences, absent: &str) -> String {
     let mut lists = Vec::new();
     for (label, files) in [
-        ("missing", &found.missing),
+        (absent, &found.missing),
         ("added", &found.added),
         ("changed", &found.changed),
     ] {

@@ -14,6 +14,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use crate::input;
 use crate::model::facts::{SYSTEM, member_name, system_name};
+use crate::model::former_names::FormerNames;
 use crate::model::inventory::short_name;
 use crate::model::standing::KINDS;
 use crate::model::subjects::subject_for;
@@ -21,8 +22,11 @@ use crate::model::system_uses::UseIndex;
 use althing::plan::outgrown::offered_key;
 use althing::rules::action::FreezeTarget;
 use althing::values::label::Name;
+use althing::values::order::OrderBy as _;
 use althing::values::slug::Slug;
-use althing::{Action, Digest, GrantKind, NodeId, ProposalKind, ProposalStatus, State, Subject};
+use althing::{
+    Action, Digest, GrantKind, NodeId, ProposalId, ProposalKind, ProposalStatus, State, Subject,
+};
 
 /// A person as an inviter types them: `Åsa Lind` is the member `asa-lind`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -125,6 +129,8 @@ pub struct Names<'a> {
     systems: OnceLock<Systems>,
     uses: UseIndex<'a>,
     people: BTreeMap<NodeId, String>,
+    /// The display names that members had before they were renamed.
+    former: FormerNames,
     /// The fingerprints of keys that no longer stand for the person who was invited.
     cancelled_keys: BTreeSet<Digest>,
     is_for_terminal: bool,
@@ -229,21 +235,37 @@ impl<'a> Names<'a> {
     /// Names from signed proposals.
     pub fn of(state: &'a State) -> Self {
         let kinds = [ProposalKind::AddNode, ProposalKind::ChangeNode];
-        let proposals = state.proposals.of_kinds(&kinds).into_iter();
-        let passed = proposals.filter(|proposal| proposal.status == ProposalStatus::Passed);
-        let people = passed.filter_map(|proposal| {
-            let node = match &proposal.content.action {
-                Action::AddNode(new) => new.keys.node,
-                Action::ChangeNode(change) => change.node,
-                _ => return None,
+        let mut passed = state.proposals.of_kinds(&kinds);
+        passed.retain(|proposal| proposal.status == ProposalStatus::Passed);
+        passed.order_by(|proposal| proposal.ended.as_ref().map(|end| end.entry));
+
+        let unique_names = FormerNames::of(state);
+        let mut people = BTreeMap::<NodeId, String>::new();
+        let mut former = FormerNames::default();
+        for proposal in passed {
+            let (node, entry) = match (&proposal.content.action, &proposal.ended) {
+                (Action::AddNode(new), Some(end)) => (new.keys.node, end.entry),
+                (Action::ChangeNode(change), Some(end)) => (change.node, end.entry),
+                _ => continue,
             };
-            Some((node, member_name(&proposal.content.parameters)?.to_string()))
-        });
+            let shown = member_name(&proposal.content.parameters);
+            if shown.is_some() || proposal.former_name().is_some() {
+                let unique = unique_names.at(node, entry - 1);
+                let before = people.get(&node).map(String::as_str).or(unique);
+                let before = before.map_or_else(|| state.members.name_of(node), str::to_owned);
+                former.push(node, before, entry);
+            }
+            if let Some(shown) = shown {
+                people.insert(node, shown.to_string());
+            }
+        }
+
         Self {
             state,
             systems: OnceLock::new(),
             uses: UseIndex::of(state),
-            people: people.collect(),
+            people,
+            former,
             cancelled_keys: BTreeSet::new(),
             is_for_terminal: false,
         }
@@ -297,6 +319,20 @@ impl<'a> Names<'a> {
         } else {
             name.clone()
         }
+    }
+
+    /// A member's display name when it proposed a vote.
+    pub fn proposer(&self, vote: ProposalId, node: NodeId) -> String {
+        let vote = self.state.proposals.get(vote);
+        let former = vote.and_then(|vote| self.former.at(node, vote.entry));
+        former.map_or_else(|| self.person(node), str::to_owned)
+    }
+
+    /// A member's display name when it took part in a vote.
+    pub fn voter(&self, vote: ProposalId, node: NodeId) -> String {
+        let vote = self.state.proposals.get(vote);
+        let former = vote.and_then(|vote| self.former.in_vote(node, vote));
+        former.map_or_else(|| self.person(node), str::to_owned)
     }
 
     /// A member other than `node` whose name looks like this one.

@@ -60,7 +60,7 @@ impl Reason {
 
 /// The rejections that were recorded after an entry, in words.
 pub fn objections_after(names: &Names<'_>, proposal: &ProposalState, entry: u64) -> Vec<String> {
-    rejections(&|node| names.person(node), proposal)
+    rejections(&|node| names.voter(proposal.id, node), proposal)
         .filter(|reason| reason.entry > entry)
         .map(|reason| reason.single_line())
         .collect()
@@ -103,7 +103,7 @@ pub(crate) fn earlier_rejections(
     };
     let (mut heard, mut found) = (voters(proposal), Vec::new());
     for vote in earlier {
-        let rejections = reasons(&|node| names.person(node), vote)
+        let rejections = reasons(&|node| names.voter(vote.id, node), vote)
             .into_iter()
             .filter(|reason| {
                 reason.decision == Decision::Reject && !heard.contains(&reason.member)

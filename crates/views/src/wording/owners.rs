@@ -162,7 +162,10 @@ impl<'a> Ownership<'a> {
         for comment in &vote.comments {
             let reason = comment.reason.as_str();
             if is_question(comment.decision, reason) || prevailing == Some(reason) {
-                found.push((self.names.person(comment.member), reason.to_owned()));
+                found.push((
+                    self.names.voter(vote.proposal, comment.member),
+                    reason.to_owned(),
+                ));
             }
         }
         found
@@ -303,7 +306,7 @@ impl<'a> Ownership<'a> {
         for comment in VoteBrief::of(vote).comments {
             let reason = comment.reason.as_str();
             if is_question(comment.decision, reason) {
-                let member = self.names.person(comment.member);
+                let member = self.names.voter(vote.id, comment.member);
                 let (headline, says) = match comment.decision {
                     Decision::Reject => (format!("An objection to {name}"), "objects to"),
                     _ if reason.contains(QUESTION_MARKS) => {

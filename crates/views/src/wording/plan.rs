@@ -8,7 +8,7 @@ use super::model_files;
 use super::names::Names;
 use super::progress::{self, OUTGROWN};
 use super::reasons::in_quotes;
-use super::{changes, consequences, warnings};
+use super::{changes, consequences, reversals, warnings};
 use crate::layout;
 use crate::text::plural;
 use crate::wording::objections::earlier_objections;
@@ -80,7 +80,11 @@ impl WordedPlan {
                 if repeats_proposal && comment.decision == Decision::Approve {
                     continue;
                 }
-                let said = format!("{} {}s", names.person(comment.member), comment.decision);
+                let said = format!(
+                    "{} {}s",
+                    names.voter(vote.proposal, comment.member),
+                    comment.decision
+                );
                 self.background
                     .push(with_reason(said, comment.reason.as_str()));
             }
@@ -282,6 +286,21 @@ impl WordedPlan {
                 let open = format!("Vote {} to {verb} it is open.", id.short());
                 if names.is_for_terminal() { open } else { format!("{open} {}", introduction(&stop, names)) }
             }
+            Caution::UndoneBy(id) => {
+                let Some(other) = state.proposals.get(*id) else { return };
+                if other.ended.is_none() {
+                    self.hints.push(format!("To prevent that: althing vote {} reject", id.short()));
+                }
+                reversals::undone_by(state, names, other)
+            }
+            Caution::Undoes(id) => {
+                let Some(other) = state.proposals.get(*id) else { return };
+                reversals::undoes(state, names, other)
+            }
+            Caution::CouldFreeze(subject) => {
+                self.hints.push(format!("To freeze it, each of you runs: {}", reversals::freeze_command(state, subject)));
+                "Those who approve this are too few to revoke it, but enough to freeze it meanwhile.".to_owned()
+            }
             Caution::WrongFileList => model_files::WRONG_LIST.to_owned(),
             Caution::BareDigest(digest) => model_files::bare_digest(*digest),
             Caution::HostUnreachable => "The host is not answering. This takes effect only once the host has it.".to_owned(),
@@ -304,6 +323,8 @@ pub(crate) const fn other_vote(caution: &Caution) -> Option<ProposalId> {
         Caution::Restoring(id)
         | Caution::OtherGrant(id)
         | Caution::OpenRevocation(id)
+        | Caution::UndoneBy(id)
+        | Caution::Undoes(id)
         | Caution::OpenStop(id) => Some(*id),
         Caution::Wider(wider) => Some(wider.proposal),
         _ => None,
@@ -314,7 +335,7 @@ fn introduction(vote: &VoteBrief, names: &Names<'_>) -> String {
     let proposed = format!(
         "{}, proposed by {}",
         in_quotes(vote.title.as_str()),
-        names.person(vote.proposer)
+        names.proposer(vote.proposal, vote.proposer)
     );
     with_reason(proposed, vote.description.as_str())
 }

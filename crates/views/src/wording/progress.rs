@@ -5,8 +5,10 @@ use std::collections::BTreeSet;
 use super::margin::{Margin, decisive_weight};
 use super::names::Names;
 use super::words;
+use crate::SettledState;
 use crate::model::outcome::Outcome;
 pub use crate::model::voters::awaited;
+use crate::text;
 use althing::guards::Hazard;
 use althing::plan::Prospect;
 use althing::plan::dormant::{is_abandoned, is_dormant};
@@ -77,9 +79,16 @@ pub fn has_enough_approvals(state: &State, proposal: &ProposalState) -> bool {
 }
 
 /// What becomes of an open vote if nobody else votes, and why it is still open if it has enough approvals.
-pub fn outlook(state: &State, names: &Names<'_>, proposal: &ProposalState) -> String {
-    match Prospect::of(state, proposal) {
-        Prospect::DecidesNow | Prospect::PassesAtDeadline { .. } => by_count(state, proposal),
+pub fn outlook(state: &SettledState<'_>, names: &Names<'_>, proposal: &ProposalState) -> String {
+    let has_enough_today = state.shortfalls(proposal, OtherVotes::AsCast).is_empty();
+    match state.prospect(proposal) {
+        Prospect::DecidesNow | Prospect::PassesAtDeadline { .. } if has_enough_today => {
+            by_count(state, proposal)
+        }
+        // Another decision comes first, so today's count would mislead.
+        Prospect::PassesAtDeadline { .. } | Prospect::Lapses { .. } => {
+            needs(state, names, proposal)
+        }
         _ => format!(
             "{} {}",
             by_count(state, proposal),
@@ -125,11 +134,15 @@ pub fn freeze_status(
     if is_frozen {
         return Some("Frozen already by another vote. This one could only extend that.".to_owned());
     }
-    let needed = match Prospect::of(state, proposal) {
+    let counted = Prospect::of(state, proposal);
+    let needed = match counted {
         Prospect::CannotPass { is_opposed: false } => {
             "Not frozen: too few of this vote's members are left. Propose it again.".to_owned()
         }
-        _ => format!("Not frozen yet. {}", needs(state, names, proposal)),
+        _ => format!(
+            "Not frozen yet. {}",
+            worded(state, names, proposal, &counted)
+        ),
     };
     let twins = state.proposals.open();
     let twins = twins.filter(|twin| twin.id != proposal.id && frozen_target(twin) == Some(target));
@@ -193,12 +206,17 @@ pub(crate) fn caveat(state: &State, names: &Names<'_>, proposal: &ProposalState)
 }
 
 /// What a vote still needs, or what became of it.
-pub fn needs(state: &State, names: &Names<'_>, vote: &ProposalState) -> String {
-    if is_dormant(state, vote) && is_abandoned(state, vote) {
+pub fn needs(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) -> String {
+    worded(state, names, vote, &state.prospect(vote))
+}
+
+fn worded(state: &State, names: &Names<'_>, vote: &ProposalState, expected: &Prospect) -> String {
+    let is_promised = matches!(expected, Prospect::PassesAtDeadline { .. });
+    if !is_promised && is_dormant(state, vote) && is_abandoned(state, vote) {
         return "Its proposer rejects it, so it waits for nobody and ends at its deadline."
             .to_owned();
     }
-    prospect(&Prospect::of(state, vote), &Margin::of(state, vote), names)
+    prospect(expected, &Margin::of(state, vote), names)
 }
 
 /// As [`needs`], also for a vote as it would be after a signature.
@@ -209,6 +227,22 @@ pub(crate) fn prospect(prospect: &Prospect, margin: &Margin, names: &Names<'_>) 
             format!(
                 "Passes on {} unless enough members object.",
                 names.moment(*deadline)
+            )
+        }
+        Prospect::Lapses { at, after, failure } => {
+            let cause = match (failure, after) {
+                (Some(code), _) => {
+                    format!("it can't be carried out by then ({})", text::failure(code))
+                }
+                (None, Some(other)) => format!(
+                    "vote {} is decided first, and its approvals no longer suffice after that",
+                    other.short()
+                ),
+                (None, None) => "another vote is decided first".to_owned(),
+            };
+            format!(
+                "It has enough approvals today, but lapses on {}: {cause}.",
+                names.moment(*at)
             )
         }
         Prospect::NeedsMore { approvals, from } => {
@@ -295,6 +329,10 @@ pub fn last_renewal(
 }
 
 /// What a vote [`needs`], if it is open.
-pub fn next_step(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
+pub fn next_step(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    vote: &ProposalState,
+) -> Option<String> {
     vote.ended.is_none().then(|| needs(state, names, vote))
 }

@@ -31,7 +31,7 @@ fn quoted(text: &str) -> String {
 
 /// "Proposed by ada: “Wrong dosages”". The reason may be in the description, in a ballot or in the title.
 pub fn proposed_by(names: &Names<'_>, subject: &str, vote: &VoteBrief) -> String {
-    let proposer = names.person(vote.proposer);
+    let proposer = names.proposer(vote.proposal, vote.proposer);
     let mut approvals = vote
         .comments
         .iter()

@@ -3,7 +3,7 @@
 use crate::layout::{self, shell_word};
 use crate::model::refusals::{Refusal, Remedy};
 use althing::records::DeniedAttempts;
-use althing::{GrantKind, State, Timestamp};
+use althing::{State, Timestamp};
 
 pub fn heading() -> String {
     format!("Refused in the last {} days", DeniedAttempts::DAYS)
@@ -52,7 +52,7 @@ pub fn remarks(state: &State, refusal: &Refusal, time: fn(Timestamp) -> String) 
     remarks
 }
 
-/// The command that proposes to allow it, or shows the vote that would. It is safe to paste into a POSIX shell.
+/// The command that proposes a model's first grant, or shows the vote that would. It is safe to paste into a POSIX shell.
 pub fn command(state: &State, refusal: &Refusal) -> Option<String> {
     let limits = match &refusal.remedy {
         Remedy::Propose(limits) => limits,
@@ -62,21 +62,8 @@ pub fn command(state: &State, refusal: &Refusal) -> Option<String> {
         _ => return None,
     };
 
-    let kind = match refusal.kind {
-        GrantKind::Model => "authorize-model",
-        GrantKind::Agent | GrantKind::Delegation => "authorize-agent",
-    };
-    // A short name would be read as a name of this kind, which a caller's `urn:agent:` model is not.
-    let is_misfiled = refusal.subject.as_str().starts_with(match refusal.kind {
-        GrantKind::Model => "urn:agent:",
-        GrantKind::Agent | GrantKind::Delegation => "urn:model:",
-    });
-    if is_misfiled {
-        return None;
-    }
-
     let name = layout::argument(state, &refusal.subject);
-    let mut command = format!("althing propose {kind} {name}");
+    let mut command = format!("althing propose authorize-model {name}");
     for limit in limits {
         // A separate word that starts with a dash would be read as an option.
         let separator = if limit.starts_with('-') { '=' } else { ' ' };

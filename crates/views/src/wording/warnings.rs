@@ -28,6 +28,7 @@ pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp
             revived(state, names, terms),
             escaped_revocation(state, names, terms),
             widened(state, names, action),
+            dropped_end(state, names, terms),
         ];
         return found.into_iter().flatten().collect();
     }
@@ -109,10 +110,62 @@ fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> 
     });
     let (id, old) = narrower.last()?;
     Some(format!(
-        "This allows more than the {} {}, which holds only {}. To keep its limits, renew it instead.",
+        "This allows more than the {} {}, which holds only {}. To keep its limits, {}",
         names.grant_noun(),
         id.short(),
-        names.limits(old)
+        names.limits(old),
+        renew_instead(names, id)
+    ))
+}
+
+/// A replacement inherits nothing, not even an end.
+fn dropped_end(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
+    if terms.expires_at.is_some() || terms.duration_seconds.is_some() {
+        return None;
+    }
+    let mut replaced = terms.replaces.iter();
+    let (id, end) = replaced.find_map(|id| Some((*id, state.grants.get(*id)?.expires_at?)))?;
+    Some(format!(
+        "This has no end date, but the {} {} that it replaces ends on {}. To keep its term, {}",
+        names.grant_noun(),
+        id.short(),
+        names.moment(end),
+        renew_instead(names, id)
+    ))
+}
+
+fn renew_instead(names: &Names<'_>, grant: GrantId) -> String {
+    if names.is_for_terminal() {
+        let id = grant.short();
+        format!(
+            "run `althing propose renew {id}` instead, with --artifact or --version for an upgrade."
+        )
+    } else {
+        "renew it instead.".to_owned()
+    }
+}
+
+/// A former member's machines can't learn of a stop, so they allow nothing.
+pub(super) fn stopped_machines(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+) -> Option<String> {
+    let Action::RemoveNode { node } = action else {
+        return None;
+    };
+    if !has_own_server(state, *node) {
+        return None;
+    }
+    // The host's own directory stays current for as long as it writes the ledger.
+    let when = if state.host.node == *node {
+        ", once another member is the host"
+    } else {
+        ""
+    };
+    Some(format!(
+        "Removing {} stops every model and agent that Althing governs on that member's machines{when}. Move those that the group needs to another member first.",
+        names.person(*node)
     ))
 }
 

@@ -1,4 +1,4 @@
-//! The member that `log --actor` means.
+//! The member that `log --actor` or `replay --without` means.
 
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -8,11 +8,11 @@ use althing::chain::line::Line;
 use althing::values::slug::Slug;
 use althing::{Entry, Event, NodeId};
 
-/// The id of the last member that took this name, so that a filter also finds its entries under other names. An id or
-/// id prefix is returned as it is.
+/// The id of the only member that ever had this name, so that a filter also finds its entries under other names. An id
+/// or id prefix is returned as it is.
 ///
 /// This reads the entries instead of asking the rules, because the log also shows ledgers that they refuse.
-pub(super) fn id_of(text: &str, session: &CliSession) -> Result<String, CliError> {
+pub fn id_of(text: &str, session: &CliSession) -> Result<String, CliError> {
     let mut names = Vec::new();
     each_line(&session.reader()?, |raw| {
         let line = Line::decode(raw).ok();
@@ -23,9 +23,18 @@ pub(super) fn id_of(text: &str, session: &CliSession) -> Result<String, CliError
     })?;
 
     let has_name = |name: &Slug| name.as_str().eq_ignore_ascii_case(text);
-    if let Some((member, _)) = names.iter().rfind(|(_, name)| has_name(name)) {
-        return Ok(member.to_string());
+    let mut holders = Vec::new();
+    for (member, name) in &names {
+        if has_name(name) && !holders.contains(member) {
+            holders.push(*member);
+        }
     }
+    match holders[..] {
+        [] => {}
+        [only] => return Ok(only.to_string()),
+        _ => return Err(reused_name(text, &holders)),
+    }
+
     if names
         .iter()
         .any(|(member, _)| resolve::starts_id(text, *member))
@@ -38,6 +47,16 @@ pub(super) fn id_of(text: &str, session: &CliSession) -> Result<String, CliError
         CliError::new(ExitReason::Refused, "member.unknown", message)
             .hint("`althing members` shows the members"),
     )
+}
+
+fn reused_name(name: &str, holders: &[NodeId]) -> CliError {
+    let ids = Vec::from_iter(holders.iter().map(NodeId::short)).join(", then ");
+    let message = format!(
+        "{} members have had the name \"{name}\": first {ids}",
+        holders.len()
+    );
+    CliError::new(ExitReason::Refused, "member.ambiguous", message)
+        .hint("give the id of the one that you mean")
 }
 
 fn names_given(event: &Event) -> Vec<(NodeId, Slug)> {

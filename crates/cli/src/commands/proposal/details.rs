@@ -13,7 +13,7 @@ use althing_views::proposals::ProposalView;
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
 use althing_views::wording::words::capitalized;
-use althing_views::wording::{consequences, progress};
+use althing_views::wording::{consequences, model_files, progress};
 
 pub(super) fn text(
     state: &SettledState<'_>,
@@ -53,6 +53,12 @@ pub(super) fn text(
         text.gap().append(requirements(state, vote));
     }
 
+    text.gap();
+    for model in &files.files {
+        if let Some(changes) = model_files::changes(state, action, model) {
+            text.line(escaped(&changes));
+        }
+    }
     text.gap().append(terminal::all_files(action, &files.files));
     text.gap().append(warnings(state, &names, vote, local));
 

@@ -1,24 +1,31 @@
-//! `althing propose renew`: the same grant again, in place of the old one.
+//! `althing propose renew`: the same grant again, or the same limits for another version, in place of the old one.
 
 use std::collections::BTreeSet;
 
 use clap::Args;
 
+use super::files::{ARTIFACT, NamedFiles};
 use super::terms::name_error;
 use crate::commands::planning::PlanArgs;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::resolve;
+use crate::session::CliSession;
 use althing::ledger::signing::ProposalDraft;
+use althing::model_files::{ModelContents, ProposedFiles};
 use althing::rules::action::{Action, GrantTerms};
 use althing::rules::grants::CheckReason;
 use althing::values::label::{Prose, Title};
+use althing::values::scope::{Scope, ScopeDimension};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{Grant, GrantId, GrantKind, State, Subject, SubjectName};
 use althing_views::authorizations::GrantView;
 use althing_views::model::renewal;
 use althing_views::terminal::quotes::own_title;
 use althing_views::{SettledState, input, layout};
+
+/// The scope's key for versions.
+const VERSION: &str = "version";
 
 /// Arguments of `propose renew`.
 #[derive(Debug, Args)]
@@ -28,13 +35,20 @@ pub struct RenewalArgs {
     /// The grant to renew, if the subject has several: its id, or a prefix.
     #[arg(long, value_name = "GRANT")]
     grant: Option<String>,
+    /// The version that may run instead of the old one. Repeatable.
+    #[arg(long, value_name = "VERSION")]
+    version: Vec<String>,
+    /// The files that may run instead of the old ones, or their digest. Eight digits are enough if the ledger has it.
+    /// Repeatable.
+    #[arg(long, value_name = "PATH|SHA-256")]
+    artifact: Vec<String>,
     /// How long the new grant lasts after the decision: 12h, 30d. [default: as long as the old one]
     #[arg(long, value_name = "DURATION", conflicts_with = "expires")]
     duration: Option<Seconds>,
     /// When the new grant ends. A date alone means its start, in UTC.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     expires: Option<Timestamp>,
-    /// A one-line summary. [default: "Renewal: " and the old title]
+    /// A one-line summary. [default: "Renewal: " and the old title, or what changes]
     #[arg(long)]
     title: Option<Title>,
     /// The reasons for the proposal.
@@ -48,21 +62,75 @@ pub struct RenewalArgs {
 }
 
 impl RenewalArgs {
-    pub fn draft(&self, state: &State) -> Result<ProposalDraft, CliError> {
+    pub fn files(&self) -> Result<NamedFiles, CliError> {
+        NamedFiles::read(&self.artifact)
+    }
+
+    pub fn draft(
+        &self,
+        state: &State,
+        files: &NamedFiles,
+        session: &CliSession,
+    ) -> Result<ProposalDraft, CliError> {
         let (id, old) = self.old_grant(state)?;
+        let scope = self.scope(state, &old.terms.scope, files)?;
         let title = match &self.title {
             Some(title) => title.clone(),
-            None => default_title(state, id, old)?,
+            None if scope == old.terms.scope => default_title(state, id, old)?,
+            // The old title probably names the old version.
+            None => self.title_of_change(state, old, &scope)?,
         };
+
+        let action = self.action(state, id, old, scope);
+        let parameters = files.parameters(&action, !hides_file_names(state, id), session);
         Ok(ProposalDraft {
-            action: self.action(state, id, old),
+            action,
             title,
             description: self.description.clone(),
-            parameters: serde_json::Map::new(),
+            parameters,
         })
     }
 
-    fn action(&self, state: &State, id: GrantId, old: &Grant) -> Action {
+    /// The old scope, with the version and the files exchanged if new ones are given.
+    fn scope(&self, state: &State, old: &Scope, files: &NamedFiles) -> Result<Scope, CliError> {
+        let mut pairs = Vec::from_iter(self.version.iter().map(|it| (VERSION, it.clone())));
+        for (key, dimension) in old.dimensions() {
+            match (key.as_str(), dimension) {
+                (VERSION, _) if !self.version.is_empty() => {}
+                (ARTIFACT, _) if !self.artifact.is_empty() => {}
+                (key, ScopeDimension::Limit(limit)) => pairs.push((key, limit.to_string())),
+                (key, ScopeDimension::Values(values)) => {
+                    pairs.extend(values.iter().map(|value| (key, value.clone())));
+                }
+            }
+        }
+
+        let mut scope = Scope::unrestricted();
+        for (key, value) in pairs {
+            let added = scope.allow(key, &value);
+            added.map_err(|error| CliError::usage("proposal.scope", error.to_string()))?;
+        }
+        files.add_to_scope(state, &mut scope)?;
+        Ok(scope)
+    }
+
+    fn title_of_change(
+        &self,
+        state: &State,
+        old: &Grant,
+        scope: &Scope,
+    ) -> Result<Title, CliError> {
+        let name = layout::name(state, &old.terms.subject);
+        let new = if self.version.is_empty() {
+            format!("files {}", layout::files(scope))
+        } else {
+            format!("version {}", self.version.join(" or "))
+        };
+        let title = format!("Change {name:.120} to {new:.100}").parse::<Title>();
+        title.map_err(|error| CliError::usage("usage", error.to_string()))
+    }
+
+    fn action(&self, state: &State, id: GrantId, old: &Grant, scope: Scope) -> Action {
         let lasted = renewal::term(state, id);
         let not_before = old.terms.not_before.filter(|start| *start > state.now);
         let (duration_seconds, expires_at) = match (self.duration, self.expires, not_before) {
@@ -76,6 +144,7 @@ impl RenewalArgs {
             expires_at,
             not_before,
             replaces: BTreeSet::from([id]),
+            scope,
             ..old.terms.clone()
         };
         match (old.kind, old.parent) {
@@ -136,6 +205,15 @@ impl RenewalArgs {
         };
         Err(CliError::new(ExitReason::Refused, code, message).hint(hint))
     }
+}
+
+/// Whether a grant's folder was proposed without its list. The ledger is permanent, so an upgrade lists no names either.
+fn hides_file_names(state: &State, grant: GrantId) -> bool {
+    state.proposals.get(grant).is_some_and(|vote| {
+        let known = ProposedFiles::of(state, &vote.content.action, &vote.content.parameters);
+        let mut models = known.files.iter();
+        models.any(|model| model.contents == ModelContents::UnlistedFolder)
+    })
 }
 
 /// Keeps the old title, by which lists tell a subject's grants apart.

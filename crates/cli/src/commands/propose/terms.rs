@@ -3,15 +3,11 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use serde_json::{Map, Value};
 
-use crate::artifact;
+use super::files::{ARTIFACT, NamedFiles};
 use crate::error::CliError;
 use crate::options::each_pair;
 use crate::resolve;
-use crate::session::CliSession;
-use althing::artifact::Artifact;
-use althing::model_files::MAX_LIST_BYTES;
 use althing::names::NameError;
 use althing::rules::State;
 use althing::rules::action::{Action, FreezeTarget, GrantTerms, RevocationTerms};
@@ -19,7 +15,6 @@ use althing::values::scope::{Scope, ScopeDimension};
 use althing::values::time::{Seconds, Timestamp};
 use althing::{GrantKind, SubjectName};
 use althing_views::input;
-use althing_views::layout::escaped;
 
 /// The terms of a grant.
 #[derive(Debug, Args)]
@@ -32,7 +27,7 @@ pub struct GrantArgs {
     /// The version that may run. Repeatable.
     #[arg(long, value_name = "VERSION")]
     version: Vec<String>,
-    /// The model's files that may run, or their digest. Repeatable.
+    /// The model's files that may run, or their digest. Eight digits are enough if the ledger has it. Repeatable.
     #[arg(long, value_name = "PATH|SHA-256")]
     artifact: Vec<String>,
     /// Keep the names of the folder's files out of the proposal, and so out of the ledger.
@@ -47,7 +42,8 @@ pub struct GrantArgs {
     /// When the grant begins.
     #[arg(long, value_name = "DATE", value_parser = input::time)]
     not_before: Option<Timestamp>,
-    /// A grant that this one replaces: its id or id prefix, or the name that has only this grant. Repeatable.
+    /// A grant that this one replaces, without keeping its limits: its id or id prefix, or the name that has only this
+    /// grant. Repeatable.
     #[arg(long, value_name = "GRANT")]
     replaces: Vec<String>,
     /// Allow only on replicas that heard from the host within this time: 5m, 1h.
@@ -56,52 +52,19 @@ pub struct GrantArgs {
 }
 
 impl GrantArgs {
-    /// Hashing can take minutes, so it comes before the proposal is dated.
-    pub fn artifacts(&self) -> Result<Vec<Artifact>, CliError> {
-        self.artifact
-            .iter()
-            .map(|path| artifact::read(path))
-            .collect()
+    pub fn files(&self) -> Result<NamedFiles, CliError> {
+        NamedFiles::read(&self.artifact)
     }
 
-    /// The parameters that tell voters which files stand behind the digests of `action`.
-    pub fn parameters(
-        &self,
-        action: &Action,
-        artifacts: &[Artifact],
-        session: &CliSession,
-    ) -> Map<String, Value> {
-        let mut parameters = Map::new();
-        for (path, artifact) in self.artifact.iter().zip(artifacts) {
-            let is_folder = artifact.layout().is_some();
-            let files = artifact.model_files();
-            // A bare digest has no files, and a delegation may be unable to sign their names.
-            let is_proven = action
-                .grants()
-                .is_some_and(|(_, terms)| files.is_proven_by(&terms.scope));
-            if !is_proven || (is_folder && self.no_file_list) {
-                continue;
-            }
-
-            let was_added = files.add_to_parameters(&mut parameters);
-            if is_folder && !was_added {
-                session.warn(&format!(
-                    "the list of the {} files in {} was left out, because a proposal has room for {} KiB of lists; \
-                     the digest still covers every file",
-                    artifact.files().count(),
-                    escaped(path),
-                    MAX_LIST_BYTES >> 10
-                ));
-            }
-        }
-        parameters
+    pub const fn lists_names(&self) -> bool {
+        !self.no_file_list
     }
 
     pub fn terms(
         &self,
         state: &State,
         kind: GrantKind,
-        artifacts: &[Artifact],
+        files: &NamedFiles,
     ) -> Result<GrantTerms, CliError> {
         let replaces = self.replaces.iter().map(|text| resolve::grant(state, text));
         Ok(GrantTerms {
@@ -110,12 +73,12 @@ impl GrantArgs {
             fresh_within: self.fresh_within,
             not_before: self.not_before,
             replaces: replaces.collect::<Result<BTreeSet<_>, _>>()?,
-            scope: self.scope(artifacts)?,
+            scope: self.scope(state, files)?,
             subject: self.subject.subject(kind),
         })
     }
 
-    fn scope(&self, artifacts: &[Artifact]) -> Result<Scope, CliError> {
+    fn scope(&self, state: &State, files: &NamedFiles) -> Result<Scope, CliError> {
         let mut scope = Scope::unrestricted();
         let versions = self.version.iter().map(|it| format!("version={it}"));
         let mut pairs: Vec<String> = versions.collect();
@@ -125,10 +88,7 @@ impl GrantArgs {
             let typed = input::pairs(option).map_err(invalid)?;
             pairs.extend(typed.iter().map(|(key, value)| format!("{key}={value}")));
         }
-        for artifact in artifacts {
-            let added = artifact.add_to_scope(&mut scope);
-            added.map_err(|error| CliError::usage("proposal.scope", error.to_string()))?;
-        }
+        files.add_to_scope(state, &mut scope)?;
         each_pair("proposal.scope", "--scope", &pairs, |key, value| {
             scope.allow(key, value)
         })?;
@@ -147,22 +107,22 @@ pub struct DelegationArgs {
 }
 
 impl DelegationArgs {
-    pub fn action(&self, state: &State, artifacts: &[Artifact]) -> Result<Action, CliError> {
+    pub fn action(&self, state: &State, files: &NamedFiles) -> Result<Action, CliError> {
         let parent = resolve::grant(state, &self.parent)?;
         let scope = state.grants.get(parent).map(|grant| &grant.terms.scope);
         let mut dimensions = scope.into_iter().flat_map(Scope::dimensions);
-        let listed = dimensions.find(|(key, _)| key.as_str() == "artifact");
+        let listed = dimensions.find(|(key, _)| key.as_str() == ARTIFACT);
         // A delegation may list only values that its parent lists, and the parent may have no layout.
-        let within_parent = |artifact: &Artifact| match (listed, artifact.layout()) {
-            (Some((_, ScopeDimension::Values(values))), Some(layout))
-                if !values.contains(layout) =>
+        let mut files = files.clone();
+        for (_, artifact) in &mut files.read {
+            if let (Some((_, ScopeDimension::Values(values))), Some(layout)) =
+                (listed, artifact.layout())
+                && !values.contains(layout)
             {
-                artifact.digest().into()
+                *artifact = artifact.digest().into();
             }
-            _ => artifact.clone(),
-        };
-        let artifacts: Vec<Artifact> = artifacts.iter().map(within_parent).collect();
-        let terms = self.terms.terms(state, GrantKind::Delegation, &artifacts)?;
+        }
+        let terms = self.terms.terms(state, GrantKind::Delegation, &files)?;
         Ok(Action::Delegation { parent, terms })
     }
 }

@@ -10,7 +10,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::resolve;
-use crate::session::CliSession;
+use crate::session::{CliSession, PastArgs};
 use althing::records::{OpenedRecord, RecordLog, RecordQuery, Retraction, flat};
 use althing::values::slug::Slug;
 use althing::{Digest, GrantKind, SubjectName, Timestamp};
@@ -147,7 +147,10 @@ impl<'a> Selection<'a> {
             );
         }
         let grant = match &find.grant {
-            Some(id) => Some(resolve::grant(&session.view()?.state, id)?),
+            Some(id) => Some(resolve::grant(
+                &session.state(PastArgs::default())?.current,
+                id,
+            )?),
             None => None,
         };
         let subject = match &find.subject {

@@ -17,7 +17,7 @@ use althing_app::status::{Alert, Status, StatusDocument};
 use althing_hosting::internal::ClusterStatus;
 use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim, escaped};
-use althing_views::model::notices::Topic;
+use althing_views::model::notices::{Notice, Topic};
 use althing_views::status::{NOTHING_WAITS, StatusItem, StatusSection, StatusView};
 use althing_views::stops::StopReport;
 use althing_views::terminal::{self, Detail};
@@ -25,6 +25,9 @@ use althing_views::wording::progress::last_renewal;
 
 /// Decisions need no action, so fewer of them are printed.
 const SHOWN_DECISIONS: usize = 5;
+
+const NO_VOTING_KEY: &str = "You can't vote here, because no member's voting key is on this machine. If yours is lost, \
+    make a new one, and run `althing key claim NAME --for MEMBER`.";
 
 const OPEN_VOTES: &str = Topic::Vote.heading();
 const FROZEN: &str = Topic::Frozen.heading();
@@ -45,6 +48,9 @@ pub(super) struct StatusReport<'a> {
     /// Whether the reader is a member who has never run a model or a server here, and has no use for news of replicas.
     #[serde(skip)]
     pub(super) only_votes: bool,
+    /// Whether the reader may want to vote, and has no member's voting key.
+    #[serde(skip)]
+    pub(super) lacks_voting_key: bool,
     /// The stops that are identical to one that the member has approved, and lack its approval.
     #[serde(skip)]
     pub(super) unsigned_stops: Vec<ProposalId>,
@@ -70,6 +76,10 @@ impl CommandReport for StatusReport<'_> {
         let mut text = Text::of(escaped(&self.headline()));
         if let Some(ClusterStatus { height, quorum, .. }) = &self.cluster {
             text.line(format!("Cluster at height {height}: {quorum}"));
+        }
+
+        if self.lacks_voting_key {
+            text.line(NO_VOTING_KEY);
         }
 
         let alerts = self.status.alerts();
@@ -150,6 +160,10 @@ impl StatusReport<'_> {
             }
         }
 
+        for notice in self.warning_notices() {
+            text.warning(escaped(&format!("{}. {}", notice.headline, notice.detail)));
+        }
+
         // The health does not show every failure of this command's sync, for example in a read-only directory.
         if let Some(trouble) = &self.trouble
             && self.status.health.problem().is_none()
@@ -158,6 +172,13 @@ impl StatusReport<'_> {
         }
         text.append(self.warnings());
         text
+    }
+
+    fn warning_notices(&self) -> impl Iterator<Item = &Notice> {
+        self.status
+            .notices
+            .iter()
+            .filter(|it| it.topic.is_warning())
     }
 
     fn has_doubtful_stop(&self) -> bool {
@@ -179,6 +200,10 @@ impl StatusReport<'_> {
         let mut lists = vec![("Revoked", unrecorded(false)), (FROZEN, unrecorded(true))];
 
         for mut section in self.document.sections() {
+            let mut warnings = self.warning_notices();
+            if warnings.any(|notice| notice.topic.heading() == section.title) {
+                continue;
+            }
             section.items.retain(|item| {
                 let vote = items::proposal_of(state, item);
                 !vote.is_some_and(|vote| self.status.is_outdated(vote))

@@ -293,6 +293,7 @@ const fn adds_to_lists(topic: Topic) -> bool {
         topic,
         Topic::FreezeInstead
             | Topic::Returning
+            | Topic::RevocationUnopposed
             | Topic::RevocationLapsed
             | Topic::ReviewFailed
             | Topic::ReviewDue

@@ -56,15 +56,10 @@ fn paste(place: &Place, command: &str) -> String {
 #[test]
 fn the_suggested_command_is_safe_to_paste_and_allows_what_was_refused() {
     let place = recent_group();
-    decide(
-        &place,
-        "authorize-agent refunds --scope tool=refund --scope max_amount=200",
-    );
     let token = token(&place, "--scope read --scope check");
     let server = Server::start(&place, "");
     let requests = [
         query("fraud", &["environment=prod"]),
-        query("refunds", &["tool=refund", "amount=500"]),
         query("--help", &["-k=it's $(echo >pwned) `echo >pwned` \\ \"<b>"]),
         query("urn:model:a%1B%5B2J%0Ab", &[]),
         query("urn:model:a';$(echo)", &[]),
@@ -79,7 +74,6 @@ fn the_suggested_command_is_safe_to_paste_and_allows_what_was_refused() {
     let text = run_now(&place, "status").stdout;
     println!("{text}");
     assert!(!text.contains('\u{1b}') && text.says("fraud, environment=prod: 2 times"));
-    assert!(text.contains("authorize-agent refunds --scope max_amount=500 --scope tool=refund"));
     let today = server.request_text("GET /", &token, "").1;
     assert!(today.contains("althing propose authorize-model fraud") && !today.contains("<b>"));
     assert_eq!(
@@ -104,7 +98,7 @@ fn the_suggested_command_is_safe_to_paste_and_allows_what_was_refused() {
 }
 
 #[test]
-fn no_proposal_is_suggested_that_would_not_help_and_a_revocation_is_named() {
+fn only_a_first_grant_for_a_model_is_suggested_and_a_revocation_is_named() {
     let place = recent_group();
     for model in ["frozen", "revoked"] {
         decide(&place, &format!("authorize-model {model}"));
@@ -131,16 +125,18 @@ fn no_proposal_is_suggested_that_would_not_help_and_a_revocation_is_named() {
         ("frozen", vec![], "It is frozen", false),
         ("blocked", vec![], "It is blocked here", false),
         ("smuggler", vec!["a=1, b=2"], "1 time", false),
-        ("revoked", vec![], "The group revoked it on", true),
+        ("revoked", vec![], "The group revoked it on", false),
         ("limited", vec![], "did not state: environment", false),
+        ("capped", vec!["tool=delete"], "tool=delete: 1 time", false),
         (
             "capped",
-            vec!["tool=delete"],
-            "tool=delete --scope max_amount=100",
-            true,
+            vec!["tool=pay", "amount=500"],
+            "amount=500",
+            false,
         ),
+        ("urn:agent:intruder", vec!["tool=pay"], "1 time", false),
         ("unwanted", vec![], "is not going to pass", false),
-        ("payer", vec!["amount=37"], "--scope max_amount=37", true),
+        ("payer", vec!["amount=37"], "--scope amount=37", true),
     ];
     for (name, context, ..) in &cases {
         assert_eq!(server.request(&query(name, context), &token, "").0, 403);

@@ -1,11 +1,15 @@
 //! What was shown is what happens, through every interface.
 
 mod interfaces;
+mod members;
 mod properties;
 mod repeats;
 mod scenarios;
+mod short_of_votes;
 mod terminal;
 mod truths;
+mod upgrades;
+mod waiting;
 
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::{Action, KeyStore, Proposal};

@@ -132,7 +132,7 @@ pub fn review_card(card: &Card, notices: &Markup) -> Markup {
             (notices)
             (parts::changes(&view.summary.preview))
             (decision::grounds(card))
-            (model_files::brief(&card.model_files))
+            (model_files::brief(card))
             (ballot::choice(view, card.if_rejected.as_deref().unwrap_or_default(), true))
         }
     }

@@ -1,0 +1,143 @@
+//! The model files that `--artifact` names in a proposal.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde_json::{Map, Value};
+
+use crate::artifact;
+use crate::error::CliError;
+use crate::session::CliSession;
+use althing::artifact::Artifact;
+use althing::model_files::MAX_LIST_BYTES;
+use althing::values::scope::{Scope, ScopeDimension};
+use althing::{Action, ProposalStatus, State};
+use althing_views::layout::escaped;
+
+/// The scope's key for model files.
+pub const ARTIFACT: &str = "artifact";
+
+/// The number of digits that screens print of a digest.
+const SHORT_DIGEST: usize = 8;
+
+/// The values of `--artifact`.
+#[derive(Clone)]
+pub struct NamedFiles {
+    /// The paths and whole digests, each as it was typed.
+    pub read: Vec<(String, Artifact)>,
+    /// The beginnings of digests, which the ledger has to complete.
+    prefixes: Vec<String>,
+}
+
+impl NamedFiles {
+    /// Hashing can take minutes, so it comes before the proposal is dated.
+    pub fn read(values: &[String]) -> Result<Self, CliError> {
+        let mut read = Vec::new();
+        let mut prefixes = Vec::new();
+        for value in values {
+            let is_prefix = (SHORT_DIGEST..64).contains(&value.len())
+                && value.bytes().all(|byte| byte.is_ascii_hexdigit());
+            if is_prefix && !Path::new(value).exists() {
+                prefixes.push(value.to_ascii_lowercase());
+            } else {
+                read.push((value.clone(), artifact::read(value)?));
+            }
+        }
+        Ok(Self { read, prefixes })
+    }
+
+    pub fn add_to_scope(&self, state: &State, scope: &mut Scope) -> Result<(), CliError> {
+        let invalid = |error: &dyn ToString| CliError::usage("proposal.scope", error.to_string());
+        for (_, artifact) in &self.read {
+            artifact
+                .add_to_scope(scope)
+                .map_err(|error| invalid(&error))?;
+        }
+        for prefix in &self.prefixes {
+            for value in known_values(state, prefix)? {
+                scope
+                    .allow(ARTIFACT, value)
+                    .map_err(|error| invalid(&error))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The parameters that tell voters which files stand behind the digests of `action`.
+    pub fn parameters(
+        &self,
+        action: &Action,
+        lists_names: bool,
+        session: &CliSession,
+    ) -> Map<String, Value> {
+        let mut parameters = Map::new();
+        for (path, artifact) in &self.read {
+            let is_folder = artifact.layout().is_some();
+            let files = artifact.model_files();
+            // A bare digest has no files, and a delegation may be unable to sign their names.
+            let is_proven = action
+                .grants()
+                .is_some_and(|(_, terms)| files.is_proven_by(&terms.scope));
+            if !is_proven || (is_folder && !lists_names) {
+                continue;
+            }
+
+            let was_added = files.add_to_parameters(&mut parameters);
+            if is_folder && !was_added {
+                session.warn(&format!(
+                    "the list of the {} files in {} was left out, because a proposal has room for {} KiB of lists; \
+                     the digest still covers every file",
+                    artifact.files().count(),
+                    escaped(path),
+                    MAX_LIST_BYTES >> 10
+                ));
+            }
+        }
+        parameters
+    }
+}
+
+/// The only digest in the ledger that begins with `prefix`, and the values that bind its file names.
+fn known_values<'a>(state: &'a State, prefix: &str) -> Result<BTreeSet<&'a str>, CliError> {
+    // The newest grant says how the files are named. A mere proposal does so only if there is no grant.
+    let (passed, others): (Vec<_>, Vec<_>) = state
+        .proposals
+        .iter()
+        .partition(|vote| vote.status == ProposalStatus::Passed);
+    let mut scopes = BTreeMap::new();
+    for vote in others.into_iter().chain(passed) {
+        if let Some((_, terms)) = vote.content.action.grants() {
+            let digests = terms.scope.artifact_digests().into_iter();
+            let matching = digests.filter(|digest| digest.starts_with(prefix));
+            scopes.extend(matching.map(|digest| (digest, &terms.scope)));
+        }
+    }
+
+    // Eight digits can be forged, so none of several matches is preferred.
+    let (digest, scope) = match (scopes.pop_first(), scopes.len()) {
+        (Some(only), 0) => only,
+        (found, _) => {
+            let count = if found.is_some() {
+                "several digests in the ledger begin"
+            } else {
+                "no digest in the ledger begins"
+            };
+            let message = format!("there is no file {prefix}, and {count} with that");
+            return Err(CliError::usage("artifact.files", message)
+                .hint("give --artifact the model's files, or their whole digest"));
+        }
+    };
+
+    let layout = format!("layout:{digest:.SHORT_DIGEST$}:");
+    let mut values = BTreeSet::from([digest]);
+    for (key, dimension) in scope.dimensions() {
+        if let (ARTIFACT, ScopeDimension::Values(all)) = (key.as_str(), dimension) {
+            values.extend(
+                all.iter()
+                    .map(String::as_str)
+                    .filter(|it| it.starts_with(&layout)),
+            );
+        }
+    }
+    Ok(values)
+}

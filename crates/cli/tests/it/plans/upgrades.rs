@@ -1,0 +1,135 @@
+//! `propose renew` with another version or other files.
+
+use std::fs;
+
+use serde_json::{Value, json};
+
+use crate::harness::{Place, Says as _};
+
+const LIMITS: &str = "--scope environment=prod --scope max_rate=5 --duration 30d";
+
+/// Two versions of a folder, which differ in three of their files.
+fn with_folders() -> Place {
+    let place = Place::founded();
+    for version in ["v1", "v2"] {
+        fs::create_dir(place.path(version)).unwrap();
+        place.file(&format!("{version}/tokenizer.json"), "the same");
+        place.file(&format!("{version}/weights.bin"), version);
+        place.file(&format!("{version}/only-{version}.txt"), "notes");
+    }
+    place
+}
+
+fn terms(place: &Place, id: &str) -> Value {
+    place.json(&format!("proposal show {id}"))["action"].take()
+}
+
+fn short_digest(place: &Place, path: &str) -> String {
+    place.ok(&format!("artifact {path}")).stdout[..8].to_owned()
+}
+
+#[test]
+fn an_upgrade_and_a_rollback_keep_the_limits_and_the_term() {
+    let place = with_folders();
+    let first = place.pass(&format!(
+        "authorize-model triage --artifact v1 --version 1 {LIMITS}"
+    ));
+    let check = |version| {
+        let context = format!("--context environment=prod --context version={version}");
+        place
+            .run(&format!("check triage --artifact v{version} {context}"))
+            .code
+    };
+
+    let upgrade = terms(
+        &place,
+        &place.pass("renew triage --artifact v2 --version 2"),
+    );
+    assert_eq!(upgrade["scope"]["max_rate"], 5);
+    assert_eq!(upgrade["scope"]["environment"], json!(["prod"]));
+    assert_eq!(upgrade["duration_seconds"], 30 * 86_400);
+    assert_eq!([check(1), check(2)], [3, 0]);
+
+    // The short digest brings back the value that binds the file names, too.
+    let digest = short_digest(&place, "v1");
+    let rollback = place.pass(&format!("renew triage --artifact {digest} --version 1"));
+    assert_eq!(
+        terms(&place, &rollback)["scope"],
+        terms(&place, &first)["scope"]
+    );
+    assert_eq!([check(1), check(2)], [0, 3]);
+}
+
+#[test]
+fn a_short_digest_must_match_exactly_one_in_the_ledger() {
+    let place = with_folders();
+    place.pass("authorize-model triage --artifact v1");
+    let renew = |digest: &str| {
+        place.run(&format!(
+            "propose renew triage --artifact {digest} --dry-run --as ada"
+        ))
+    };
+    assert!(
+        renew(&short_digest(&place, "v2"))
+            .exits(2)
+            .stderr
+            .says("no digest in the ledger")
+    );
+
+    let digest = short_digest(&place, "v1");
+    renew(&digest).exits(0);
+    place.propose(&format!("authorize-model other --artifact {digest:0<64}"));
+    assert!(renew(&digest).exits(2).stderr.says("several digests"));
+}
+
+#[test]
+fn voters_see_only_the_files_that_changed() {
+    let place = with_folders();
+    place.pass("authorize-model triage --artifact v1");
+    let id = place.propose("renew triage --artifact v2");
+
+    let changes = r#"removed: "only-v1.txt"; added: "only-v2.txt"; changed: "weights.bin""#;
+    let plan = place
+        .ok(&format!("vote {id} approve --dry-run --as bea"))
+        .stdout;
+    assert!(plan.says(changes) && !plan.contains("tokenizer"), "{plan}");
+    let whole = place.ok(&format!("proposal show {id}")).stdout;
+    assert!(
+        whole.says(changes) && whole.contains("tokenizer"),
+        "{whole}"
+    );
+}
+
+#[test]
+fn an_upgrade_lists_no_file_names_if_the_old_grant_did_not() {
+    let place = with_folders();
+    place.pass("authorize-model triage --artifact v1 --no-file-list");
+    place.propose("renew triage --artifact v2");
+    assert!(
+        !fs::read_to_string(place.segment())
+            .unwrap()
+            .contains("tokenizer")
+    );
+}
+
+#[test]
+fn a_replacement_that_drops_limits_recommends_a_command_that_works() {
+    let place = with_folders();
+    let old = place.pass(&format!("authorize-model triage --artifact v1 {LIMITS}"));
+    let line = "propose authorize-model triage --artifact v2 --replaces triage --title Two --dry-run --as ada";
+    let plan = place.ok(line).stdout;
+    assert!(
+        plan.says("This allows more than") && plan.says("This has no end date"),
+        "{plan}"
+    );
+
+    let advice = format!("propose renew {}", &old[..8]);
+    assert!(plan.says(&advice), "{plan}");
+    let plan = place
+        .ok(&format!("{advice} --artifact v2 --dry-run --as ada"))
+        .stdout;
+    assert!(
+        !plan.says("allows more") && !plan.says("no end date"),
+        "{plan}"
+    );
+}

@@ -1,0 +1,150 @@
+//! Notices of open votes that would undo a decision.
+
+use std::collections::BTreeMap;
+
+use super::Notifier;
+use crate::model::inventory::Status;
+use crate::model::notices::{Notice, Topic};
+use crate::model::timeline::Event;
+use crate::wording::reversals::{allowed, changed};
+use crate::{SettledState, layout};
+use althing::plan::dormant::is_dormant;
+use althing::plan::{Prospect, reversals};
+use althing::rules::state::ProposalState;
+use althing::{ProposalId, ProposalStatus, Subject};
+
+#[derive(Clone, Copy)]
+pub(super) struct Reversal<'a> {
+    vote: &'a ProposalState,
+    decision: &'a ProposalState,
+}
+
+/// The decisions that have passed or are going to, and that a vote can still undo. Each is filed under that vote, or
+/// under the decision if only that is still open.
+pub(super) fn by_open_vote<'a>(state: &'a SettledState<'_>) -> BTreeMap<ProposalId, Reversal<'a>> {
+    let mut found = BTreeMap::new();
+    for (vote, decision) in reversals(state) {
+        let is_lost = match state.prospect(vote) {
+            Prospect::CannotPass { .. } | Prospect::Refused { .. } => true,
+            Prospect::PassesAtDeadline { .. } => false,
+            _ => is_dormant(state, vote),
+        };
+        if !is_lost && passes(state, decision) {
+            let open = if vote.ended.is_none() { vote } else { decision };
+            found.entry(open.id).or_insert(Reversal { vote, decision });
+        }
+    }
+    found
+}
+
+/// Whether a vote has passed, or will if nobody signs anything more.
+fn passes(state: &SettledState<'_>, vote: &ProposalState) -> bool {
+    let later = state.future().state().proposals.get(vote.id);
+    later.is_some_and(|later| later.status == ProposalStatus::Passed)
+}
+
+impl Notifier<'_> {
+    pub(super) fn returning(&self, event: &Event<'_>) -> Option<Notice> {
+        let vote = event.proposal;
+        let headline = match self.reversals.get(&vote.id) {
+            Some(reversal) if reversal.vote.id != vote.id => {
+                return self.outlasting(event, reversal.vote);
+            }
+            Some(reversal) => self.reversal_headline(*reversal, event),
+            None => self.revoked_headline(self.revived_system(vote)?),
+        };
+
+        let mut notice = Notice::new(Topic::Returning, "returns", event, headline);
+        notice.detail = if self.names.is_for_terminal() {
+            let id = layout::id(self.state, vote.id);
+            format!("To prevent that: althing vote {id} reject")
+        } else if passes(self.state, vote) {
+            format!(
+                "The vote has enough approvals, and passes on {} unless members change their votes.",
+                self.names.moment(event.at)
+            )
+        } else {
+            "The vote lacks approvals so far.".to_owned()
+        };
+        notice.offer("Go to the vote", notice.link());
+        Some(notice)
+    }
+
+    fn reversal_headline(&self, reversal: Reversal<'_>, event: &Event<'_>) -> String {
+        let Reversal { vote, decision } = reversal;
+        if let Some((_, revoked)) = decision.content.action.revokes() {
+            return self.revoked_headline(&revoked.subject);
+        }
+
+        let id = vote.id.short();
+        let other = decision.id.short();
+        let at = self.names.moment(event.at);
+        let (verb, when) = if passes(self.state, vote) {
+            ("will", format!("on {at}"))
+        } else {
+            ("would", format!("if it passes by {at}"))
+        };
+        if vote.content.action.grants().is_none() {
+            let what = changed(self.names, decision);
+            return format!("Vote {id} {verb} overwrite vote {other} on {what} {when}");
+        }
+
+        let what = allowed(self.names, vote);
+        if decision.ended.is_some() {
+            let noun = self.names.grant_noun();
+            format!(
+                "Vote {id} {verb} allow {what}, again {when}, although {noun} {other} has replaced it"
+            )
+        } else {
+            format!(
+                "Vote {id} {verb} allow {what}, {when}, although vote {other} is going to replace it"
+            )
+        }
+    }
+
+    fn revoked_headline(&self, subject: &Subject) -> String {
+        let name = self.name(subject);
+        format!("{name} was revoked, but an open vote would approve it again")
+    }
+
+    /// A replacement ends only the grants that it names, so a grant that passed while it waited outlasts it.
+    fn outlasting(&self, event: &Event<'_>, grant: &ProposalState) -> Option<Notice> {
+        let (kind, terms) = grant.content.action.grants()?;
+        let id = layout::id(self.state, grant.id);
+        let noun = self.names.grant_noun();
+        let headline = format!(
+            "Vote {} is meant to replace {}, but the newer {noun} {id} will go on allowing it",
+            event.proposal.id.short(),
+            allowed(self.names, grant)
+        );
+
+        let mut notice = Notice::new(Topic::Returning, "outlasted", event, headline);
+        notice.label = "closes";
+        notice.detail = if self.names.is_for_terminal() {
+            let name = layout::argument(self.state, &terms.subject);
+            format!("To end it too: althing propose revoke-{kind} {name} --grant {id} --title TEXT")
+        } else {
+            format!("To end it too, revoke that {noun}.")
+        };
+        notice.offer("Go to the vote", notice.link());
+        Some(notice)
+    }
+
+    /// The revoked system that a vote is going to bring back without undoing a recorded decision: the revocation is
+    /// still pending, or the vote is on a new version.
+    fn revived_system(&self, vote: &ProposalState) -> Option<&Subject> {
+        let subject = &self.timeline.grant(vote.id)?.terms.subject;
+        let is_revived = match self.status(subject, self.now) {
+            // A grant that is revoked without having ended has a pending stop, which may cover the new grant too.
+            Some(Status::Revoked) => !self.standings.periods(vote.id, self.now).is_empty(),
+            Some(_) => false,
+            None => self.state.proposals.about(subject.as_str()).any(|other| {
+                let end = other.ended.as_ref();
+                other.content.action.revokes().is_some()
+                    && other.status == ProposalStatus::Passed
+                    && end.is_some_and(|end| end.entry > vote.entry)
+            }),
+        };
+        is_revived.then_some(subject)
+    }
+}

@@ -1,0 +1,104 @@
+//! Notices of revocations that have too few approvals, while their systems go on running.
+
+use super::Notifier;
+use crate::layout;
+use crate::links::LinkStyle;
+use crate::model::inventory::Status;
+use crate::model::notices::{Notice, Topic};
+use crate::model::outcome::Outcome;
+use crate::model::timeline::Event;
+use crate::model::voters::Count;
+use crate::wording::reversals::freeze_command;
+use crate::wording::words::listed;
+use althing::plan::crossing;
+use althing::{Action, Decision, Subject};
+
+impl Notifier<'_> {
+    /// A revocation is open for one day, so it lapses over a weekend without anyone having decided to keep the system.
+    pub(super) fn unopposed_revocation(
+        &self,
+        event: &Event<'_>,
+        outcome: Outcome,
+    ) -> Option<Notice> {
+        let (state, vote) = (self.state, event.proposal);
+        let (kind, terms) = vote.content.action.revokes()?;
+        let subject = &terms.subject;
+        if outcome != Outcome::Lapsed || Count::of(state, vote).reject > 0 || !self.is_news(event) {
+            return None;
+        }
+        let ballots = vote.electorate.values().flat_map(|elector| &elector.vote);
+        let approvals = ballots
+            .filter(|cast| cast.ballot.content().decision == Decision::Approve)
+            .count();
+
+        let standings = state.standings();
+        let mut live = standings.live_grants(kind, subject, self.now);
+        let is_left = live.any(|grant| terms.grant_id.is_none_or(|only| only == grant.id));
+        // A later attempt has a notice of its own.
+        let is_repeated = state
+            .proposals
+            .about(subject.as_str())
+            .any(|other| other.entry > vote.entry && other.content.action == vote.content.action);
+        if approvals == 0 || !is_left || is_repeated || !self.may_run(subject) {
+            return None;
+        }
+
+        let name = self.name(subject);
+        let target = match terms.grant_id {
+            Some(id) => format!("{} {} of {name}", self.names.grant_noun(), id.short()),
+            None => name.clone(),
+        };
+        let headline = format!(
+            "The vote to revoke {target} lapsed on {}, with {} and no objection",
+            self.names.moment(event.at),
+            layout::plural(approvals, "approval")
+        );
+        let mut notice = Notice::new(Topic::RevocationUnopposed, "lapsed", event, headline);
+        notice.detail = format!("{name} may still run.");
+        if self.names.is_for_terminal() {
+            notice.detail += &format!(" To pause it: {}", freeze_command(state, subject));
+        }
+        notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote.id));
+        Some(notice)
+    }
+
+    /// Tells those who approve an open revocation that they are enough for a freeze, unless one is open already.
+    pub(super) fn could_freeze(&self, event: &Event<'_>) -> Option<Notice> {
+        let (state, vote) = (self.state, event.proposal);
+        let (_, terms) = vote.content.action.revokes()?;
+        let subject = &terms.subject;
+        if !crossing::could_freeze(state, vote, self.now) || !self.may_run(subject) {
+            return None;
+        }
+        let has_open_freeze = state.proposals.about(subject.as_str()).any(|other| {
+            other.ended.is_none() && matches!(other.content.action, Action::EmergencyFreeze { .. })
+        });
+        if has_open_freeze {
+            return None;
+        }
+
+        let approving = state.tally(vote).approving;
+        let people = listed(approving.iter().map(|member| self.names.person(*member)))?;
+        let headline = format!(
+            "{} is not revoked yet, but the votes of {people} would be enough to freeze it",
+            self.name(subject)
+        );
+        let mut notice = Notice::new(Topic::FreezeInstead, "open until", event, headline);
+        notice.detail = if self.names.is_for_terminal() {
+            format!(
+                "To freeze it, each of them runs: {}",
+                freeze_command(state, subject)
+            )
+        } else {
+            "Approvals of a revocation do not count for a freeze, so each of them has to sign Stop."
+                .to_owned()
+        };
+        notice.audience = Some(approving);
+        notice.offer("Go to the vote", notice.link());
+        Some(notice)
+    }
+
+    fn may_run(&self, subject: &Subject) -> bool {
+        self.status(subject, self.now) == Some(Status::Approved)
+    }
+}

@@ -1,0 +1,69 @@
+//! Sentences about a vote that undoes another.
+
+use super::names::Names;
+use super::warnings::other_vote;
+use crate::layout;
+use althing::rules::state::ProposalState;
+use althing::{Action, State, Subject};
+
+/// For the plan of a decision that `other` undoes.
+pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
+    let vote = other_vote(state, names, other.id);
+    match (other.content.action.grants(), &other.ended) {
+        (Some(_), Some(_)) => format!(
+            "Vote {vote} has passed meanwhile, and goes on allowing what this replaces. To end that too, revoke the {} {}.",
+            names.grant_noun(),
+            other.id.short()
+        ),
+        (Some(_), None) => {
+            format!("Vote {vote} stays open. If it passes, it allows what this replaces.")
+        }
+        (None, _) => format!(
+            "Vote {vote} also changes {}, and stays open. If it passes, it overwrites this.",
+            changed(names, other)
+        ),
+    }
+}
+
+/// For the plan of a decision that undoes `other`.
+pub(super) fn undoes(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
+    let vote = other_vote(state, names, other.id);
+    match (other.content.action.grants(), &other.ended) {
+        (Some(_), Some(_)) => format!("This allows again what vote {vote} has replaced."),
+        (Some(_), None) => {
+            format!(
+                "This allows what vote {vote} would replace, and goes on allowing it if that passes."
+            )
+        }
+        (None, Some(_)) => format!(
+            "Vote {vote} has changed {} since this was proposed. This overwrites that change.",
+            changed(names, other)
+        ),
+        (None, None) => format!(
+            "Vote {vote} also changes {}. If it passes first, this overwrites it.",
+            changed(names, other)
+        ),
+    }
+}
+
+/// What a vote on the group changes.
+pub(crate) fn changed(names: &Names<'_>, vote: &ProposalState) -> String {
+    match &vote.content.action {
+        Action::ChangeNode(change) => format!("the details of {}", names.person(change.node)),
+        Action::ReplaceKey { keys } => format!("the keys of {}", names.person(keys.node)),
+        _ => "the policy".to_owned(),
+    }
+}
+
+/// What a vote on a grant allows.
+pub(crate) fn allowed(names: &Names<'_>, vote: &ProposalState) -> String {
+    match vote.content.action.grants() {
+        Some((_, terms)) if names.is_for_terminal() => names.terminal_grant(terms),
+        _ => names.vote(vote),
+    }
+}
+
+pub(crate) fn freeze_command(state: &State, subject: &Subject) -> String {
+    let name = layout::argument(state, subject);
+    format!("althing stop {name} --reason TEXT")
+}
