@@ -203,10 +203,11 @@ fn rows_with_a_new_column_are_counted_once_across_restarts() {
         "request_id,score,region\nr3,3,eu\nr4,4,eu\nr5,5,us\n",
     );
     place.ok("record prediction wider.csv --subject triage");
+    place.ok("records anchor --as ada");
     place.wait_days(31);
     assert_eq!(
         account(&place),
-        (json!({"not_anchored": 7, "skipped": 3}), false)
+        (json!({"anchored": 7, "skipped": 3}), false)
     );
 }
 
