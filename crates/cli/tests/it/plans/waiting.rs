@@ -141,7 +141,12 @@ fn sign(place: &Place, motion: &Motion) -> Signed {
     let line = motion.line;
     let mut report = place.json(&format!("propose {line} --title Test --approve --as ash"));
     let id = report["proposal_id"].as_str().unwrap().to_owned();
-    for member in &MEMBERS[1..motion.approvals] {
+
+    // An earlier motion may have removed one of the founders.
+    let electorate = report["votes"].take();
+    let voters = electorate.as_array().unwrap().iter();
+    for voter in voters.take(motion.approvals).skip(1) {
+        let member = voter["voter"]["name"].as_str().unwrap();
         report = place.json(&format!("vote {id} approve --as {member}"));
     }
     Signed {
