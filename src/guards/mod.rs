@@ -11,7 +11,7 @@ mod revocations;
 
 use serde_json::{Map, Value};
 
-use crate::rules::action::Action;
+use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::Decision;
 use crate::rules::state::ProposalState;
 use crate::rules::statements::hash_of;
@@ -117,6 +117,18 @@ impl Hazard {
             code: refusal.code(),
             message: refusal.to_string(),
             hint,
+        }
+    }
+
+    /// The lifting of a subject's freeze, while only the freeze of everything stops that subject.
+    pub(crate) fn frozen_with_everything(target: &FreezeTarget) -> Self {
+        Self {
+            code: Refusal::NotFrozen.code(),
+            message: format!(
+                "{target} has no freeze of its own; only the freeze of everything stops it"
+            ),
+            hint: "`althing propose lift-freeze '*'` lifts that for all models and agents, so first run `althing \
+                   propose emergency-freeze NAME` for each one that has to stay frozen",
         }
     }
 

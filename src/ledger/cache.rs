@@ -151,6 +151,13 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
         self.live().cache.database.get_or_init(|| database);
     }
 
+    /// The database of which the files are a cache.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn database(&self) -> Option<Arc<dyn Upstream>> {
+        self.live().cache.database.get().cloned()
+    }
+
     /// Returns whether the files are a cache of a database.
     #[doc(hidden)]
     #[must_use]

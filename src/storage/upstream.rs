@@ -308,7 +308,7 @@ impl<S: Storage> FileStore<S> {
         incoming.end(&head)
     }
 
-    /// Appends and syncs complete batches that another writer produced.
+    /// Appends and syncs complete batches that another writer produced. A cache writes them to its upstream first.
     ///
     /// # Errors
     /// If they don't continue the chain, or can't be written.
@@ -318,6 +318,9 @@ impl<S: Storage> FileStore<S> {
             let line = line.strip_suffix(b"\n").unwrap_or(line);
             let batch = batches.push(line, |_| Ok::<_, VerifyError>(()));
             if let Some(batch) = batch.map_err(io::Error::other)? {
+                if let Some(upstream) = &self.upstream {
+                    upstream.append(&batch).map_err(io::Error::other)?;
+                }
                 self.append_unsynced(&batch)?;
             }
         }

@@ -97,9 +97,9 @@ def duties(plan: Plan, history: History, entrance: Entrance) -> list[Duty]:
         return Duty(Violation(rule, kind, entrance.machine, entrance), deadline, accepts_warning)
 
     # A wrapper that gets no decision lets its model run for the tolerance, and any model has its grace period.
-    ending = TOLERANCE + plan.grace if entrance.kind == "run" else 0
+    tolerance, grace = (TOLERANCE, plan.grace) if entrance.kind == "run" else (0, 0)
     if acknowledged and reach.can_hear(entrance, acknowledged.machine):
-        return [duty(2, "yes after the stop", acknowledged.at + SPREAD + ending)]
+        return [duty(2, "yes after the stop", acknowledged.at + SPREAD + tolerance + grace)]
 
     found = []
     since = max((event.at for event in events(history, Injected) if event.fault.moment != "after"), default=0)
@@ -111,7 +111,7 @@ def duties(plan: Plan, history: History, entrance: Entrance) -> list[Duty]:
 
     is_limited = plan.limit == "grant" or (plan.limit == "operator" and entrance.machine == plan.watched)
     if is_limited and (decider is None or not reach.is_fresh(decider)):
-        found.append(duty(3, f"yes past the {plan.limit}'s limit", since + FRESHNESS_LIMIT + SLACK + ending))
+        found.append(duty(3, f"yes past the {plan.limit}'s limit", since + FRESHNESS_LIMIT + SLACK + grace))
     return found
 
 
@@ -200,7 +200,10 @@ def _bystander_may_end(plan: Plan) -> bool:
     decider = reach.decider(Entrance("run", machine.name, machine.upstream if machine.store == "none" else None))
     if decider is None or reach.lacks_database(decider):
         return True
-    return plan.limit == "operator" and not reach.is_fresh(decider)
+    # No tolerance bridges an outage that outlasts the limit, even one that ends by itself.
+    outages = ("restart-server", "restart-database", "fail-killed-database-over", "fail-frozen-database-over")
+    is_interrupted = any(fault.kind in (*outages, "fail-host-over") for fault in plan.faults)
+    return plan.limit == "operator" and (is_interrupted or not reach.is_fresh(decider))
 
 
 def _nothing_hangs(plan: Plan, history: History) -> Iterator[Violation]:

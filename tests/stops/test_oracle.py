@@ -5,9 +5,9 @@ from dataclasses import replace
 
 from history import Answer, Command, Evidence, Healing, Injected, Life, Nudged, Signed
 from layout import LAYOUTS
-from oracle import HANG, judge
+from oracle import HANG, SLACK, judge
 
-from plan import Entrance, Fault, Plan
+from plan import FRESHNESS_LIMIT, Entrance, Fault, Plan
 
 CHECK = Entrance("check", "c")
 PYTHON = Entrance("python", "c", "c")
@@ -101,6 +101,13 @@ class Oracle(unittest.TestCase):
             self.assertEqual(broken(plan, yes(5, PYTHON, warns=True)), [])
             self.assertEqual(broken(plan, yes(20, PYTHON, warns=True)), expected)
 
+    def test_3_no_tolerance_extends_a_limit(self):
+        run = Entrance("run", "c")
+        plan = plan_of("servers", CUT, entrance=run, limit="operator")
+        deadline = 1 + FRESHNESS_LIMIT + SLACK + plan.grace
+        self.assertEqual(broken(plan, yes(deadline - 1, run, warns=True)), [])
+        self.assertEqual(broken(plan, yes(deadline + 1, run, warns=True)), [(3, "yes past the operator's limit")])
+
     def test_4_everything_settles(self):
         unconfirmed = Evidence(204, "receipt", True, frozenset("ab"))
         for added, without, expected in [
@@ -131,6 +138,8 @@ class Oracle(unittest.TestCase):
             (plan_of("servers", Fault("kill-server", "a")), [(6, "another model ended")]),
             (plan_of("servers", CUT, limit="grant"), [(6, "another model ended")]),
             (plan_of("servers", CUT, limit="operator"), []),
+            (plan_of("servers", Fault("restart-server", "a"), limit="operator"), []),
+            (plan_of("servers", limit="operator"), [(6, "another model ended")]),
             (plan_of("all-database", Fault("kill-database", "db")), []),
         ]:
             self.assertEqual(broken(plan, ended, without=[0]), expected, plan)

@@ -125,7 +125,12 @@ impl<'a> Status<'a> {
             });
         }
 
-        let confirmations = EnforcementPoints::of(node).recent_stops(authorizer);
+        let points = EnforcementPoints::of(node);
+        let confirmations = match points.receives_confirmations(authorizer.state()) {
+            true => points.recent_stops(authorizer),
+            // Every member would seem to be silent.
+            false => Vec::new(),
+        };
         let own = match inquiry.access {
             Access::Own => OwnFacts::of(situation, &inquiry, &confirmations),
             Access::Foreign => {

@@ -136,10 +136,14 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::CopyProgram(_) => true,
         _ => false,
     };
+    let urgency = match args.command {
+        CliCommand::Stop(_) | CliCommand::Status(_) => upstream::Urgency::Urgent,
+        _ => upstream::Urgency::Normal,
+    };
     let session = &if needs_no_installation {
         CliSession::remote(&args.global)?
     } else {
-        CliSession::new(&args.global)?
+        CliSession::with_urgency(&args.global, urgency)?
     };
     if matches!(
         args.command,

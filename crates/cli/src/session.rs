@@ -25,7 +25,7 @@ use crate::exit::ExitReason;
 use crate::options::GlobalArgs;
 use crate::output::warning;
 use crate::state_directory::StateDirectory;
-use crate::upstream;
+use crate::upstream::{self, Urgency};
 use althing::keys::KeyStore;
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
@@ -53,6 +53,8 @@ pub struct CliSession {
     trouble: RefCell<Option<String>>,
     /// False if the command's report shows a failed sync, so that a warning would say it twice.
     warns_of_failed_sync: Cell<bool>,
+    /// True once a warning has named the variables that this process may lack.
+    has_named_settings: Cell<bool>,
     keys: KeyStore,
     memory: StateDirectory,
     /// True if something could not be remembered.
@@ -62,12 +64,17 @@ pub struct CliSession {
 impl CliSession {
     /// The surroundings that the global options name.
     pub fn new(global: &GlobalArgs) -> Result<Self, CliError> {
+        Self::with_urgency(global, Urgency::Normal)
+    }
+
+    /// As [`new`](Self::new), with a say in how long a database is waited for.
+    pub fn with_urgency(global: &GlobalArgs, urgency: Urgency) -> Result<Self, CliError> {
         let keys = global.keys.clone().map_or_else(default_key_dir, Ok)?;
         let memory = StateDirectory::new(global.state.clone().or_else(default_state_dir));
         let named = global.ledger.clone();
         let named = named.unwrap_or_else(|| PathBuf::from("./althing-ledger"));
         let is_quiet = global.quiet;
-        let upstream = upstream::named(&named, wait_of(global), move |text| {
+        let upstream = upstream::named(&named, wait_of(global), urgency, move |text| {
             if !is_quiet {
                 // A note that nobody can read is lost.
                 let _ = writeln!(io::stderr(), "note: {}", escaped(text));
@@ -91,6 +98,7 @@ impl CliSession {
             has_synced: Cell::new(false),
             trouble: RefCell::default(),
             warns_of_failed_sync: Cell::new(true),
+            has_named_settings: Cell::new(false),
             keys: match &global.journal {
                 Some(dir) => KeyStore::new(keys).with_journal_dir(dir),
                 None => KeyStore::new(keys),

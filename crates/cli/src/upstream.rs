@@ -13,23 +13,34 @@ use althing::storage::{LockTimeout, Upstream, UpstreamError};
 
 pub use local_data::copy_of;
 
+/// How a command treats a database that does not answer.
+#[derive(Clone, Copy)]
+pub enum Urgency {
+    /// It can't do without the database, so it waits and says so.
+    Normal,
+    /// It soon goes on with the cache, and reports the outage itself.
+    Urgent,
+}
+
 /// The upstream that `ledger` names; `None` where it is a directory. `wait` is how long it is waited for at
 /// first, and `tell` is told of that.
 pub fn named(
     ledger: &Path,
     wait: LockTimeout,
+    urgency: Urgency,
     tell: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<Option<Arc<dyn Upstream>>, CliError> {
     let url = ledger
         .to_str()
         .filter(|text| text.starts_with("postgres://") || text.starts_with("postgresql://"));
-    url.map(|url| table(url, wait, tell)).transpose()
+    url.map(|url| table(url, wait, urgency, tell)).transpose()
 }
 
 #[cfg(feature = "postgres")]
 fn table(
     url: &str,
     wait: LockTimeout,
+    urgency: Urgency,
     tell: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<Arc<dyn Upstream>, CliError> {
     use althing_postgres::{DatabaseAddress, DatabaseAddressError, PostgresTable};
@@ -37,18 +48,18 @@ fn table(
     let address: DatabaseAddress = url
         .parse()
         .map_err(|error: DatabaseAddressError| CliError::usage(error.code(), error.to_string()))?;
-    Ok(Arc::new(
-        PostgresTable::new(address)
-            .waiting(wait)
-            .interactive()
-            .telling(tell),
-    ))
+    let table = PostgresTable::new(address).waiting(wait).interactive();
+    Ok(Arc::new(match urgency {
+        Urgency::Normal => table.telling(tell),
+        Urgency::Urgent => table.urgent(),
+    }))
 }
 
 #[cfg(not(feature = "postgres"))]
 fn table(
     _: &str,
     _: LockTimeout,
+    _: Urgency,
     _: impl Fn(&str) + Send + Sync + 'static,
 ) -> Result<Arc<dyn Upstream>, CliError> {
     Err(CliError::usage(

@@ -25,7 +25,7 @@ use crate::store::place::{change_role, followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::REQUEST_TIMEOUT;
 use crate::transport::breaker::Breaker;
-use crate::transport::connection::{Connection, Connector, HostError};
+use crate::transport::connection::{Connection, Connector, HostConnection, HostError};
 use crate::transport::http::HttpHost;
 use althing::authorization::{Fault, Role};
 use althing::ledger::ViewLoader;
@@ -148,6 +148,8 @@ pub(crate) struct Replica {
     pub(crate) settings: Settings,
     /// The local ledger.
     pub copy: LedgerCopy,
+    /// True if `join` has to treat the directory as the cache of a database.
+    pub(crate) is_cache: bool,
     /// Kept while it works, to save a login and a handshake for every sync.
     connection: Option<(String, Connection)>,
 }
@@ -161,6 +163,7 @@ impl Replica {
         Self {
             settings,
             copy,
+            is_cache: false,
             connection: None,
         }
     }
@@ -214,6 +217,10 @@ impl Replica {
             change_role(&dir, Some(url))?;
         }
 
+        if self.is_cache && local.role() != Role::Replica {
+            self.check_failover(host.as_ref())?;
+        }
+
         restored::forget_signature(&dir)?;
         self.copy.discards_history = discard_history;
         let synced = self.copy.exchange(host.as_ref(), now);
@@ -236,6 +243,21 @@ impl Replica {
 
         self.connection = Some((url.to_owned(), host));
         Ok(synced)
+    }
+
+    /// Fails unless `server` knows of a later host than the database's. A join fills only the cache, which must not get
+    /// ahead of a database that is still the group's ledger.
+    fn check_failover(&mut self, server: &dyn HostConnection) -> Result<(), CopyError> {
+        let term = self.copy.existing()?.map_or(0, |view| view.state.term);
+        if server.checkpoint()?.head().origin.term > term {
+            return Ok(());
+        }
+        Err(CopyError::coded(
+            "join.database",
+            "this ledger is in a database, which joins a server only after another member has become the host",
+            "if the database has lost entries, keep `althing serve` running here, and a replica returns them; or run \
+             `althing export --format segments DIR` at a member, and `althing import DIR` here",
+        ))
     }
 
     /// Ends the wait after a restore, and clears the faults of the history that the operator has just discarded.

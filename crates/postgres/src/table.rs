@@ -24,6 +24,9 @@ use althing::values::digest::Digest;
 /// server may take for it.
 const PATIENCE: Duration = Duration::from_secs(60);
 
+/// The same for a caller that can do without the database. Two requests that time out take longer than this.
+const URGENT_PATIENCE: Duration = Duration::from_secs(8);
+
 /// Commits something that nobody reads.
 const COMMIT: &str = "SELECT pg_logical_emit_message(true, 'althing', '')";
 
@@ -51,6 +54,7 @@ pub struct PostgresTable {
     /// Time that another server is waited for, and the end of an append.
     patience: Duration,
     is_interactive: bool,
+    is_urgent: bool,
     tell: Option<Tell>,
     slot: Mutex<Slot>,
 }
@@ -68,6 +72,8 @@ struct Slot {
     next_server: usize,
     /// True if the current outage has been announced.
     has_told: bool,
+    /// For an urgent caller: when a request was last given up, and why.
+    given_up: Option<(Instant, Cause, String)>,
 }
 
 impl fmt::Debug for PostgresTable {
@@ -87,6 +93,7 @@ impl PostgresTable {
             first: Duration::ZERO,
             patience: PATIENCE,
             is_interactive: false,
+            is_urgent: false,
             tell: None,
             slot: Mutex::default(),
         }
@@ -121,6 +128,16 @@ impl PostgresTable {
     #[must_use]
     pub const fn interactive(mut self) -> Self {
         self.is_interactive = true;
+        self
+    }
+
+    /// Gives up on an append after about ten seconds, unless [`waiting`](Self::waiting) has allowed more. Requests that
+    /// closely follow a failed one fail at once, so that their waits don't add up.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn urgent(mut self) -> Self {
+        self.patience = self.first.max(URGENT_PATIENCE);
+        self.is_urgent = true;
         self
     }
 
@@ -168,6 +185,13 @@ impl PostgresTable {
         let began = Instant::now();
         let mut slot = self.lock();
         let mut was_sent = false;
+        if let Some((at, cause, message)) = &slot.given_up
+            && at.elapsed() < URGENT_PATIENCE
+        {
+            let error = ServerError::new(*cause, message);
+            return Err(Unanswered { error, was_sent });
+        }
+
         loop {
             let was_connected = slot.connection.is_some();
             let answer = slot.connection(&self.address).and_then(|connection| {
@@ -198,6 +222,9 @@ impl PostgresTable {
                 false => self.first,
             };
             if began.elapsed() >= time {
+                if self.is_urgent {
+                    slot.given_up = Some((Instant::now(), error.cause, error.to_string()));
+                }
                 return Err(Unanswered { error, was_sent });
             }
             if !std::mem::replace(&mut slot.has_told, true) {

@@ -8,7 +8,7 @@ use crate::plan::dormant::is_dormant;
 use crate::plan::prospect::check_approval;
 use crate::plan::wider::is_disowned;
 use crate::plan::{Consequences, Future, PlanStep, Prospect, StatementDraft, crossing, past_of};
-use crate::rules::action::{Action, Matter};
+use crate::rules::action::{Action, FreezeTarget, Matter};
 use crate::rules::event::Event;
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::Decision;
@@ -80,7 +80,7 @@ impl Planner<'_> {
         Ok((id, step))
     }
 
-    /// The rules know only the ledger, so they say "not frozen" of a freeze that is pending.
+    /// The rules say "not frozen" also if the freeze is pending, or is the freeze of everything.
     fn explain(&self, refusal: Refusal, action: &Action) -> PlanError {
         let (Refusal::NotFrozen, Action::LiftFreeze { target }) = (&refusal, action) else {
             return refusal.into();
@@ -89,8 +89,17 @@ impl Planner<'_> {
         let freeze = pending
             .iter()
             .find(|stop| stop.reason == CheckReason::Frozen && stop.target == *target);
+        let recorded = self
+            .ledger
+            .grants
+            .freezes(self.now)
+            .map(|(target, _)| target);
+        let is_all_frozen = recorded
+            .chain(pending.iter().map(|stop| &stop.target))
+            .any(|target| *target == FreezeTarget::Everything);
         match freeze {
             Some(freeze) => Hazard::unrecorded_freeze(freeze.proposal).into(),
+            None if is_all_frozen => Hazard::frozen_with_everything(target).into(),
             None => refusal.into(),
         }
     }

@@ -1,7 +1,6 @@
 //! Stops that a member's server should have confirmed by now.
 
 use crate::situation::Situation;
-use althing::receipts::confirmation::Outcome;
 use althing::rules::grants::CheckReason;
 use althing::{NodeId, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, Replication};
@@ -41,8 +40,9 @@ impl OverdueStop {
                 continue;
             }
 
-            let silent = stop.members.with(Outcome::Unconfirmed);
-            let members = silent.filter_map(|it| Some(state.members.named(&it.member)?.0));
+            let members = stop
+                .awaited()
+                .filter_map(|name| Some(state.members.named(name)?.0));
             let members = Vec::from_iter(members.filter(|member| servers.contains(member)));
             if !members.is_empty() {
                 let stop = stop.clone();

@@ -70,6 +70,10 @@ impl Alert<'_> {
                 members::confirmations(names, &stop.members)
             ),
             Self::Unconfirmed(overdue) => unconfirmed(overdue, names),
+            Self::ServerDown(url) if is_hosts_address(url, state) => format!(
+                "the replicas expect this host at {url}, but no server runs here, so they get no new decisions. \
+                 Start its service, or run `althing serve` with its usual options."
+            ),
             Self::ServerDown(url) => format!(
                 "the group expects this installation at {url}, but no server runs here, so a stop may not arrive. \
                  Start its service, or run `althing serve --url {}` with its other options. If it is no longer \
@@ -97,8 +101,8 @@ impl Alert<'_> {
             ),
             Self::ExpiringToken(token) => token.warning(),
             Self::DroppedDecision(dropped) => format!(
-                "{} was {}, but a failover dropped that decision. It still applies here: have the group \
-                 decide it again, or run `althing unblock --dropped {}`.",
+                "{} was {}, but the ledger has lost that decision in a failover or a restore. It still applies \
+                 here: have the group decide it again, or run `althing unblock --dropped {}`.",
                 names.identifier(&dropped.target.to_string()),
                 dropped.reason,
                 dropped.proposal.short()
@@ -155,6 +159,10 @@ impl Alert<'_> {
             }
         }
     }
+}
+
+fn is_hosts_address(url: &str, state: &State) -> bool {
+    (state.host.url.as_ref()).is_some_and(|address| address.as_str() == url)
 }
 
 fn unconfirmed(overdue: &OverdueStop, names: &Names<'_>) -> String {

@@ -245,7 +245,11 @@ fn create(
     let mut lines = Vec::from(trust.fields());
     if let Some(stop) = verified.stop() {
         lines.push(("confirmations", stop.sentence()));
-        for warning in stop::lost_confirmations(stop, &session.view()?.state) {
+        let lost = stop::lost_confirmations(stop, &session.view()?.state);
+        for warning in lost
+            .into_iter()
+            .chain(stop::impossible_confirmations(stop, session)?)
+        {
             session.warn(&escaped(&warning));
         }
     }

@@ -46,8 +46,10 @@ pub fn run(
     if status.name.is_none() && !output.is_json() {
         session.leave_trouble_to_report();
     }
+    // The installation's health reports a database that can't be read.
     let node = session
-        .confirming_node()
+        .fetch_database_if_reachable()
+        .and_then(|_| session.confirming_node())
         .map_err(|error| with_blocks(error, session))?;
     session.compare_published()?;
     if !session.is_offline() {
@@ -103,10 +105,15 @@ pub fn run(
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
     let cluster = (ClusterRole::of(node).cluster_status().transpose())
         .inspect_err(|error| session.warn(&escaped(&error.to_string())));
-    let mut not_reached = Vec::new();
-    if !status.pending_stops.is_empty() {
-        not_reached = Replication::of(node).not_reached(&status.node);
-    }
+    let pending = status.node.pending_stops.iter();
+    let not_reached = pending
+        .map(|stop| {
+            (
+                stop.proposal,
+                Replication::of(node).not_reached(&status.node, stop),
+            )
+        })
+        .collect();
     let checkpoint = status.node.checkpoint.as_ref();
     output.show(&StatusReport {
         status: &status,

@@ -175,6 +175,21 @@ fn result(outcome: &StopSummary, revokes: bool, state: Option<&State>) -> Text {
     text
 }
 
+/// Machines on a database hear from the peers only if they have a machine key.
+fn not_in_database(target: &FreezeTarget) -> String {
+    let (what, argument) = match target {
+        FreezeTarget::Everything => ("their models".to_owned(), "NAME".to_owned()),
+        FreezeTarget::Subject(subject) => (
+            layout::bare_name(subject),
+            layout::shell_word(subject.as_str()),
+        ),
+    };
+    format!(
+        "the database does not have this stop yet, so its machines without a machine key keep running {what}. Run \
+         `althing block {argument}` on each of them, and repeat this command until the stop is in the ledger."
+    )
+}
+
 fn is_allowed_at(state: &State, subject: &Subject, at: Timestamp) -> bool {
     let standings = Standings::of(state);
     [GrantKind::Model, GrantKind::Agent]
@@ -196,7 +211,9 @@ pub fn run(
         true => None,
         false => Some(session.signer(&key_name)?),
     };
-    session.fetch_database_if_reachable()?;
+    if let Some(outage) = session.fetch_database_if_reachable()? {
+        session.warn(&format!("{}; using the local cache", escaped(&outage)));
+    }
     session.sync_once(SyncOptions {
         is_brief: true,
         asks_everyone: true,
@@ -211,10 +228,7 @@ pub fn run(
     let committed = session.commit(&mut key, &plan.plan)?;
     if let Some(outcome) = committed.stop_summary {
         if committed.kept.is_some() && session.upstream().is_some() {
-            session.warn(
-                "the database does not have this stop yet, so only the machines that a peer reaches know of it. \
-                 Repeat this command until it is in the ledger.",
-            );
+            session.warn(&not_in_database(&outcome.subject));
         }
         for warning in &outcome.warnings {
             session.warn(&escaped(warning));

@@ -19,7 +19,7 @@ use althing::authorization::{Authorizer, Question};
 use althing::ledger::clock::system_time;
 use althing::model_files::ApprovedFiles;
 use althing::records::{DeniedRequest, EventKind, LogForm, RecordEvent, RecordKind};
-use althing::{Context, DenialLog, Digest, GrantKind, Records, Subject, Timestamp};
+use althing::{Context, DenialLog, Digest, GrantKind, Records, Seconds, Subject, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::{BackgroundWorker, EnforcementPoints, WaitingWrapper};
 use althing_views::answer::AnswerView;
@@ -76,6 +76,7 @@ impl Authority {
         }
         session.sync_briefly()?;
         let node = session.node_for_records()?;
+        session.warn_without_credentials(node);
         let worker = BackgroundWorker::start(node, |error| {
             warn(
                 "stops are not being recorded or confirmed",
@@ -129,9 +130,12 @@ impl Authority {
         }
     }
 
-    /// Returns whether this machine applies a freshness limit that its server does not know of.
-    pub const fn limits_server(&self) -> bool {
-        matches!(self, Self::Remote(server) if server.has_max_staleness())
+    /// The freshness limit of this machine's operator.
+    pub fn max_staleness(&self) -> Option<Seconds> {
+        match self {
+            Self::Local { node, .. } => node.ledger().max_staleness(),
+            Self::Remote(server) => server.max_staleness(),
+        }
     }
 
     /// The local ledger as it is now, to explain a decision with.

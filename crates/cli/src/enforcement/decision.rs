@@ -68,11 +68,23 @@ impl Decision {
         self.override_until.is_some() || self.overridden
     }
 
-    /// How much longer the grant's freshness limit lets anybody rely on this answer; `None` without such a limit.
-    pub fn remaining_freshness(&self) -> Option<Duration> {
-        let limit = self.fresh_within?.get();
+    /// How much longer the grant's freshness limit and the operator's let a wrapper rely on this answer; `None` if
+    /// neither applies.
+    pub fn remaining_freshness(&self, max_staleness: Option<Seconds>) -> Option<Duration> {
         let staleness = self.staleness().map_or(0, Seconds::get);
-        Some(Duration::from_secs(limit.saturating_sub(staleness)))
+        let rest_of = |limit: Seconds| Duration::from_secs(limit.get().saturating_sub(staleness));
+
+        // An override suspends only the operator's limit. Older servers don't say until when.
+        let of_operator = match self.override_until {
+            Some(end) => {
+                let suspended = end.as_micros().saturating_sub(self.at.as_micros());
+                max_staleness.map(|limit| rest_of(limit).max(Duration::from_micros(suspended)))
+            }
+            None if self.overridden => None,
+            None => max_staleness.map(rest_of),
+        };
+        let of_grant = self.fresh_within.map(rest_of);
+        of_grant.into_iter().chain(of_operator).min()
     }
 }
 
@@ -112,6 +124,46 @@ impl From<&AnswerView> for Decision {
             staleness_seconds: answer.staleness_seconds,
             override_until: answer.override_until,
             ..Self::from(&answer.view)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// The seconds for which a yes that is 5 seconds stale lasts, under an operator's limit of 20.
+    fn remaining(fields: &Value) -> Option<u64> {
+        let mut answer = json!({
+            "allowed": true, "sentence": "", "obligations": {}, "outside": [], "as_of_seq": 1, "kind": "model",
+            "subject": "urn:model:triage", "reason": "granted", "at": "2027-01-01T00:00:00.000000Z",
+            "staleness_seconds": 5,
+        });
+        for (name, value) in fields.as_object().unwrap() {
+            answer[name] = value.clone();
+        }
+        let decision = Decision::deserialize(answer).unwrap();
+        let remaining = decision.remaining_freshness(Seconds::new(20));
+        remaining.map(|time| time.as_secs())
+    }
+
+    #[test]
+    fn the_stricter_limit_counts_and_an_override_suspends_only_the_operators() {
+        let in_a_minute = "2027-01-01T00:01:00.000000Z";
+        for (fields, expected) in [
+            (json!({}), Some(15)),
+            (json!({"fresh_within": 10}), Some(5)),
+            (json!({"fresh_within": 30}), Some(15)),
+            (json!({"override_until": in_a_minute}), Some(60)),
+            (
+                json!({"override_until": in_a_minute, "fresh_within": 30}),
+                Some(25),
+            ),
+            (json!({"overridden": true}), None),
+        ] {
+            assert_eq!(remaining(&fields), expected, "{fields}");
         }
     }
 }

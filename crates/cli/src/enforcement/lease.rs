@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::authority::{Authority, Decision};
 use super::server::Server;
-use super::warnings::warn;
+use super::warnings::{note, warn};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::ledger::past::AsOf;
@@ -35,10 +35,11 @@ pub struct Holder {
     due: Instant,
     has_failed: bool,
     has_warning: bool,
+    has_reported_outage: bool,
     has_expiring_token: bool,
     /// The last decision, if it allowed.
     allowed: Option<Decision>,
-    /// When the freshness limit of the last decision's grant runs out, if it has one.
+    /// When the last decision gets too old for its grant's freshness limit or the operator's, if there is one.
     fresh_until: Option<Instant>,
     /// True if the server has just said that the same grant still allows the lease.
     is_unchanged: bool,
@@ -85,9 +86,10 @@ impl Holder {
             due: Instant::now(),
             has_failed: false,
             has_warning: false,
+            has_reported_outage: false,
             has_expiring_token: false,
             allowed: None,
-            fresh_until: fresh_until(decision, Instant::now()),
+            fresh_until: fresh_until(authority, decision, Instant::now()),
             is_unchanged: false,
             has_spool: true,
             was_denied: false,
@@ -119,8 +121,22 @@ impl Holder {
     }
 
     pub fn decide(&mut self) -> Result<Decision, CliError> {
+        let decision = self.ask();
+        if decision.is_ok() && !self.has_warning && std::mem::take(&mut self.has_reported_outage) {
+            note("stops reach this wrapper again");
+        }
+        decision
+    }
+
+    /// Warns that an outage has begun. Its end is reported with the next decision.
+    pub fn warn_of_outage(&mut self, what: &str, cause: &str) {
+        warn(what, cause);
+        self.has_reported_outage = true;
+    }
+
+    fn ask(&mut self) -> Result<Decision, CliError> {
         // A renewal does not say how stale the server's ledger is, so under a freshness limit only a check will do.
-        let has_limit = self.fresh_until.is_some() || self.authority.limits_server();
+        let has_limit = self.fresh_until.is_some() || self.authority.max_staleness().is_some();
         if std::mem::take(&mut self.is_unchanged)
             && !has_limit
             && let Some(allowed) = &self.allowed
@@ -131,7 +147,7 @@ impl Holder {
         let asked_at = Instant::now();
         let decision = (self.authority).decide(self.lease.kind, &self.lease.subject, &self.context);
         if let Ok(decision) = &decision {
-            self.fresh_until = fresh_until(decision, asked_at);
+            self.fresh_until = fresh_until(&self.authority, decision, asked_at);
         }
         self.allowed = decision.as_ref().ok().filter(|it| it.allowed).cloned();
         if let Ok(decision) = &decision
@@ -148,8 +164,7 @@ impl Holder {
         decision
     }
 
-    /// Returns whether the last decision is too old for its grant. The group set that limit, so no tolerance outlasts
-    /// it.
+    /// Returns whether the last decision is too old for a freshness limit, which no tolerance outlasts.
     pub fn is_past_freshness_limit(&self) -> bool {
         self.fresh_until.is_some_and(|end| Instant::now() >= end)
     }
@@ -157,6 +172,10 @@ impl Holder {
     /// Renews the lease, and returns once the decision may have changed, or after `longest`.
     pub fn wait(&mut self, longest: Duration) {
         let (authority, started) = (Arc::clone(&self.authority), Instant::now());
+        // A server that hangs must not keep the wrapper waiting past a limit.
+        let longest = self.fresh_until.map_or(longest, |end| {
+            longest.min(end.saturating_duration_since(started).max(TICK))
+        });
         let server = match &*authority {
             Authority::Local { node, .. } => return self.wait_locally(node, longest),
             Authority::Remote(server) => server,
@@ -206,11 +225,10 @@ impl Holder {
         let failure = EnforcementPoints::of(node)
             .hold(self.lease.clone(), None)
             .err();
-        let warning = node
-            .authorizer()
-            .ok()
-            .and_then(|now| now.health().warning());
-        self.report(failure.map(|error| error.to_string()), warning);
+        self.report_renewal(failure.map(|error| error.to_string()));
+        if let Ok(authorizer) = node.authorizer() {
+            self.report_health(authorizer.health().warning().as_deref());
+        }
     }
 
     /// Returns whether the lease is still allowed.
@@ -218,7 +236,8 @@ impl Holder {
         let reply = server.hold(&self.lease, wait);
         match &reply {
             Ok(reply) => {
-                self.report(None, reply["warning"].as_str().map(str::to_owned));
+                self.report_renewal(None);
+                self.report_health(reply["warning"].as_str());
                 let expiry = reply["token_expires_at"].as_str();
                 if !self.has_expiring_token
                     && let Some(at) = expiry
@@ -236,15 +255,15 @@ impl Holder {
             Err(error) if error.code() == UNLISTED && wait.is_none() => {}
             Err(error) => {
                 self.due = Instant::now() + RENEWAL;
-                self.report(Some(error.to_string()), None);
+                self.report_renewal(Some(error.to_string()));
             }
         }
         self.is_unchanged = reply.as_ref().is_ok_and(|reply| reply["unchanged"] == true);
         reply.map(|reply| reply["allowed"] == true)
     }
 
-    /// Warns of each kind of trouble when it begins.
-    fn report(&mut self, failure: Option<String>, warning: Option<String>) {
+    /// Warns when renewals begin to fail.
+    fn report_renewal(&mut self, failure: Option<String>) {
         if !self.has_failed
             && let Some(cause) = &failure
         {
@@ -253,18 +272,22 @@ impl Holder {
                 cause,
             );
         }
-        if !self.has_warning
-            && let Some(cause) = &warning
-        {
-            warn("a stop may not reach this wrapper", cause);
-        }
         self.has_failed = failure.is_some();
+    }
+
+    /// Passes on the installation's warning when it begins.
+    fn report_health(&mut self, warning: Option<&str>) {
+        if !self.has_warning
+            && let Some(cause) = warning
+        {
+            self.warn_of_outage("a stop may not reach this wrapper", cause);
+        }
         self.has_warning = warning.is_some();
     }
 }
 
-fn fresh_until(decision: &Decision, asked_at: Instant) -> Option<Instant> {
-    asked_at.checked_add(decision.remaining_freshness()?)
+fn fresh_until(authority: &Authority, decision: &Decision, asked_at: Instant) -> Option<Instant> {
+    asked_at.checked_add(decision.remaining_freshness(authority.max_staleness())?)
 }
 
 /// The error of a start that the group has not denied, and that may succeed later.

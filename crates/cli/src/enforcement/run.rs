@@ -528,7 +528,7 @@ fn follow(mut holder: Holder, beat: Duration, waker: Waker) -> Receiver<News> {
             holder.wait(if was_available { beat } else { Duration::ZERO });
             let decision = holder.decide();
             if was_available && let Err(error) = &decision {
-                warn(
+                holder.warn_of_outage(
                     "no decision is available; the command stops if this lasts",
                     &error.message,
                 );

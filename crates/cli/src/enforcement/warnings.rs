@@ -43,3 +43,7 @@ pub fn write(text: &str) {
 pub fn warn(what: &str, cause: &str) {
     write(&format!("althing: warning: {what}: {}\n", escaped(cause)));
 }
+
+pub fn note(what: &str) {
+    write(&format!("althing: {what}\n"));
+}

@@ -82,21 +82,17 @@ impl CliSession {
     }
 
     /// Updates the cache of a database if it can, and otherwise lets the command go on with what is cached. A stop can
-    /// be signed and passed to the peers without the database.
-    pub fn fetch_database_if_reachable(&self) -> Result<(), CliError> {
+    /// be signed, passed to the peers and watched without the database. Returns why the cache is not current.
+    pub fn fetch_database_if_reachable(&self) -> Result<Option<String>, CliError> {
         let Err(error) = self.fetch_database_once() else {
-            return Ok(());
+            return Ok(None);
         };
         let is_outage = ["upstream.failed", "ledger.in-use"].contains(&error.code.as_str());
         if !is_outage || upstream::local_data::id_in(&self.ledger).is_none() {
             return Err(error);
         }
-        self.warn(&format!(
-            "{}; using the local cache",
-            escaped(&error.message)
-        ));
         self.cache.set(CacheState::Stale);
-        Ok(())
+        Ok(Some(error.message.clone()))
     }
 
     /// Updates the cache of a database, which need not exist yet.

@@ -80,11 +80,18 @@ impl CliSession {
 
     /// As [`node`](Self::node), once this installation has confirmed the recent stops and has the others' confirmations.
     pub fn confirming_node(&self) -> Result<&Arc<Node>, CliError> {
+        let lacks_database = self.cache.get() == CacheState::Stale;
         self.sync_once(SyncOptions {
-            is_brief: false,
+            // A full sync would try to deliver the kept statements.
+            is_brief: lacks_database,
             asks_everyone: true,
         })?;
         let node = self.node()?;
+        if lacks_database && node.is_host() {
+            // The failure then shows in the node's health.
+            let _ = node.ledger().read_database();
+        }
+
         // Nothing runs under an auditor's copy, which is often read-only.
         if RecordLog::at(&self.ledger).is_export() {
             return Ok(node);
@@ -142,7 +149,9 @@ impl CliSession {
 
     /// Syncs once more, briefly, after the command has waited for its user.
     pub fn sync_again(&self) -> Result<(), CliError> {
-        self.fetch_database()?;
+        if self.cache.get() != CacheState::Stale {
+            self.fetch_database()?;
+        }
         self.has_synced.set(false);
         self.sync_briefly()
     }
@@ -164,11 +173,25 @@ impl CliSession {
                     let cause = escaped(&error.to_string());
                     self.warn(&format!("{cause}; using the local replica"));
                 }
-                if may_lack_settings(node, &error) {
+                if may_lack_settings(node, &error) && !self.has_named_settings.replace(true) {
                     self.warn(MISSING_SETTINGS);
                 }
                 self.trouble.replace(Some(error.to_string()));
             }
+        }
+    }
+
+    /// Warns a wrapper on a replica that can't log in to the peers, unless a server here hears from them. Such a wrapper
+    /// may work for months, and then miss a stop while the host is down.
+    pub fn warn_without_credentials(&self, node: &Node) {
+        if EnforcementPoints::of(node).is_unserved_replica()
+            && !has_credentials(node)
+            && !self.has_named_settings.replace(true)
+        {
+            self.warn(&format!(
+                "without a member's key or a token, a stop can't reach this wrapper while the host is down: \
+                 {MISSING_SETTINGS}"
+            ));
         }
     }
 
@@ -275,10 +298,13 @@ fn may_lack_settings(node: &Node, error: &NodeError) -> bool {
     let NodeError::Copy(CopyError::Host(error)) = error else {
         return false;
     };
+    error.is_certificate_refused() || error.is_login_refused() && !has_credentials(node)
+}
+
+fn has_credentials(node: &Node) -> bool {
     let view = node.ledger().last_view();
     let has_key = view.is_some_and(|view| node.own_member(&view.state).is_some());
-    let has_token = HOST_TOKEN.exists(ledger_dir(node));
-    error.is_certificate_refused() || error.is_login_refused() && !has_key && !has_token
+    has_key || HOST_TOKEN.exists(ledger_dir(node))
 }
 
 fn is_time(head: Timestamp, now: Timestamp) -> bool {

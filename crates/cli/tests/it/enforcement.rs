@@ -291,6 +291,7 @@ fn an_outage_prevents_a_start_but_stops_a_command_only_after_the_tolerance() {
     }
     server.signal(Signal::CONT);
     assert_eq!(strict.exit_code(), Some(1));
+    tolerant.says("stops reach this wrapper again");
     assert_eq!(tolerant.send("still up").line(), "still up");
     group.decide("revoke-model triage");
     assert_eq!(tolerant.exit_code(), Some(3));
@@ -305,6 +306,23 @@ fn no_tolerance_keeps_a_command_running_past_its_grants_freshness_limit() {
     assert_eq!(model.send("up").line(), "up");
     drop(server);
     assert_eq!(model.exit_code(), Some(1));
+}
+
+#[test]
+fn no_tolerance_keeps_work_going_past_the_operators_freshness_limit() {
+    const CALL: &str = r#"{"id":7,"method":"tools/call","params":{"name":"pay"}}"#;
+    const OPTIONS: &str = "--max-staleness 2s --tolerance 600 -- cat";
+    let group = Group::granting("authorize-model triage");
+    group.decide("authorize-agent booker");
+    let (server, url) = group.serve();
+    let mut model = group.start_remote(&url, &format!("run triage {OPTIONS}"));
+    let mut mcp = group.start_remote(&url, &format!("mcp booker {OPTIONS}"));
+    assert_eq!(model.send("up").line(), "up");
+    assert_eq!(mcp.send(CALL).line(), CALL);
+
+    drop(server);
+    assert_eq!(model.exit_code(), Some(1));
+    assert_eq!(mcp.json()["method"], "notifications/cancelled");
 }
 
 #[test]

@@ -401,6 +401,7 @@ impl NodeBuilder {
     ) -> Result<(Arc<Node>, SyncReport), NodeError> {
         let mut replica = self.replica()?;
         replica.settings.breaker = None;
+        replica.is_cache = self.database.is_some();
         replica.copy.key = join.key.map(|key| key.open()).transpose()?;
 
         let now = match self.options.given_time {

@@ -44,6 +44,9 @@ pub struct ConfirmedStop {
     pub members: GroupOutcome,
     /// The subject's grants that this installation allows now: later ones, or those that the stop did not cover.
     pub remaining_grants: Vec<GrantId>,
+    /// The names of the unconfirmed members who will stay so, because they have machines on a database.
+    #[serde(skip)]
+    pub on_databases: Vec<String>,
 }
 
 impl ConfirmedStop {
@@ -52,9 +55,31 @@ impl ConfirmedStop {
     pub fn is_still_running(&self) -> bool {
         self.members.with(Outcome::StillRunning).next().is_some()
     }
+
+    /// The names of the unconfirmed members whose confirmation may still come.
+    pub fn awaited(&self) -> impl Iterator<Item = &str> {
+        let silent = self.members.with(Outcome::Unconfirmed);
+        let awaited = silent.filter(|it| !self.on_databases.contains(&it.member));
+        awaited.map(|it| it.member.as_str())
+    }
+
+    pub(super) fn has_report_from(&self, member: &str) -> bool {
+        self.members.0.iter().any(|it| {
+            it.member == member
+                && !matches!(it.outcome, Outcome::Unconfirmed | Outcome::CannotConfirm)
+        })
+    }
 }
 
 impl EnforcementPoints<'_> {
+    /// Returns whether the members' confirmations arrive here. A database does not carry them, so its machines get them
+    /// only from the peers, for which they need a machine key.
+    #[must_use]
+    pub fn receives_confirmations(&self, state: &State) -> bool {
+        let node = self.node;
+        !node.is_cache || !node.is_host() || node.own_member(state).is_some()
+    }
+
     /// The pending stops and those of the last 30 days, the newest first.
     #[must_use]
     pub fn recent_stops(&self, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
@@ -155,6 +180,7 @@ impl Node {
         let store = ConfirmationStore::open(self.dir());
         let enrolments = self.verified(&store, store.names_of(ENROLMENTS), state);
         let host_start = self.confirms_since();
+        let database_members = self.members_on_databases(&enrolments, state);
 
         let outcome = |stop: Stop| {
             let statements = self.verified(&store, store.names_of(stop.proposal), state);
@@ -179,6 +205,19 @@ impl Node {
             let members = GroupOutcome::of(decided, members, &statements, host_start)
                 .timed_from(stop.signed_at(state));
 
+            let mut on_databases =
+                Vec::from_iter(database_members.iter().map(|it| state.members.name_of(*it)));
+            on_databases.retain(|name| {
+                members
+                    .with(Outcome::Unconfirmed)
+                    .any(|it| it.member == *name)
+            });
+            let mut sentence = members.to_string();
+            if !on_databases.is_empty() {
+                sentence += "; a member on PostgreSQL never confirms: ";
+                sentence += &on_databases.join(", ");
+            }
+
             ConfirmedStop {
                 remaining_grants: match &stop.target {
                     FreezeTarget::Subject(subject) => remaining_grants(subject, authorizer),
@@ -189,8 +228,9 @@ impl Node {
                 cause: stop.reason,
                 decided_at: stop.at,
                 recorded: stop.entry.is_some(),
-                sentence: members.to_string(),
+                sentence,
                 members,
+                on_databases,
             }
         };
         stops.into_iter().map(outcome).collect()

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use super::{EnforcementPoints, Node, NodeError, SyncOptions};
 use crate::protocol::role::Reason;
 use crate::threads;
-use althing::receipts::confirmation::{Confirmation, Outcome};
+use althing::receipts::confirmation::Confirmation;
 use althing::receipts::{ReceiptFile, ReceiptFileError, SelectError, VerifiedReceiptFile};
 use althing::storage::LedgerReader;
 use althing::{Checkpoint, GrantId, MlDsaVerifier, ProposalId, ProposalStatus, Seconds, Signed};
@@ -212,7 +212,8 @@ impl RecordedStop<'_> {
         let stops = points.stops_where(&authorizer, |id, _| id == self.proposal);
         stops.iter().any(|stop| {
             let is_recent = authorizer.now() < stop.decided_at.saturating_add(RECENT);
-            let is_silent = stop.members.with(Outcome::Unconfirmed).next().is_some();
+            let is_silent = stop.awaited().next().is_some()
+                && points.receives_confirmations(authorizer.state());
             is_recent && (stop.is_still_running() || is_silent && !self.node.expects_nobody())
         })
     }

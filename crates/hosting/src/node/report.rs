@@ -1,11 +1,12 @@
 //! What an installation knows beyond its ledger, for `status`, pages and metrics.
 
 use std::collections::BTreeSet;
+use std::slice;
 
 use serde::Serialize;
 
 use super::gate::is_overdue;
-use super::parts::{ClusterRole, Replication};
+use super::parts::{ClusterRole, EnforcementPoints, Replication};
 use super::{Node, NodeError};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{describe, is_recorded};
@@ -72,10 +73,10 @@ impl Replication<'_> {
         )?)
     }
 
-    /// The names of the members whom a stop that is not in the ledger may not have reached, as of the last exchanges.
+    /// The names of the members whom a stop that is not in the ledger may not have reached.
     #[must_use]
-    pub fn not_reached(&self, report: &NodeReport) -> Vec<String> {
-        self.node.not_reached(report, true)
+    pub fn not_reached(&self, report: &NodeReport, stop: &StopProgress) -> Vec<String> {
+        self.node.not_reached(report, slice::from_ref(stop), true)
     }
 
     /// Returns whether `cursor` is an entry of the current history.
@@ -194,8 +195,32 @@ impl Node {
         stops
     }
 
-    /// The names of the members whom a stop may not have reached, as of the last exchanges.
-    pub(super) fn not_reached(&self, report: &NodeReport, is_unrecorded: bool) -> Vec<String> {
+    /// The names of the members whom `stops` may not have reached. A member that has reported on all of them has been
+    /// reached, by whatever way.
+    pub(super) fn not_reached(
+        &self,
+        report: &NodeReport,
+        stops: &[StopProgress],
+        is_unrecorded: bool,
+    ) -> Vec<String> {
+        let mut members = self.out_of_reach(report, is_unrecorded);
+        if members.is_empty() || stops.is_empty() {
+            return members;
+        }
+        let Ok(authorizer) = self.authorizer() else {
+            return members;
+        };
+
+        let ids = BTreeSet::from_iter(stops.iter().map(|stop| stop.proposal));
+        let confirmed = EnforcementPoints::of(self).known_stops(&authorizer, &ids);
+        if confirmed.len() == ids.len() {
+            members.retain(|member| !confirmed.iter().all(|stop| stop.has_report_from(member)));
+        }
+        members
+    }
+
+    /// The names of the members whom a stop would not reach, as of the last exchanges.
+    fn out_of_reach(&self, report: &NodeReport, is_unrecorded: bool) -> Vec<String> {
         let everyone = || vec!["the other members".to_owned()];
         if !is_unrecorded {
             // What a command records on the host stays there if neither the host's server nor a peer is up.

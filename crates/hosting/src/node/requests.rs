@@ -266,10 +266,13 @@ impl Node {
             self.report_missing(shown.head(), &view);
         }
 
-        if let Some(lines) = lines.filter(|_| !self.is_cache) {
+        if let Some(lines) = lines {
             let mut replica = self.replica();
             self.with(&mut replica, |replica| {
-                Ok(replica.copy.store(view.head, lines)?)
+                Ok(match self.ledger.database() {
+                    Some(database) => replica.copy.store_through(database, view.head, lines),
+                    None => replica.copy.store(view.head, lines),
+                }?)
             })?;
             // Go back to the offered checkpoint. One that was signed since the restore is void, and its later date
             // would rule out the ballots from the outage.

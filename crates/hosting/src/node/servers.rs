@@ -6,6 +6,7 @@ use std::io;
 
 use super::Node;
 use super::parts::Replication;
+use crate::store::installation::roster::Roster;
 use crate::store::place::Lock;
 use althing::side_files::SERVER_LOCK;
 use althing::storage::files;
@@ -19,7 +20,7 @@ impl Replication<'_> {
         Ok(lock)
     }
 
-    /// The address that this installation has announced, if that is still its member's address and no server runs here.
+    /// The address at which the group expects this installation, if no server runs here.
     ///
     /// It asks a lock and not the address, which may be reachable only from outside.
     #[must_use]
@@ -28,14 +29,10 @@ impl Replication<'_> {
         if node.server.is_some() {
             return None;
         }
-        let book = node.stored_book();
-        let url = book.announced_here.as_deref()?;
-        let latest = book.address_of(node.own_member(state)?)?;
-        if latest.content().address() != Some(url) {
-            return None;
-        }
-
-        (!node.is_served()).then(|| url.to_owned())
+        let url = node
+            .announced_address(state)
+            .or_else(|| node.address_for_replicas(state))?;
+        (!node.is_served()).then_some(url)
     }
 
     /// The current members that are known to have a server.
@@ -51,6 +48,24 @@ impl Replication<'_> {
 }
 
 impl Node {
+    /// The address that this installation has announced, if that is still its member's address.
+    fn announced_address(&self, state: &State) -> Option<String> {
+        let book = self.stored_book();
+        let url = book.announced_here.as_deref()?;
+        let latest = book.address_of(self.own_member(state)?)?;
+        (latest.content().address() == Some(url)).then(|| url.to_owned())
+    }
+
+    /// On a host with replicas, its address in the ledger. The server of a database may be on any other machine.
+    fn address_for_replicas(&self, state: &State) -> Option<String> {
+        let url = state.host.url.as_ref()?;
+        if !self.is_host() || self.is_cache {
+            return None;
+        }
+        let has_replicas = Roster::load(self.dir()).current(state).next().is_some();
+        has_replicas.then(|| url.as_str().to_owned())
+    }
+
     /// Returns whether a server runs in this directory.
     pub(super) fn is_served(&self) -> bool {
         self.server.is_some() || !matches!(Lock::attempt(self.dir(), SERVER_LOCK), Ok(Some(_)))

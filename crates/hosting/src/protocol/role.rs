@@ -7,7 +7,8 @@ pub(crate) const NO_MEMBER: &str = "session.no-member";
 pub(crate) const WRONG_CLOCK: &str = "session.clock";
 
 pub(crate) const BEHIND_HINT: &str = "wait for a replica to return the entries, or stop the host's server and run `althing join \
-                               MEMBER-URL` there; if no member has them, have another member take over with \
+                               MEMBER-URL` there (on PostgreSQL, `althing import` a member's `althing export \
+                               --format segments`); if no member has them, have another member take over with \
                                `althing host stand` (`althing host resume` on the host works only if its signing \
                                journal was lost too)";
 

@@ -279,7 +279,7 @@ pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeRepo
     );
     out += &gauge(
         "dropped_decisions",
-        "Revocations and freezes that a failover dropped, which still apply here.",
+        "Revocations and freezes that a failover or a restore dropped, which still apply here.",
         authorizer.dropped().len(),
     );
     out

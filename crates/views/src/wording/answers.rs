@@ -85,10 +85,10 @@ const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
             "enough members have signed a revocation that ends it, which is not in the ledger yet"
         }
         (LocalDenial::Dropped, CheckReason::Frozen) => {
-            "the group froze it, and a failover dropped that decision from the history"
+            "the group froze it, but the ledger has lost that decision in a failover or a restore"
         }
         (LocalDenial::Dropped, _) => {
-            "the group revoked it, and a failover dropped that decision from the history"
+            "the group revoked it, but the ledger has lost that decision in a failover or a restore"
         }
         (_, CheckReason::NoGrant) => "the result of the vote on it has not been confirmed yet",
         (_, CheckReason::Frozen) => {

@@ -1,5 +1,7 @@
 //! Receipts for a freeze or revocation and the members' confirmations of it.
 
+use std::collections::BTreeSet;
+
 use serde::Serialize;
 
 use super::trust::TrustView;
@@ -12,7 +14,7 @@ use althing::receipts::confirmation::{COVERAGE, Outcome};
 use althing::receipts::stop::{StopReceipt, VerifiedStop};
 use althing::replay::UncheckedSignatures;
 use althing::{Action, Checkpoint, ProposalStatus, Seconds, State};
-use althing_hosting::internal::Receipts;
+use althing_hosting::internal::{EnforcementPoints, Receipts};
 use althing_views::layout::{self, fields};
 
 const CAVEAT: &str = "This proves what the members signed, not that they told the truth.";
@@ -117,6 +119,20 @@ pub fn lost_confirmations(stop: &VerifiedStop, state: &State) -> Vec<String> {
         })
     });
     warnings.collect()
+}
+
+/// Explains the confirmations that no later receipt will have either.
+pub fn impossible_confirmations(
+    stop: &VerifiedStop,
+    session: &CliSession,
+) -> Result<Vec<String>, CliError> {
+    let points = EnforcementPoints::of(session.node()?);
+    let known = points.known_stops(&session.authorizer()?, &BTreeSet::from([stop.proposal]));
+    let members = known.iter().flat_map(|stop| &stop.on_databases);
+    let warnings = members.map(|name| {
+        format!("{name} is on PostgreSQL and so never confirms a stop; a later receipt won't be complete either")
+    });
+    Ok(warnings.collect())
 }
 
 pub fn show(stop: &VerifiedStop, trust: TrustView, output: &CliOutput) -> Result<(), CliError> {

@@ -1,6 +1,6 @@
 //! Lays out the status of the whole group for a terminal.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
@@ -56,7 +56,7 @@ pub(super) struct StatusReport<'a> {
     pub(super) unsigned_stops: Vec<ProposalId>,
     /// The members whom the pending stops may not have reached.
     #[serde(skip)]
-    pub(super) not_reached: Vec<String>,
+    pub(super) not_reached: BTreeMap<ProposalId, Vec<String>>,
     #[serde(flatten)]
     pub(super) document: StatusDocument<'a>,
     /// The last head that the host signed; `None` if nobody follows the ledger.
@@ -121,6 +121,11 @@ impl StatusReport<'_> {
         if !self.status.is_out_of_touch && health.problem().is_none() {
             return format!("{group}. Up to date at entry {entry}.");
         }
+        if self.lacks_database() {
+            return format!(
+                "{group}. At entry {entry} of this machine's cache; the database can't be read."
+            );
+        }
         match health.host_age() {
             Some(age) if self.outage().is_some() => format!(
                 "{group}. At entry {entry}, as of {} ago; the host, {}, does not answer.",
@@ -129,6 +134,12 @@ impl StatusReport<'_> {
             ),
             _ => format!("{group}. At entry {entry}."),
         }
+    }
+
+    /// Only its database can be out of a host's reach.
+    fn lacks_database(&self) -> bool {
+        let health = &self.status.health;
+        health.role() == Role::Host && health.state() == Fault::Unreachable.name()
     }
 
     /// Why the host could not be reached, if that is the worst that is wrong with this installation.

@@ -1,7 +1,7 @@
 //! The items that the status of the group and that of one subject both show.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use althing::authorization::{Block, VoteBrief};
 use althing::receipts::confirmation::Outcome;
@@ -222,7 +222,7 @@ impl<'a> Stops<'a> {
     pub(super) fn unrecorded<'s>(
         &mut self,
         stops: impl Iterator<Item = &'s PendingStop>,
-        not_reached: &[String],
+        not_reached: &BTreeMap<ProposalId, Vec<String>>,
     ) -> Text {
         let mut text = Text::new();
         for PendingStop { progress, vote } in stops {
@@ -240,10 +240,14 @@ impl<'a> Stops<'a> {
             let is_still_running = (self.unshown.iter())
                 .any(|stop| stop.proposal == progress.proposal && stop.is_still_running());
             let confirmations = self.take(progress.proposal);
+            let not_reached = not_reached
+                .get(&progress.proposal)
+                .cloned()
+                .unwrap_or_default();
             if is_still_running || not_reached.is_empty() {
                 item.append(confirmations);
             }
-            if let Some(members) = joined(not_reached.iter().cloned(), "or") {
+            if let Some(members) = joined(not_reached.into_iter(), "or") {
                 item.line(escaped(&format!("It may not have reached {members}.")));
             }
             text.hanging(id_label(self.state, progress.proposal), item);

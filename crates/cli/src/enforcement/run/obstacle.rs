@@ -89,9 +89,9 @@ impl Obstacle {
         Self::stop_in_outage(error, &cause)
     }
 
-    /// No decision was available within the grant's freshness limit.
+    /// No decision was available within a freshness limit.
     pub fn stale(error: CliError) -> Self {
-        Self::stop_in_outage(error, "its grant's freshness limit has run out")
+        Self::stop_in_outage(error, "its freshness limit has run out")
     }
 
     fn stop_in_outage(mut error: CliError, cause: &str) -> Self {

@@ -8,7 +8,7 @@ use crate::enforcement::decision::Decision;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::rules::grants::CheckReason;
-use althing::{Context, GrantKind, Subject};
+use althing::{Context, GrantKind, Seconds, Subject};
 use althing_views::layout::{duration, elapsed};
 
 impl Server {
@@ -94,8 +94,8 @@ impl Server {
             .detail("host_age_seconds", decision.host_age_seconds.map(u64::from)))
     }
 
-    pub const fn has_max_staleness(&self) -> bool {
-        self.max_staleness.is_some()
+    pub const fn max_staleness(&self) -> Option<Seconds> {
+        self.max_staleness
     }
 
     /// Puts a denied question to the gate, which counts what it denies for all of the server's clients together.

@@ -48,7 +48,7 @@ fn without_keys(command: &mut Command) {
 
 fn assert_names_the_variables(group: &Year, label: &str) {
     let log = fs::read_to_string(group.one("c").home.join(format!("{label}.log"))).unwrap();
-    assert!(log.says("ALTHING_KEYS"), "{log}");
+    assert_eq!(log.times_said("ALTHING_KEYS"), 1, "{log}");
     assert!(log.says("ALTHING_CA_FILE"), "{log}");
 }
 
@@ -145,4 +145,42 @@ fn a_command_asks_the_peers_although_a_wrapper_without_keys_is_following() {
     group.run("b", "stop urn:m:x --reason Incident").exits(3);
     group.ok("d", "stop urn:m:x --reason Agreed");
     group.run("c", "check urn:m:x").exits(3);
+}
+
+#[test]
+fn a_wrapper_without_credentials_warns_once_whatever_the_host_answers() {
+    let group = group();
+    let warnings = |set_up: fn(&mut Command)| {
+        let mut command = group.command("c", "run urn:m:x -- true");
+        set_up(&mut command);
+        let log = String::from_utf8(command.output().unwrap().stderr).unwrap();
+        log.times_said("ALTHING_KEYS")
+    };
+    assert_eq!([warnings(|_| {}), warnings(without_keys)], [0, 1]);
+    group.stop("a");
+    assert_eq!([warnings(|_| {}), warnings(without_keys)], [0, 1]);
+    group.serve_with("a", "--access open");
+    assert_eq!([warnings(|_| {}), warnings(without_keys)], [0, 1]);
+
+    group.serve("c");
+    assert_eq!(warnings(without_keys), 0);
+}
+
+#[test]
+fn a_replicas_wrapper_reports_the_end_of_an_outage_and_stops_at_the_operators_limit() {
+    let group = group();
+    let _patient = Wrapper::start(&group, "patient", |_| {});
+    let log = || fs::read_to_string(group.one("c").home.join("patient.log")).unwrap();
+    let line = "run urn:m:x --max-staleness 5s --tolerance 600 -- sh -c 'touch up; exec sleep 600'";
+    let mut strict = Wrapper(group.command("c", line).spawn().unwrap());
+    eventually(|| group.one("c").home.join("up").exists());
+
+    group.stop("a");
+    eventually(|| strict.0.try_wait().unwrap().is_some());
+    assert_eq!(strict.0.wait().unwrap().code(), Some(1));
+    eventually(|| log().says("a stop may not reach this wrapper"));
+    assert!(!log().says("stops reach this wrapper again"));
+
+    group.serve("a");
+    eventually(|| log().says("stops reach this wrapper again"));
 }

@@ -183,6 +183,36 @@ fn a_stop_of_everything_freezes_every_model_once_even_without_the_host() {
     let again = group.json("d", STOP);
     assert_eq!(again["stopped"], true);
     assert_eq!(again["stops"], json!([]));
+
+    let lift = group.run("d", "propose lift-freeze urn:m:x --title Over");
+    for text in [
+        "freeze.none",
+        "only the freeze of everything",
+        "lift-freeze '*'",
+    ] {
+        assert!(lift.stderr.says(text), "{lift:?}");
+    }
+}
+
+#[test]
+fn a_member_that_has_confirmed_through_a_peer_has_been_reached() {
+    const STOP: &str = "stop urn:m:x --reason Incident";
+    let group = four_members();
+    let is_down = || {
+        let attention = group.json("a", "status")["attention"].to_string();
+        attention.contains("server_down")
+    };
+    assert!(!is_down());
+    group.stop("a");
+    assert!(is_down());
+
+    group.run("d", STOP).exits(3);
+    assert_eq!(group.json("c", STOP)["not_reached"], json!(["a"]));
+    eventually(|| {
+        group.ok("a", "status");
+        group.json("c", STOP)["not_reached"] == json!([])
+    });
+    assert!(!group.ok("c", "status").stdout.says("may not have reached"));
 }
 
 #[test]

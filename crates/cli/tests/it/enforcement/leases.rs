@@ -109,7 +109,7 @@ impl Group {
 }
 
 impl Running {
-    fn says(&self, text: &str) {
+    pub(super) fn says(&self, text: &str) {
         while !self.stderr.recv_timeout(TIMEOUT).unwrap().contains(text) {}
     }
 }

@@ -189,7 +189,7 @@ impl Node {
             },
             returns,
             also_signed: also_signed.to_vec(),
-            not_reached: self.not_reached(&report, is_unrecorded),
+            not_reached: self.not_reached(&report, &stops, is_unrecorded),
             subject: FreezeTarget::Subject(subject.clone()),
             stopped,
             sentence,
@@ -231,6 +231,7 @@ impl Node {
         let pending_until = stop.as_ref().and_then(|stop| stop.denies_until);
 
         let is_unrecorded = !report.pending_stops.is_empty() && !is_recorded;
+        let not_reached = self.not_reached(&report, stop.as_slice(), is_unrecorded);
         Ok(StopSummary {
             subject: FreezeTarget::Everything,
             stopped: is_recorded || is_complete,
@@ -239,7 +240,7 @@ impl Node {
             stops: Vec::from_iter(stop),
             returns: None,
             also_signed: also_signed.to_vec(),
-            not_reached: self.not_reached(&report, is_unrecorded),
+            not_reached,
             warnings: also_signed.iter().map(ToString::to_string).collect(),
         })
     }

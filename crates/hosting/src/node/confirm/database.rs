@@ -4,6 +4,7 @@
 //! confirms a stop. The member's other installations, such as a laptop with a replica, must not confirm for them either.
 //! So every database machine that has the member's key enrols the same id, and that id never reports.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use uuid::Uuid;
@@ -14,7 +15,7 @@ use super::{ConfirmationProgress, Signer};
 use crate::node::Node;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use althing::receipts::confirmation::Confirmation;
-use althing::{LedgerId, State};
+use althing::{LedgerId, NodeId, State};
 
 fn first_database_id(ledger: LedgerId) -> Uuid {
     id_from(&format!("database {ledger}"))
@@ -25,6 +26,24 @@ pub(super) fn is_database_id(id: Uuid, ledger: LedgerId) -> bool {
 }
 
 impl Node {
+    /// The members who are known to have machines on a database. Of one installation's `enrolments`, the last counts.
+    pub(in crate::node) fn members_on_databases(
+        &self,
+        enrolments: &[Confirmation],
+        state: &State,
+    ) -> BTreeSet<NodeId> {
+        let latest: BTreeMap<_, _> = enrolments
+            .iter()
+            .map(|it| ((it.member, it.installation), it.since))
+            .collect();
+        let enrolled = latest
+            .into_iter()
+            .filter(|((_, id), since)| *since == Some(0) && is_database_id(*id, state.ledger))
+            .map(|((member, _), _)| member);
+        let own = (self.is_cache && self.is_host()).then_some(state.host.node);
+        enrolled.chain(own).collect()
+    }
+
     /// Enrols the database's machines, unless they are enrolled under the member's current key. If one of them is still
     /// in use after a retirement, they return under the next id.
     pub(super) fn enrol_database(

@@ -1,5 +1,6 @@
 //! Fetching entries, storing them, and matching them with the host's checkpoint.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::{LedgerCopy, Writer};
@@ -13,7 +14,7 @@ use althing::chain::line::{Head, Line};
 use althing::keys::MlDsaVerifier;
 use althing::ledger::{LedgerError, LedgerView, LedgerWriter, Progress};
 use althing::replay::ReplayProblem;
-use althing::storage::{FileStore, OpenError};
+use althing::storage::{FileStore, OpenError, Upstream};
 use althing::{Checkpoint, Entry, Event, LedgerId, Timestamp};
 
 /// Attempts to get a checkpoint that fits: the host may change its key or its term between two requests.
@@ -106,6 +107,27 @@ impl LedgerCopy {
             }
             writer.copy_on(lines)
         })
+    }
+
+    /// As [`store`](Self::store), for the cache of `database`, which gets the lines first.
+    pub(crate) fn store_through(
+        &mut self,
+        database: Arc<dyn Upstream>,
+        after: Head,
+        lines: &[u8],
+    ) -> Result<(), LedgerError> {
+        // This writer is not kept, because after a failover the directory follows the new host without its database.
+        let view = self.current()?;
+        let mut writer =
+            LedgerWriter::open_after(&view, &self.files(), self.wait, self.loader.verifier())?;
+        writer.follow(database, self.wait)?;
+
+        let stored = match *writer.head() == after {
+            true => writer.copy_on(lines),
+            false => Ok(()),
+        };
+        writer.release();
+        stored
     }
 
     /// Stores everything that continues the local history.

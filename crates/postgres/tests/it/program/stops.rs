@@ -12,6 +12,10 @@ use serde_json::Value;
 use crate::server::{self, PostgresCluster, wait_until};
 
 const REVOKE: &str = "stop triage --revoke --reason Drill";
+const BACK_UP: &str = "CREATE TABLE backup AS TABLE althing.batches";
+const RESTORE: &str = "ALTER TABLE althing.batches DISABLE TRIGGER ALL;
+    DELETE FROM althing.batches WHERE first > (SELECT max(first) FROM backup);
+    ALTER TABLE althing.batches ENABLE TRIGGER ALL";
 
 /// A machine with its own keys and state.
 struct Machine {
@@ -83,7 +87,8 @@ impl Machine {
     fn says(&self, line: &str, code: i32) -> String {
         let output = self.command(line).output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");
-        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        Vec::from_iter(said.split_whitespace()).join(" ")
     }
 
     fn start(&self, line: &str) -> Running {
@@ -289,12 +294,9 @@ fn forgetting_a_history_keeps_the_stops_that_the_database_has_lost() {
     let cluster = server::start();
     let ada = solo(&cluster, "");
     ada.json("propose authorize-model other --title T --approve");
-    cluster.sql("CREATE TABLE backup AS TABLE althing.batches");
+    cluster.sql(BACK_UP);
     ada.json(REVOKE);
-    cluster.sql(
-        "ALTER TABLE althing.batches DISABLE TRIGGER ALL;
-         DELETE FROM althing.batches WHERE first > (SELECT max(first) FROM backup)",
-    );
+    cluster.sql(RESTORE);
 
     assert_eq!(ada.exit_code("check other"), 10);
     ada.json("verify --forget");
@@ -414,4 +416,134 @@ fn a_server_warns_when_another_one_answers_at_the_hosts_address() {
 
     drop(second);
     assert!(!standby.needs_attention_for("second_server"));
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn in_an_outage_a_stop_names_who_keeps_running_and_its_advice_works() {
+    let cluster = server::start();
+    let group = group(&cluster);
+    let gpu = Machine::on_database(&cluster);
+    let _wrapper = gpu.wrap();
+
+    cluster.stop(0);
+    group.bea.says(REVOKE, 3);
+    let said = group.ada.says(REVOKE, 0);
+    assert!(
+        said.contains("without a machine key keep running"),
+        "{said}"
+    );
+    gpu.says("block urn:model:triage --reason Drill", 0);
+    gpu.await_log("stopped triage");
+
+    let status = group.ada.json("status");
+    assert_eq!(status["health"]["state"], "unreachable");
+    assert!(group.ada.needs_attention_for("pending_stop"));
+    let screen = group.ada.says("status", 0);
+    assert!(screen.contains("the database can't be read"), "{screen}");
+    assert_eq!(screen.matches("postgres://").count(), 1, "{screen}");
+}
+
+/// Locks the table. The lock ends before an ordinary write would give up, so a stop that waited would be recorded.
+fn lock_table(cluster: &PostgresCluster, mode: &str) -> postgres::Client {
+    let mut client = cluster.client();
+    let timeout = "SET idle_in_transaction_session_timeout = '45s'";
+    client.batch_execute(timeout).unwrap();
+    let lock = format!("BEGIN; LOCK TABLE althing.batches IN {mode} MODE");
+    client.batch_execute(&lock).unwrap();
+    client
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_stop_gives_up_on_a_table_that_is_locked_for_writing() {
+    let cluster = server::start();
+    let ada = solo(&cluster, "");
+
+    let lock = lock_table(&cluster, "SHARE");
+    let said = ada.says(REVOKE, 1);
+    assert!(said.contains("stop.undelivered"), "{said}");
+
+    drop(lock);
+    ada.json(REVOKE);
+    assert_eq!(Machine::on_database(&cluster).exit_code("check triage"), 3);
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_stop_is_kept_and_passed_on_while_the_table_is_locked() {
+    let cluster = server::start();
+    let group = group(&cluster);
+    group.bea.says(REVOKE, 3);
+
+    let lock = lock_table(&cluster, "ACCESS EXCLUSIVE");
+    assert_eq!(group.ada.json(REVOKE)["stops"][0]["state"], "pending");
+    assert_eq!(group.cid.exit_code("check triage"), 3);
+
+    drop(lock);
+    let keyless = Machine::on_database(&cluster);
+    wait_until("the stop is recorded", || {
+        keyless.exit_code("check triage") == 3
+    });
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_member_on_a_database_is_not_awaited_and_a_keyless_machine_shows_no_confirmations() {
+    let cluster = server::start();
+    let group = group(&cluster);
+    group.bea.says(REVOKE, 3);
+    group.ada.json(REVOKE);
+    group.cid.json("status");
+
+    let sentence =
+        |machine: &Machine| machine.json("status")["confirmations"][0]["sentence"].clone();
+    for machine in [&group.ada, &group.bea] {
+        wait_until("the cause is known", || {
+            (sentence(machine).as_str()).is_some_and(|it| it.ends_with("never confirms: ada"))
+        });
+    }
+    let said = (group.bea).says("receipt create --stop triage --out receipt.json", 0);
+    assert!(said.contains("ada is on PostgreSQL"), "{said}");
+
+    assert_eq!(sentence(&Machine::on_database(&cluster)), Value::Null);
+    drop(group.server);
+    assert!(!group.ada.needs_attention_for("server_down"));
+}
+
+#[test]
+#[ignore = "needs ALTHING_PROGRAM"]
+fn a_replica_returns_the_entries_that_a_restored_database_has_lost() {
+    let cluster = server::start();
+    let Group {
+        ada,
+        bea,
+        url,
+        server,
+        ..
+    } = group(&cluster);
+    cluster.sql(BACK_UP);
+    bea.says(REVOKE, 3);
+    ada.json(REVOKE);
+    bea.json("status");
+    drop(server);
+    cluster.sql(RESTORE);
+    ada.json("verify --forget");
+    let fresh = || Machine::on_database(&cluster).exit_code("check triage");
+    assert_eq!(fresh(), 0);
+
+    let port = free_ports(1);
+    let _replica = bea.serve(port, "");
+    let refused = ada.says(&format!("join http://127.0.0.1:{port}"), 1);
+    assert!(refused.contains("join.database"), "{refused}");
+
+    let address = url.trim_start_matches("http://");
+    let _server = ada.start(&format!("serve --listen {address}"));
+    wait_until("the database has the revocation", || fresh() == 3);
+    wait_until("the host is healthy", || {
+        !ada.needs_attention_for("unhealthy")
+    });
+    assert!(!ada.needs_attention_for("dropped_decision"));
+    ada.json("verify");
+    ada.json("propose authorize-model other --title T --approve");
 }
