@@ -24,7 +24,7 @@ use super::search::reader;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::{ChainVerifier, VerifyError};
-use crate::records::usage::judgement::{RecentAnswers, grant_kinds};
+use crate::records::usage::judgement::{self, RecentAnswers};
 use crate::records::{
     RecordLog, RecordMark, RecordRestore, RecordsError, Retraction, StoredRecord, VerifyLogError,
 };
@@ -306,26 +306,7 @@ fn was_allowed(record: &StoredRecord<'_>, state: &State) -> (bool, Range<Timesta
         return (false, at..at);
     };
 
-    // This audits the group's history, so the installation's present health plays no part.
-    let (grants, kinds) = (&state.grants, grant_kinds(record.kind));
-    let mut period = Timestamp::EARLIEST..Timestamp::MAX;
-    for change in kinds
-        .iter()
-        .flat_map(|kind| grants.changes(*kind, &subject))
-    {
-        if change <= at {
-            period.start = period.start.max(change);
-        } else {
-            period.end = period.end.min(change);
-        }
-    }
-
-    (
-        kinds
-            .iter()
-            .any(|kind| grants.check(*kind, &subject, &context, at).is_allowed()),
-        period,
-    )
+    judgement::in_history(state, record.kind, &subject, &context, at)
 }
 
 /// Bytes that one thread checks at a time: the longest line with its line feed.

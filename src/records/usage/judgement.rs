@@ -4,12 +4,13 @@ use std::ops::Range;
 
 use serde::Serialize;
 
-use crate::authorization::{Authorizer, LocalDenial, Question, Unavailable};
+use crate::authorization::{Authorizer, LocalDenial, Question, RevokedAgents, Unavailable};
 use crate::records::import::row::Doubt;
 use crate::records::store::marks::Marks;
 use crate::records::{RecordKind, RecordMark};
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
+use crate::rules::state::State;
 use crate::values::id::{GrantId, Subject};
 use crate::values::scope::Context;
 use crate::values::time::Timestamp;
@@ -68,6 +69,42 @@ pub(crate) const fn question<'a>(
         _ => GrantKind::Model,
     };
     Question::new(kind, subject, context).with_delegations()
+}
+
+/// Returns whether the group's history allows a call, and the period for which that answer is valid. It asks the same
+/// question as recording does, but the installation's present health plays no part.
+pub(crate) fn in_history(
+    state: &State,
+    kind: RecordKind,
+    subject: &Subject,
+    context: &Context,
+    at: Timestamp,
+) -> (bool, Range<Timestamp>) {
+    let (_, verdict) = question(kind, subject, context).in_history(state, at);
+
+    let mut changes = Vec::new();
+    for kind in grant_kinds(kind) {
+        changes.extend(state.grants.changes(*kind, subject));
+    }
+    // Revoking an agent as a whole ends delegations without changing them.
+    let delegations = state.grants.of(GrantKind::Delegation, subject);
+    if !delegations.is_empty() {
+        let revoked = RevokedAgents::of(state);
+        let endings = delegations
+            .iter()
+            .filter_map(|id| revoked.ending(*id, state));
+        changes.extend(endings.map(|(_, time)| time));
+    }
+
+    let mut period = Timestamp::EARLIEST..Timestamp::MAX;
+    for change in changes {
+        if change <= at {
+            period.start = period.start.max(change);
+        } else {
+            period.end = period.end.min(change);
+        }
+    }
+    (verdict.is_allowed(), period)
 }
 
 impl Judgement {
