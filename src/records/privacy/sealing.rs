@@ -17,6 +17,7 @@ use zeroize::Zeroizing;
 
 use super::persons::{PersonKey, PersonKeys};
 use crate::keys::secret::{self, SecretBytes};
+use crate::records::import::paths::children;
 use crate::records::store::draft::RecordDraft;
 use crate::records::{RecordMark, RecordsError, StoredRecord};
 use crate::storage::AppendError;
@@ -24,6 +25,9 @@ use crate::values::digest::Digest;
 
 /// The longest output that still fits into a record after encoding.
 const MAX_OUTPUT_BYTES: usize = 600 << 10;
+
+/// The field of a row that holds the hash of an input which was too long to send.
+const CLIENT_HASH: &str = "input_sha256";
 
 /// The header is the key's slot, a salt and the commitment.
 const SALT: std::ops::Range<usize> = 8..24;
@@ -272,6 +276,23 @@ impl<'a> OpenedRecord<'a> {
             None => self.stored.input?.trim_matches('"'),
         };
         hash.parse().ok()
+    }
+
+    /// Returns whether the call's input has this hash. It is false if the content was erased or its key is elsewhere.
+    #[must_use]
+    pub fn has_input(&self, hash: Digest) -> bool {
+        if let Some(input) = self.input() {
+            return input == hash;
+        }
+
+        // The Python package hashes a long input itself, and the hash then stays in the row.
+        let output = self.output();
+        if !output.contains(CLIENT_HASH) {
+            return false;
+        }
+        let fields = children(&output).unwrap_or_default();
+        let mut stated = fields.iter().filter(|field| field.name == CLIENT_HASH);
+        stated.any(|field| field.value.trim_matches('"').parse().ok() == Some(hash))
     }
 
     /// Returns [`StoredRecord::to_json`] with the decrypted content, or with `"erased": true`. In an auditor's copy,

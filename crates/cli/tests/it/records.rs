@@ -499,6 +499,46 @@ fn verifying_finds_what_ran_after_a_stop_that_was_not_known_yet() {
 }
 
 #[test]
+fn verifying_finds_what_a_delegate_did_after_its_revocation() {
+    let place = Place::founded();
+    let parent = place.pass("authorize-agent planner");
+    place.pass(&format!("delegation helper --parent {parent}"));
+    // The first call precedes the revocation, so its answer must not be reused for the others.
+    let log = "{}\n{\"at\":\"2020-05-05\"}\n{\"at\":\"2020-05-20\"}";
+    let record = "record action --subject helper";
+    place.run_with(record, log.as_bytes()).exits(0);
+    assert_eq!(place.json("records verify")["denied"], 0);
+
+    place.pass("revoke-agent helper");
+    assert_eq!(place.json("records verify")["recalled"], 2);
+}
+
+#[test]
+fn the_hash_of_an_input_finds_every_call_with_it_until_it_is_erased() {
+    let place = Place::founded();
+    place.pass("authorize-model triage");
+    let input = r#"{"pulse": 135}"#;
+    let hash = althing::Digest::of(input.as_bytes());
+    let rows = [
+        format!(r#"{{"input": {input}}}"#),
+        r#"{"input": {"pulse": 60}}"#.to_owned(),
+        format!(r#"{{"input_sha256": "{hash}"}}"#),
+        format!(r#"{{"output": {{"input_sha256": "{hash}"}}}}"#),
+        format!(r#"{{"input": {input}, "user": "ana"}}"#),
+    ];
+    let record = "record prediction --subject triage --input input --erasable";
+    place.run_with(record, rows.join("\n").as_bytes()).exits(0);
+
+    let matches = || {
+        let records = found(&place, &format!("--hash {hash}"));
+        Vec::from_iter(records.iter().map(|record| record["record"].clone()))
+    };
+    assert_eq!(matches(), [1, 3, 5]);
+    place.ok("records forget ana");
+    assert_eq!(matches(), [1, 3]);
+}
+
+#[test]
 fn a_prediction_can_not_pass_for_a_deletion() {
     let (place, _) = three_months();
     copy_dir(&place.path("althing-ledger"), &place.path("other"));

@@ -25,7 +25,7 @@ pub struct FindArgs {
     /// Only this request and its follow-ups.
     #[arg(long)]
     request: Option<String>,
-    /// Only the record with this hash. It is an error if there is none.
+    /// Only the record with this hash, or the calls whose input has it. It is an error if there is none.
     #[arg(long, value_name = "SHA-256")]
     hash: Option<Digest>,
     /// Only this person's records and follow-ups.
@@ -190,7 +190,8 @@ impl<'a> Selection<'a> {
         for selected in &self.logs {
             selected.log.search(&self.query, self.person, |record| {
                 let line = &record.stored().line;
-                if line.seq > selected.last || self.hash.is_some_and(|it| it != line.entry_hash) {
+                let has_hash = |hash| hash == line.entry_hash || record.has_input(hash);
+                if line.seq > selected.last || !self.hash.is_none_or(has_hash) {
                     return Ok(());
                 }
                 is_found = true;
@@ -200,9 +201,10 @@ impl<'a> Selection<'a> {
 
         match self.hash {
             Some(hash) if !is_found => {
-                let message = format!("no matching record has the hash {hash}");
+                let message = format!("no matching record or input has the hash {hash}");
                 Err(CliError::new(ExitReason::Failure, "records.unknown-hash", message).hint(
-                    "it may be on another machine, pruned or cut off; `althing records verify` counts what is missing",
+                    "the record may be on another machine, pruned or cut off, and `althing records verify` counts what is missing; \
+                     the input of an erasable record can be found only where its key is",
                 ))
             }
             _ => Ok(()),
