@@ -16,8 +16,8 @@ use std::time::Duration;
 use althing::chain::line::Line;
 use althing::ledger::LedgerOptions;
 use althing::records::{
-    LogForm, LogMember, RecordDeletion, RecordKind, RecordQuery, RecordsError, StoredRecord,
-    forget, pseudonym, verify,
+    LogForm, LogMember, Prediction, PredictionLog, RecordDeletion, RecordKind, RecordLog,
+    RecordQuery, RecordsError, StoredRecord, forget, pseudonym, verify,
 };
 use althing::storage::LockTimeout;
 use althing::testing::{TestGroup, actions, strategies};
@@ -369,4 +369,30 @@ proptest! {
         let found = machine.column("judgement").into_iter().map(|it| json!([it["reason"], it["grant"]]));
         prop_assert_eq!(found.collect::<Vec<_>>(), expected);
     }
+}
+
+#[test]
+fn a_prediction_of_an_erased_person_stays_erased_when_the_tombstones_were_lost() {
+    let machine = Machine::new();
+    let called_at = *machine.clock.lock().unwrap();
+    let prediction = Prediction::new(
+        "urn:model:triage".parse().unwrap(),
+        "1".parse().unwrap(),
+        Digest::of(b"input"),
+        "positive".to_owned(),
+    )
+    .with_person(Some("ana".parse().unwrap()))
+    .with_earlier_verdict(called_at, None);
+    let now = called_at.saturating_add(Seconds::HOUR);
+    let import = || {
+        let mut log = PredictionLog::open(machine.path(), WAIT).unwrap();
+        log.import(std::slice::from_ref(&prediction), now).unwrap();
+    };
+
+    import();
+    let log = RecordLog::at(machine.path());
+    log.forget("ana", WAIT, now).unwrap();
+    fs::remove_file(machine.path().join("records/forgotten")).unwrap();
+    import();
+    assert_eq!(machine.column("person").pop(), Some(Value::Null));
 }

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use serde_json::{Value, json};
 
 use crate::ledger::Ledger;
+use crate::records::privacy::erasures::keys_for_writing;
 use crate::records::privacy::persons::{PersonKey, PersonKeys};
 use crate::records::privacy::sealing::{OpenedRecord, Sealer};
 use crate::records::store::book::{RecordBook, records_dir};
@@ -96,7 +97,7 @@ impl PredictionBatch {
             settings.save(dir)?;
         }
         Ok(Self {
-            persons: PersonKeys::open(dir, true)?,
+            persons: keys_for_writing(dir, &settings)?,
             settings,
             drafts: RecordDrafts::default(),
         })
