@@ -149,8 +149,11 @@ pub(super) fn names(
     let mapped = rules.names_of(kind).and(rules.aliases_of(kind));
     let mapped: Vec<&SurveyField> = mapped.iter().filter_map(|path| survey.get(path)).collect();
     let is_new = |value: &String| !mapped.iter().any(|other| other.values.contains(value));
-    let is_subject =
-        |value: &String| NameStanding::of(&known, &unquoted(value)) != NameStanding::Unknown;
+    let is_known = |name: &str| NameStanding::of(&known, name) != NameStanding::Unknown;
+    let is_subject = |value: &String| {
+        let text = unquoted(value);
+        is_known(&text) || lists_several(&text, is_known)
+    };
 
     let mut found = Vec::new();
     for field in leaves(survey, rules) {
@@ -172,6 +175,15 @@ pub(super) fn names(
 
     found.order_by(|(lacks_subject, is_unnamed, _)| (*lacks_subject, *is_unnamed));
     found.into_iter().map(|(.., path)| path).collect()
+}
+
+/// Returns whether a text is a list of known names, such as `small|large`. Most of its words must be known, because a
+/// sentence may mention models too.
+fn lists_several(text: &str, is_known: impl Fn(&str) -> bool) -> bool {
+    let words = text.split(['|', ',', ';', '+', ' ', '[', ']', '{', '}', '\'', '"']);
+    let words: Vec<&str> = words.filter(|word| !word.is_empty()).collect();
+    let known = words.iter().filter(|word| is_known(word)).count();
+    known >= 2 && 2 * known > words.len()
 }
 
 /// Returns whether a path ends like `model`, `model_name` or `model.id`.

@@ -112,3 +112,20 @@ fn a_useless_pattern_is_refused_and_none_takes_exponential_time() {
         assert!(ran.code != 0 && ran.stderr.contains(expected), "{ran:?}");
     }
 }
+
+#[test]
+fn a_draft_points_at_a_column_whose_cells_list_known_models() {
+    let place = place();
+    for (cell, is_pointed_at) in [
+        ("small", true),
+        ("small|large", true),
+        ("small, large", true),
+        ("['small', 'large']", true),
+        ("red|green", false),
+        ("a small step or a large one", false),
+    ] {
+        let row = json!({"time": place.now(), "used": cell});
+        let text = draft(&place, &row.to_string());
+        assert_eq!(text.contains("\"used\""), is_pointed_at, "{cell}: {text}");
+    }
+}
