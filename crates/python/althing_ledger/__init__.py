@@ -9,7 +9,7 @@ import math
 import time
 from collections.abc import Callable, Coroutine
 from contextlib import aclosing, closing, suppress
-from contextvars import ContextVar
+from contextvars import ContextVar, copy_context
 from typing import Any, Literal, ParamSpec, TypeVar, cast
 from uuid import uuid4
 
@@ -19,13 +19,13 @@ from ._inputs import Input
 from ._leases import TOLERANCE
 from ._lifecycle import init_ledger, use_ledger
 from ._question import Question
-from ._retry import deliver_later, send_or_keep
+from ._retry import deliver_later, send_or_keep, send_or_keep_and_raise
 from ._server import NotAllowed, Rejected, Unreachable
-from ._spool import deliver, log, send
+from ._spool import deliver, log
 from ._streams import Transcript, Watch, guarded, is_stream
 from ._summaries import summarize_array
 from ._values import as_name, member, members
-from ._warnings import warn_of_readable_persons
+from ._warnings import warn_if_slow, warn_of_readable_persons
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
 __all__ += ["allowed", "audited", "deliver", "follow_up", "last_request", "summarize_array"]
@@ -39,11 +39,19 @@ _last_hashes: ContextVar[list[str | None]] = ContextVar("last_hashes")
 
 
 class NotRecorded(Exception):
-    """The lack of a record of something that was run. What came of it is its `result`."""
+    """A call ran, but its record is not in the log. What came of it is its `result`.
+
+    The record waits in the spool, unless the message says that saving it failed too.
+    """
 
     def __init__(self, problem: Exception, result: Any) -> None:
         super().__init__(f"it was run, but not recorded: {problem}")
         self.result = result
+        self._problem = str(problem)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """A pool pickles its workers' exceptions, and breaks on one that it can't rebuild."""
+        return type(self), (Exception(self._problem), self.result), vars(self)
 
 
 class Call:
@@ -64,15 +72,18 @@ class Call:
         self._is_pending = False
         # Written now, because the function may change its arguments.
         arguments = ""
+        self._conversion_seconds = 0.0
         self._is_input_complete = True
         if "input" in about:
             given = about.pop("input")
             snapshot = given if isinstance(given, Input) else Input(subject, given)
             arguments = member("input", snapshot.json)
             self._is_input_complete = snapshot.is_complete
+            self._conversion_seconds = snapshot.seconds
         self._members = ", ".join(filter(None, [members(timestamp=time.time(), **about), arguments]))
         self._has_input = arguments.startswith('"input":')  # Of a long one, only the hash is sent.
         self._problem: Unreachable | None = None
+        self._started = time.monotonic()
         self._hashes: list[str | None] = [None]
         _last_request.set(self.request)
         _last_hashes.set(self._hashes)
@@ -93,13 +104,19 @@ class Call:
         except NotAllowed:
             self._question.count_denial()
             raise
+        self._started = time.monotonic()
         return self
 
     def __exit__(self, _: object, error: BaseException | None, __: object) -> None:
         if error is not None:
             self._record(members(error=type(error).__name__), error)
         elif not self._is_pending:
-            self._record(members(output=self._convert(self.result)), None)
+            call_seconds = time.monotonic() - self._started
+            converting_since = time.thread_time()
+            outcome = members(output=self._convert(self.result))
+            self._conversion_seconds += time.thread_time() - converting_since
+            warn_if_slow(self._question.subject, self._conversion_seconds, call_seconds)
+            self._record(outcome, None)
 
     def _convert(self, value: object) -> object:
         try:
@@ -140,7 +157,7 @@ class Call:
         line = f"{{{self._members}, {outcome}}}"
         try:
             if self._on_failure == "raise":
-                self._hashes[0] = send(target, line)
+                self._hashes[0] = send_or_keep_and_raise(target, line)
             else:
                 self._hashes[0] = send_or_keep(target, line, self._problem)
         except Exception as problem:  # Whatever it is, the result must not be lost.
@@ -152,7 +169,14 @@ class Call:
         return await asyncio.to_thread(self.__enter__)
 
     async def __aexit__(self, *error: Any) -> None:
-        await asyncio.to_thread(self.__exit__, *error)
+        record = functools.partial(self.__exit__, *error)
+        try:
+            recording = asyncio.get_running_loop().run_in_executor(None, copy_context().run, record)
+        except RuntimeError:  # The loop or the interpreter is shutting down, and starts no more threads.
+            record()
+            return
+        # The call has run, so cancelling its task must not drop a record that still waits for a thread.
+        await asyncio.shield(recording)
 
 
 def allowed(
@@ -168,7 +192,7 @@ def allowed(
 
     An agent may act under its own grant or under a delegation.
     The context is what the group may have limited: `tool="refill"`, `max_amount=20`.
-    If the server is lost during the block, "spool" keeps the record on disk, and "raise" raises `NotRecorded`.
+    If the server is lost during the block, the record is kept on disk, and "raise" also raises `NotRecorded`.
     A function in place of a value is called without arguments.
     """
     about = resolve_functions({"request": request, "person": person})

@@ -10,9 +10,9 @@ import os
 import subprocess
 from pathlib import Path
 
-from ._keeper import error_message
+from ._keeper import error_message, key_directory
 from ._private import NotStarted, find_program
-from ._spool import log
+from ._spool import log, set_aside_spool
 
 MARKER = ".python-setup-v1"
 
@@ -39,7 +39,13 @@ def found_if_new(ledger: Path, model: str, member: str) -> None:
         marker.unlink()
         os.fsync(directory)
         # A job that starts in another directory would otherwise begin a second log unnoticed.
-        log.warning("Set up a new ledger in %s, in which %s may run.", ledger, model)
+        log.warning(
+            "Set up a new ledger in %s, in which %s may run.\n"
+            "Its key is in %s. Keep both: it can't start without the key.",
+            ledger,
+            model,
+            key_directory(),
+        )
     finally:
         fcntl.flock(directory, fcntl.LOCK_UN)  # A process that was forked meanwhile would hold on to it.
         os.close(directory)
@@ -63,6 +69,8 @@ def _found(ledger: Path, lock: int, model: str, member: str) -> None:
 
     run("key", "new", "--", member, harmless="key.exists")
     run("init", "--if-missing", f"--name={member}", f"--founder={member}")
+    # Only now, because `init` refuses to replace a ledger that may yet be restored.
+    set_aside_spool(ledger)
 
     # The marker can outlast the approval, and people may have revoked the model since.
     if not json.loads(run("proposal", "list"))["proposals"]:

@@ -6,6 +6,7 @@ arguments, and would change the hashes of classes whose `repr` does show everyth
 
 import json
 import sys
+import time
 from collections import deque
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from enum import Enum
@@ -15,6 +16,7 @@ from typing import Any
 from uuid import UUID
 
 from ._content import describe_content, is_instance
+from ._fast_json import PLAIN_TYPES, dumps, shortcut
 from ._values import convert_with, described
 from ._warnings import warn_once
 
@@ -55,14 +57,17 @@ class Input:
     def __init__(self, subject: str, arguments: Any, input_as: Callable[[Any], object] | None = None) -> None:
         self._subject = subject
         self.is_complete = True
+        started = time.thread_time()
 
         if input_as:
             arguments = {name: self._apply(input_as, value) for name, value in arguments.items()}
         try:
-            self.json = json.dumps(self._convert(arguments))
+            self.json = dumps(self._convert(arguments))
         except Exception as error:  # Foreign conversions may raise anything, and a circular list never ends.
             self._note_gap(f"arguments whose conversion raised {type(error).__name__}")
             self.json = json.dumps(described(arguments))
+        self.seconds = time.thread_time() - started
+        """The CPU time that the snapshot took."""
 
     def _apply(self, input_as: Callable[[Any], object], value: object) -> object:
         try:
@@ -75,8 +80,10 @@ class Input:
         # Large arrays consist of these, so they skip the search for other types.
         if value is None or isinstance(value, (str, int, float)):
             return value
+        if (converted := shortcut(value)) is not None:
+            return converted
         if type(value) in (list, tuple):
-            return [self._convert(item) for item in value]
+            return [item if type(item) in PLAIN_TYPES else self._convert(item) for item in value]
         if isinstance(value, Partial):
             self._note_gap("a value that summarize_array could not summarize")
 

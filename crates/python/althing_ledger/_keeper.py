@@ -21,7 +21,8 @@ def main(program: str, ledger: str, directory: Path, options: list[str]) -> None
         sys.exit(error_message(created.stdout + created.stderr))
     token = json.loads(created.stdout)
     try:
-        serve = command("serve", "--listen", "127.0.0.1:0", "--access", "tokens", "--log", "warn", *options)
+        serve = command("serve", "--listen", "127.0.0.1:0", "--access", "tokens", *options)
+        serve += ["--log", "warn", "--log-format", "json"]
         # The server inherits the lock, so the address is valid exactly as long as the lock is held.
         with open(directory / "address", "w") as address, open(directory / "log", "wb") as log:
             fcntl.flock(address, fcntl.LOCK_EX)
@@ -47,13 +48,24 @@ def _stop_when_unused(server: "subprocess.Popen[bytes]", directory: Path) -> Non
     server.terminate()
 
 
+def key_directory() -> str:
+    """Where the command looks for keys."""
+    data = os.environ.get("XDG_DATA_HOME") or os.path.expanduser("~/.local/share")
+    return os.path.abspath(os.environ.get("ALTHING_KEYS") or os.path.join(data, "althing", "keys"))
+
+
 def error_message(output: bytes) -> str:
     """The message and hint in the output of a command that failed."""
     text = output.decode(errors="replace").strip()
     try:
         error = json.loads(text.splitlines()[-1])["error"]
+        if error.get("code") == "ledger.copy":  # The command's own advice is about flags, which the caller has none of.
+            return (
+                f"its host's key is missing from {key_directory()}. Restore that directory, or set ALTHING_KEYS to "
+                "where it is. In a container, keep it on a volume, like the ledger"
+            )
         return "; ".join(str(error[name]) for name in ("message", "hint") if error.get(name)) or text
-    except (ValueError, LookupError, TypeError):
+    except (ValueError, LookupError, TypeError, AttributeError):
         return text
 
 

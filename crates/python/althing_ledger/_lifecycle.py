@@ -7,7 +7,9 @@ from pathlib import Path
 from ._founding import found_if_new
 from ._private import NotStarted
 from ._retry import deliver_before_leaving, deliver_meanwhile
-from ._server import Rejected, leave_private_server, select_ledger
+from ._server import Rejected, inherit_ledger, leave_private_server, select_ledger
+
+inherit_ledger()
 
 
 def init_ledger(
@@ -32,7 +34,8 @@ def use_ledger(directory: str | os.PathLike[str] | None) -> None:
     """Uses a ledger directory instead of `ALTHING_URL`, or with `None` stops doing so.
 
     The package runs `althing serve` on it, for this user only, until the last process that uses it ends or stops.
-    That process waits while the server anchors the new records.
+    That process waits while the server anchors the new records, and logs a warning if some remain unanchored.
+    Processes that start after this call, such as joblib's workers, use the same directory.
     Call this at start-up; any number of workers may. Raises `Unreachable` if the ledger cannot be opened.
     """
     _switch_to(None if directory is None else Path(directory).expanduser().resolve(), [])

@@ -18,6 +18,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
+from ._anchors import warn_if_unanchored
+
 SHUTDOWN_TIMEOUT = 15.0
 """The most seconds that the last process waits for the server to stop."""
 
@@ -32,18 +34,19 @@ class PrivateServer:
     def __init__(self, ledger: Path, directory: Path, options: list[str]) -> None:
         self.ledger, self._directory = ledger, directory
         self._options = options
-        directory.mkdir(0o700, parents=True, exist_ok=True)
-        self._users: list[int] = []  # After `leave`, several threads may join again at once.
-        self._join()
+        self._users: list[int] = []  # Several threads may join at once.
+        self._has_served = False
 
     def endpoint(self) -> tuple[str, str]:
         """Returns the URL and the token, and starts the server if it does not run."""
         if not self._users:
-            self._join()
-        if running := self._running():
-            return running
-        with self._start_lock():
-            return self._running() or self._start()
+            self.join()
+        running = self._running()
+        if running is None:
+            with self._start_lock():
+                running = self._running() or self._start()
+        self._has_served = True
+        return running
 
     def leave(self) -> None:
         """Stops using the server. The last process waits for it, since a container's end would cut its anchor short."""
@@ -54,11 +57,16 @@ class PrivateServer:
 
         deadline = time.monotonic() + SHUTDOWN_TIMEOUT
         # One process at a time, because a process that tests the lock looks like a user to the others.
-        with suppress(OSError), self._start_lock():
+        with suppress(OSError, NotStarted), self._start_lock():
             while self._is_stopping() and time.monotonic() < deadline:
                 time.sleep(0.01)
+            has_other_users = not self._is_stopping() and not self._can_lock_users(fcntl.LOCK_EX)
+            if self._has_served and not has_other_users:
+                warn_if_unanchored(find_program(), self.ledger, self._directory / "log")
 
-    def _join(self) -> None:
+    def join(self) -> None:
+        """Keeps the server from stopping until this process leaves or ends."""
+        self._directory.mkdir(0o700, parents=True, exist_ok=True)
         users = os.open(self._directory / "users", os.O_RDWR | os.O_CREAT, 0o600)
         fcntl.flock(users, fcntl.LOCK_SH)  # Forked workers inherit the lock.
         self._users.append(users)

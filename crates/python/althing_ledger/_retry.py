@@ -44,11 +44,27 @@ def send_or_keep(target: str, line: str, problem: Exception | None = None, queue
             return record_hash
         except (Unreachable, Refused) as error:
             problem = error
+    _keep_for_later(target, line, queue)
+    log.warning("A record was spooled to disk: %s", problem)
+    return None
+
+
+def send_or_keep_and_raise(target: str, line: str) -> str | None:
+    """As `send`, but keeps the line on disk before it raises."""
+    try:
+        return send(target, line)
+    except (Unreachable, Refused) as problem:
+        try:
+            _keep_for_later(target, line, "waiting")
+        except OSError as error:
+            raise type(problem)(f"{problem}; the record is lost, because it can't be saved either: {error}") from error
+        raise type(problem)(f"{problem}; the record waits in {spool_directory()}") from problem
+
+
+def _keep_for_later(target: str, line: str, queue: str) -> None:
     keep(target, line, queue)
     _swept.clear()
     deliver_later(queue)
-    log.warning("A record was spooled to disk: %s", problem)
-    return None
 
 
 def deliver_leases_once() -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
+from . import _inheritance
 from ._private import NotStarted, PrivateServer
 from ._resolver import connect
 
@@ -42,19 +43,30 @@ class Rejected(Unreachable):
 
 
 def select_ledger(ledger: Path | None, server_options: list[str]) -> None:
-    """Switches to a private server on the directory, or with `None` to `ALTHING_URL`."""
+    """Switches to a private server on the directory, or with `None` to `ALTHING_URL`. Later children do the same."""
     global _private
     previous = _private
     if ledger is None:
         _private = None
     else:
+        chosen = PrivateServer(ledger, ledger_state("private", ledger), server_options)
         try:
-            _private = PrivateServer(ledger, _state() / "private" / sha256(bytes(ledger)).hexdigest(), server_options)
+            chosen.join()
         except OSError as error:
             raise Rejected(f"set ALTHING_STATE to a writable directory: {error}") from error
+        _private = chosen
+    _inheritance.pass_on(ledger, server_options)
     if previous:
         previous.leave()
     _endpoint()
+
+
+def inherit_ledger() -> None:
+    """Selects the directory that the parent process chose, if any. Its server is joined only at the first call."""
+    global _private
+    if inherited := _inheritance.inherited():
+        ledger, server_options = inherited
+        _private = PrivateServer(ledger, ledger_state("private", ledger), server_options)
 
 
 def leave_private_server() -> None:
@@ -72,9 +84,12 @@ def _state() -> Path:
     return Path(os.environ.get("ALTHING_STATE") or os.path.join(state, "althing"))
 
 
+def ledger_state(purpose: str, ledger: Path) -> Path:
+    return _state() / purpose / sha256(bytes(ledger)).hexdigest()
+
+
 def state_directory(purpose: str) -> Path:
-    name = sha256(bytes(_private.ledger)).hexdigest() if _private else quote(address(), safe="")
-    return _state() / purpose / name
+    return ledger_state(purpose, _private.ledger) if _private else _state() / purpose / quote(address(), safe="")
 
 
 def address() -> str:

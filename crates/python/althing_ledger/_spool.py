@@ -15,11 +15,12 @@ import math
 import os
 import time
 from contextlib import ExitStack, suppress
+from hashlib import sha256
 from pathlib import Path
 from typing import TextIO
 from uuid import uuid4
 
-from ._server import LEASES, Unreachable, ask, state_directory
+from ._server import LEASES, Unreachable, ask, ledger_state, state_directory
 
 log = logging.getLogger("althing_ledger")
 
@@ -93,6 +94,15 @@ def spool_directory() -> Path:
     return state_directory("spool")
 
 
+def set_aside_spool(ledger: Path) -> None:
+    """Keeps the records of an earlier ledger at this path from a new one."""
+    spool = ledger_state("spool", ledger)
+    if any(spool.glob("*/[0-9]*")):
+        # A spool that is named by another hash counts as another ledger's.
+        aside = spool.rename(spool.with_name(sha256(uuid4().bytes).hexdigest()))
+        log.warning("Records for an earlier ledger in %s were never delivered. They are kept in %s.", ledger, aside)
+
+
 def _directory(name: str) -> Path:
     return spool_directory() / name
 
@@ -108,6 +118,7 @@ def _write(target: str, line: str, queue: str, is_synced: bool) -> tuple[TextIO,
     name = f"{time.time_ns()}-{uuid4().hex}"
     with ExitStack() as on_failure:
         file = on_failure.enter_context(open(directory / f".{name}", "x"))
+        on_failure.callback((directory / f".{name}").unlink, missing_ok=True)  # On a full disk, these would pile up.
         fcntl.flock(file, fcntl.LOCK_EX)
         file.write(f"{target}\n{line}")
         file.flush()

@@ -9,6 +9,8 @@ from dataclasses import fields, is_dataclass
 from hashlib import sha256
 from typing import Any
 
+from ._fast_json import dumps, shortcut
+
 log = logging.getLogger("althing_ledger")
 
 LONGEST = 500_000
@@ -51,7 +53,7 @@ def member(name: str, text: str) -> str:
 def to_json(value: object) -> str:
     """Writes any value, without ever failing."""
     try:
-        return json.dumps(_plain(value))
+        return dumps(_plain(value))
     except Exception:  # Foreign conversions may raise anything, and a circular list recurses without an end.
         return json.dumps(described(value))
 
@@ -60,6 +62,8 @@ def _plain(value: Any) -> Any:
     """Makes a value of what JSON has. numpy and pandas are known by their methods, so that nobody has to import them."""
     if value is None or isinstance(value, (str, int, float)):
         return value
+    if (converted := shortcut(value)) is not None:
+        return converted
     return convert_with(value, _plain, described)
 
 

@@ -11,6 +11,11 @@ from ._spool import log
 PERSON_KEYS = ("patient", "patient_id", "user", "user_id")
 """The fields that name a person in an imported log, so that callers expect the same of a keyword."""
 
+SLOW_SECONDS = 0.05
+"""The CPU time from which converting a call's values is worth a warning, if the call took a tenth of that or less."""
+
+_slow_subjects: set[str] = set()
+
 
 @lru_cache(maxsize=4096)
 def warn_once(message: str) -> None:
@@ -25,3 +30,17 @@ def warn_of_readable_persons(context: Mapping[str, object]) -> None:
                 "To name a person, use person= instead, which stores a pseudonym. "
                 "In `audited`, it is a function of the call's arguments."
             )
+
+
+def warn_if_slow(subject: str, conversion_seconds: float, call_seconds: float) -> None:
+    if conversion_seconds < max(SLOW_SECONDS, 10 * call_seconds) or subject in _slow_subjects:
+        return
+    _slow_subjects.add(subject)
+    log.warning(
+        "Recording a call of %s took %.0f ms, and the call itself %.0f ms. For arrays, pass "
+        "input_as=althing.hash_arrays and record_as=althing.summarize_array to `audited`. For a data frame or a file, "
+        "pass an input_as function that returns its array or a checksum. Either changes the input hashes.",
+        subject,
+        conversion_seconds * 1000,
+        call_seconds * 1000,
+    )

@@ -2,8 +2,10 @@
 
 import asyncio
 import json
+import signal
 import math
 import socket
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from datetime import datetime
@@ -153,6 +155,37 @@ def test_a_failure_is_raised_where_that_is_wanted(ledger):
     assert caught.value.result == 0.93
     with pytest.raises(althing.Unreachable):
         predict()
+
+
+@pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
+def test_a_call_that_outlives_the_server_is_raised_and_its_record_delivered_later(ledger, how):
+    with pytest.raises(althing.NotRecorded):
+        althing.audited(MODEL, on_failure="raise", **prod)(lambda: ledger.kill(how))()
+    ledger.start()
+    assert althing.deliver() == 0
+    assert len(ledger.records("--request", althing.last_request())) == 1
+
+
+@pytest.mark.parametrize("event", ["cancelled", "no more threads"])
+def test_a_coroutine_that_ends_during_a_shutdown_is_recorded(ledger, event):
+    release = threading.Event()
+
+    @althing.audited(MODEL, request=lambda: event, on_failure="raise", **prod)
+    async def predict():
+        loop = asyncio.get_running_loop()
+        if event == "cancelled":
+            loop.run_in_executor(None, release.wait)  # The record has to wait for the only thread.
+            loop.call_soon(asyncio.current_task().cancel)
+        else:
+            await loop.shutdown_default_executor()
+
+    async def serve():
+        asyncio.get_running_loop().set_default_executor(ThreadPoolExecutor(1))
+        await asyncio.wait([asyncio.create_task(predict())])
+        release.set()
+
+    asyncio.run(serve())
+    assert len(ledger.records("--request", event)) == 1
 
 
 def test_an_action_that_was_not_recorded_is_raised_where_that_is_wanted(ledger):
