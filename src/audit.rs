@@ -4,7 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Serialize;
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
 use crate::rules::Constitution;
@@ -131,7 +132,7 @@ pub fn to_json(entries: &[AuditEntry]) -> String {
     format!("[\n{}\n]\n", lines.join(",\n"))
 }
 
-/// One flat audit entry.
+/// One flat audit entry. It can be deserialized from what [`to_json`] writes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct AuditEntry {
@@ -151,6 +152,43 @@ pub struct AuditEntry {
     pub decision: Option<&'static str>,
     /// Everything else, by name.
     pub details: Value,
+}
+
+const PASSED: &str = "passed";
+const REJECTED: &str = "rejected";
+
+// A derived implementation would borrow `decision` from the input, and so accept only static text.
+impl<'de> Deserialize<'de> for AuditEntry {
+    fn deserialize<D: Deserializer<'de>>(input: D) -> Result<Self, D::Error> {
+        #[derive(Deserialize)]
+        struct Fields {
+            timestamp: Timestamp,
+            operation: AuditOperation,
+            proposal_id: Option<ProposalId>,
+            subject_id: Option<String>,
+            kind: Option<ProposalKind>,
+            actor_did: Option<NodeId>,
+            decision: Option<String>,
+            details: Value,
+        }
+
+        let fields = Fields::deserialize(input)?;
+        let decision = fields.decision.map(|text| {
+            let votes = Decision::ALL.iter().map(|vote| vote.name());
+            let known = votes.chain([PASSED, REJECTED]).find(|name| *name == text);
+            known.ok_or_else(|| D::Error::custom(format_args!("unknown decision {text:?}")))
+        });
+        Ok(Self {
+            timestamp: fields.timestamp,
+            operation: fields.operation,
+            proposal_id: fields.proposal_id,
+            subject_id: fields.subject_id,
+            kind: fields.kind,
+            actor_did: fields.actor_did,
+            decision: decision.transpose()?,
+            details: fields.details,
+        })
+    }
 }
 
 /// Converts a stream of ledger entries.
@@ -231,6 +269,12 @@ impl AuditLog {
         let Some(state) = &mut self.state else {
             return Vec::new();
         };
+        // Evidence replaces the ballot that the member had cast, so it is read before it is applied.
+        if matches!(entry.event, Event::ByzantineDetected(_)) {
+            let audited = audited(state, entry);
+            state.apply(at, &entry.event);
+            return audited.into_iter().collect();
+        }
         state.apply(at, &entry.event);
         audited(state, entry).into_iter().collect()
     }
@@ -251,13 +295,13 @@ fn audited(state: &State, entry: &Entry) -> Option<AuditEntry> {
         }
         Event::ConsensusReached(decision) => {
             let outcome = if decision.has_passed() {
-                "passed"
+                PASSED
             } else {
-                "rejected"
+                REJECTED
             };
             (Some(outcome), counted(decision, proposal?))
         }
-        Event::ByzantineDetected(evidence) => (None, contradicted(evidence)),
+        Event::ByzantineDetected(evidence) => (None, contradicted(evidence, proposal)),
         Event::NodeAdded { member, .. } => (None, admitted(&member.name, member.weight)),
         Event::NodeRemoved { .. }
         | Event::AuthorizationGranted { .. }
@@ -311,12 +355,21 @@ fn counted(decision: &Consensus, proposal: &ProposalState) -> Value {
     })
 }
 
-fn contradicted(evidence: &Evidence) -> Value {
+fn contradicted(evidence: &Evidence, proposal: Option<&ProposalState>) -> Value {
     match evidence {
-        Evidence::Ballots(found) => json!({
-            "conflicting_decision": found.second.content().decision,
-            "prior_decision": found.first.content().decision,
-        }),
+        Evidence::Ballots(found) => {
+            // The two ballots have one timestamp, and are sorted by their text. The prior one is the member's recorded
+            // vote, if either is.
+            let recorded = proposal.and_then(|it| it.electorate.get(&evidence.node())?.last_vote());
+            let (mut prior, mut conflicting) = (&found.first, &found.second);
+            if recorded.is_some_and(|vote| vote.ballot.statement == conflicting.statement) {
+                std::mem::swap(&mut prior, &mut conflicting);
+            }
+            json!({
+                "conflicting_decision": conflicting.content().decision,
+                "prior_decision": prior.content().decision,
+            })
+        }
         Evidence::Consensus(found) => json!({"height": found.height}),
         Evidence::Heads(found) => json!({"term": found.origin.term}),
     }

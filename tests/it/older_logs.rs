@@ -1,7 +1,10 @@
 //! Examining logs that other programs wrote, both intact and tampered with.
 
 use althing::Digest;
+use althing::audit::{self, AuditEntry, AuditLog};
 use althing::records::{OlderLog, OlderLogError};
+use althing::testing::{TestGroup, actions, strategies};
+use proptest::prelude::*;
 use serde_json::{Value, json};
 
 /// In the form of the hash-chained logger of predictions.
@@ -87,5 +90,45 @@ fn entries_of_an_export_that_disagree_are_named() {
         *changed.pointer_mut(place).unwrap() = value;
         let found = OlderLog::examine(changed.to_string().as_bytes()).unwrap();
         assert_eq!(found.findings[0], expected);
+    }
+}
+
+fn audit_log(group: &TestGroup) -> Vec<AuditEntry> {
+    let mut log = AuditLog::default();
+    group.entries().iter().flat_map(|it| log.read(it)).collect()
+}
+
+fn findings(export: &str) -> Vec<String> {
+    OlderLog::examine(export.as_bytes()).unwrap().findings
+}
+
+#[test]
+fn our_export_of_a_unanimous_vote_is_consistent_until_it_is_edited() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    group.pass(&[0, 1, 2], actions::authorize("triage"));
+    group
+        .submit(&althing::Command::Accuse(Box::new(group.two_heads(0))))
+        .unwrap();
+    let export = audit::to_json(&audit_log(&group));
+    assert_eq!(findings(&export), [""; 0]);
+
+    let edited = export.replacen(r#""decision":"approve""#, r#""decision":"reject""#, 1);
+    assert_eq!(
+        findings(&edited),
+        ["entry 7: its weights are not those of the votes"]
+    );
+    let unknown = export.replace(r#""passed""#, r#""maybe""#);
+    assert!(serde_json::from_str::<Vec<AuditEntry>>(&unknown).is_err());
+}
+
+proptest! {
+    #![proptest_config(crate::config(48))]
+
+    #[test]
+    fn any_export_of_ours_reads_back_and_is_consistent(history in strategies::histories_with_grants(40)) {
+        let entries = audit_log(&history.play());
+        let export = audit::to_json(&entries);
+        prop_assert_eq!(serde_json::from_str::<Vec<AuditEntry>>(&export).unwrap(), entries);
+        prop_assert_eq!(findings(&export), [""; 0]);
     }
 }

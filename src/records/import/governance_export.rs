@@ -3,6 +3,9 @@
 //! An export has neither hashes nor signatures, so only the consistency of its entries can be checked. An inconsistency
 //! is reported as a finding and does not refuse the export, because that log has only what its user put in, and drops
 //! its oldest entries.
+//!
+//! Althing exports the same format, but its rules allow more: a member may change its vote, vote after an early
+//! decision, or vote after its removal.
 
 use std::collections::BTreeMap;
 
@@ -10,6 +13,8 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::times::TimeReader;
+use crate::rules::kind::ProposalKind;
+use crate::values::id::ProposalId;
 use crate::values::time::Timestamp;
 
 #[derive(Deserialize)]
@@ -55,6 +60,8 @@ fn require(holds: bool, finding: Finding) -> Result<(), Finding> {
 
 #[derive(Default)]
 struct ExportedHistory {
+    /// Whether Althing wrote the log, which shows in the form of its proposals' ids.
+    is_althing: bool,
     last: Option<Timestamp>,
     /// The weights of the members that the log names; `None` after a removal.
     weights: BTreeMap<String, Option<u64>>,
@@ -67,6 +74,7 @@ struct ExportedProposal {
     /// Each voter's decision, and the voter's weight if the log has it.
     votes: BTreeMap<String, (String, Option<u64>)>,
     has_passed: Option<bool>,
+    has_unknown_weights: bool,
 }
 
 impl ExportedHistory {
@@ -85,6 +93,7 @@ impl ExportedHistory {
     fn take(&mut self, entry: ExportedEntry) -> Result<(), Finding> {
         let [id, actor, decision] =
             [entry.proposal_id, entry.actor_did, entry.decision].map(Option::unwrap_or_default);
+        self.is_althing |= id.parse::<ProposalId>().is_ok();
         let kind_and_subject = [entry.kind, entry.subject_id];
         let proposal = self
             .proposals
@@ -103,6 +112,13 @@ impl ExportedHistory {
                 require(proposal.is_err(), "the proposal was created before")?;
                 self.proposals.entry(id).or_default().kind_and_subject = kind_and_subject;
             }
+            "vote_cast" if self.is_althing => {
+                let proposal = proposal?;
+                if proposal.has_passed.is_none() {
+                    let weight = self.weights.get(&actor).copied().flatten();
+                    proposal.votes.insert(actor, (decision, weight));
+                }
+            }
             "vote_cast" => {
                 let (proposal, weight) = (proposal?, self.weights.get(&actor).copied());
                 require(weight != Some(None), "the voter was removed before")?;
@@ -116,7 +132,14 @@ impl ExportedHistory {
                     .or_insert((decision.clone(), weight.flatten()));
                 require(*first == decision, "the voter contradicts its own vote")?;
             }
-            "consensus_reached" => proposal?.decide(&decision, &entry.details)?,
+            "consensus_reached" => {
+                let proposal = proposal?;
+                let counted = proposal.decide(&decision, &entry.details);
+                if self.is_althing && proposal.changes_a_member() {
+                    self.forget_weights();
+                }
+                counted?;
+            }
             "authorization_granted" | "authorization_revoked" => {
                 let proposal = proposal?;
                 require(
@@ -128,14 +151,42 @@ impl ExportedHistory {
                     "something else was proposed",
                 )?;
             }
-            "byzantine_detected" => drop(proposal?),
+            // Evidence against a host or a cluster node concerns no proposal.
+            "byzantine_detected"
+                if id.is_empty()
+                    && ["term", "height"]
+                        .iter()
+                        .any(|it| entry.details[it].is_u64()) => {}
+            "byzantine_detected" => {
+                let proposal = proposal?;
+                if self.is_althing {
+                    // Althing counts this as a rejection unless the member has voted since, which the log doesn't say.
+                    proposal.has_unknown_weights = true;
+                    proposal.votes.entry(actor).or_default();
+                }
+            }
             _ => return Err("its operation is unknown"),
         }
         Ok(())
     }
+
+    /// The format has no entry for a new weight, or for an approval that has stopped counting.
+    fn forget_weights(&mut self) {
+        self.weights.clear();
+        for proposal in self.proposals.values_mut() {
+            proposal.has_unknown_weights = true;
+        }
+    }
 }
 
 impl ExportedProposal {
+    fn changes_a_member(&self) -> bool {
+        use ProposalKind::{ChangeNode, RemoveNode, ReplaceKey};
+        let [kind, _] = &self.kind_and_subject;
+        let kind = kind.as_deref().and_then(|kind| kind.parse().ok());
+        self.has_passed == Some(true) && matches!(kind, Some(ChangeNode | RemoveNode | ReplaceKey))
+    }
+
     fn decide(&mut self, decision: &str, tally: &Value) -> Result<(), Finding> {
         require(self.has_passed.is_none(), "the proposal was decided before")?;
         self.has_passed = Some(decision == "passed");
@@ -143,6 +194,10 @@ impl ExportedProposal {
             tally["vote_count"] == self.votes.len(),
             "it counts other votes than the log has",
         )?;
+        if self.has_unknown_weights {
+            return Ok(());
+        }
+
         for side in ["approve", "reject", "abstain"] {
             let mut votes = self.votes.values().filter(|(it, _)| it == side);
             let weight = votes.try_fold(0_u64, |sum, (_, it)| Some(sum.saturating_add((*it)?)));
