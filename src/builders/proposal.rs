@@ -1,19 +1,30 @@
 //! Builds proposals from plain strings.
 
+use std::collections::BTreeSet;
+
 use serde_json::Map;
 
 use super::{StatementFailure, invalid, parse};
 use crate::ledger::signing::ProposalDraft;
-use crate::rules::action::RevocationTerms;
+use crate::names::NameError;
+use crate::rules::action::{NewMember, RevocationTerms};
+use crate::rules::statements::MemberKeys;
 use crate::values::label::{Prose, Title};
 use crate::values::time::Seconds;
-use crate::{Action, GrantId, GrantKind, GrantTerms, Proposal, Subject, SubjectName, Timestamp};
+use crate::{
+    Action, GrantId, GrantKind, GrantTerms, NodeId, Proposal, State, Subject, SubjectName,
+    Timestamp, Weight,
+};
 
 /// Builds a proposal for [`Group::propose`](crate::Group::propose) or `Node::propose`. The first invalid value is
 /// reported there, or by [`build`](Self::build).
 #[derive(Debug)]
 #[must_use]
-pub struct ProposalBuilder(Result<ProposalDraft, StatementFailure>);
+pub struct ProposalBuilder {
+    draft: Result<ProposalDraft, StatementFailure>,
+    /// A revocation's subject as the caller wrote it. The draft has only the full name.
+    revoked: Option<(GrantKind, SubjectName)>,
+}
 
 fn subject_of(kind: GrantKind, name: &str) -> Result<Subject, StatementFailure> {
     Ok(parse::<SubjectName>("subject", name)?.subject(kind))
@@ -48,12 +59,18 @@ impl Proposal {
     }
 
     /// Proposes to revoke all of a subject's grants of one kind.
+    ///
+    /// `Node::propose` refuses a bare name that the ledger doesn't know, because the revocation would pass and stop
+    /// nothing. It accepts any DID or URN.
     pub fn revoke(kind: GrantKind, subject: &str) -> ProposalBuilder {
         let terms = subject_of(kind, subject).map(|subject| RevocationTerms {
             grant_id: None,
             subject,
         });
-        ProposalBuilder::new(terms.map(|terms| Action::revocation(kind, terms)))
+        ProposalBuilder {
+            revoked: subject.parse().ok().map(|name| (kind, name)),
+            ..ProposalBuilder::new(terms.map(|terms| Action::revocation(kind, terms)))
+        }
     }
 
     /// Proposes to freeze a DID or URN, such as `urn:model:triage`, or `*` for everything, for at most three days.
@@ -71,11 +88,32 @@ impl Proposal {
     pub fn lift_freeze(target: &str) -> ProposalBuilder {
         ProposalBuilder::new(parse("target", target).map(|target| Action::LiftFreeze { target }))
     }
+
+    /// Proposes to admit a member. The newcomer makes `keys` with [`claim`](crate::ledger::signing::claim), which
+    /// proves that it holds the voting key.
+    pub fn add_node(name: &str, keys: MemberKeys, weight: u64) -> ProposalBuilder {
+        ProposalBuilder::new(admission(name, keys, weight)).title(&format!("Admit {name}"))
+    }
+
+    /// Proposes to remove a member. `state.members.named` finds a member's id.
+    pub fn remove_node(node: NodeId) -> ProposalBuilder {
+        Self::builder(Action::RemoveNode { node })
+    }
+}
+
+fn admission(name: &str, keys: MemberKeys, weight: u64) -> Result<Action, StatementFailure> {
+    Ok(Action::AddNode(Box::new(NewMember {
+        domain: None,
+        keys,
+        name: parse("member name", name)?,
+        roles: BTreeSet::new(),
+        weight: Weight::try_from(weight).map_err(|error| invalid("weight", error))?,
+    })))
 }
 
 impl ProposalBuilder {
     fn new(action: Result<Action, StatementFailure>) -> Self {
-        Self(action.and_then(|action| {
+        let draft = action.and_then(|action| {
             let mut title = format!("{} {}", action.kind(), action.subject().unwrap_or_default());
             // Subjects are ASCII, so this cannot split a character.
             title.truncate(Title::MAX_BYTES);
@@ -85,14 +123,18 @@ impl ProposalBuilder {
                 description: Prose::default(),
                 parameters: Map::new(),
             })
-        }))
+        });
+        Self {
+            draft,
+            revoked: None,
+        }
     }
 
     fn edit(self, edit: impl FnOnce(&mut ProposalDraft) -> Result<(), StatementFailure>) -> Self {
-        Self(
-            self.0
-                .and_then(|mut draft| edit(&mut draft).map(|()| draft)),
-        )
+        let draft = self
+            .draft
+            .and_then(|mut draft| edit(&mut draft).map(|()| draft));
+        Self { draft, ..self }
     }
 
     fn term(self, field: &'static str, edit: impl FnOnce(&mut GrantTerms)) -> Self {
@@ -150,7 +192,22 @@ impl ProposalBuilder {
     /// # Errors
     /// The first invalid value.
     pub fn build(self) -> Result<ProposalDraft, StatementFailure> {
-        self.0
+        self.draft
+    }
+
+    /// Refuses the revocation of a bare name that has no grant or open vote in `state`.
+    #[doc(hidden)]
+    pub fn check_name(&self, state: &State) -> Result<(), NameError> {
+        match &self.revoked {
+            Some((kind, name)) => name.existing(state, *kind).map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Reports an invalid value at once, instead of when the proposal is made.
+    pub(crate) fn validated(self) -> Result<Self, StatementFailure> {
+        let draft = Ok(self.draft?);
+        Ok(Self { draft, ..self })
     }
 }
 

@@ -16,7 +16,7 @@ use crate::rules::statement::StatementContent;
 use crate::rules::statements::{hash_of, id_of};
 use crate::storage::MemoryStore;
 use crate::{
-    Action, Ballot, Command, Context, Decision, Entry, Genesis, Head, KeyAlgorithm, LedgerError,
+    Ballot, Command, Context, Decision, Entry, Genesis, Head, KeyAlgorithm, LedgerError,
     MlDsaVerifier, NodeId, Policy, Proposal, ProposalBuilder, ProposalId, ProposalStatus, Refusal,
     Seconds, Signed, SigningKey, State, Statement, StatementFailure, SubjectName, Timestamp,
     Verdict, Weight,
@@ -41,6 +41,9 @@ use crate::{
 /// The rules, the signatures and the ledger's bytes are real. The keys are new in each run, so ids and hashes differ
 /// between runs, but decisions don't. The clock starts at 2026-01-01T00:00:00Z. It moves by a microsecond for each
 /// statement, and when you call [`advance`](Self::advance).
+///
+/// A `Group` applies the bare rules, without the safeguards of a `Node`. For example, a renewal that is still open when
+/// its model is revoked can pass, and then allows the model again.
 ///
 /// A service uses `Node`, from the crate `althing-hosting`, where each member keeps its own key.
 #[derive(Debug)]
@@ -111,11 +114,7 @@ impl Group {
         member: &str,
         proposal: ProposalBuilder,
     ) -> Result<ProposalId, StatementFailure> {
-        let proposer = self.member_id(member)?;
-        if self.state().members.present(proposer).is_none() {
-            return Err(invalid("member", format!("{member} has been removed")));
-        }
-
+        let proposer = self.current_member(member)?;
         let draft = proposal.build()?;
         if let Some(subject) = stopped_by(&draft.action)
             && !self.state().proposals.has_grant_proposal(subject.as_str())
@@ -179,7 +178,8 @@ impl Group {
     ///
     /// # Errors
     /// [`StatementFailure::NotPassed`] if their approvals don't pass it at once. The vote then stays open, and may
-    /// still pass at its deadline. Otherwise as [`propose`](Self::propose) and [`vote`](Self::vote).
+    /// still pass at its deadline. If one of them is not a current member, nothing is recorded. Otherwise as
+    /// [`propose`](Self::propose) and [`vote`](Self::vote).
     pub fn pass(
         &mut self,
         members: &[&str],
@@ -187,9 +187,9 @@ impl Group {
     ) -> Result<ProposalId, StatementFailure> {
         let proposer = members.first();
         let proposer = proposer.ok_or_else(|| invalid("members", "name at least one"))?;
-        // A mistyped name must not leave half of a vote in the ledger.
+        // A ballot that is refused later would leave half of a vote in the ledger, or even a grant.
         for member in members {
-            self.member_id(member)?;
+            self.current_member(member)?;
         }
 
         let id = self.propose(proposer, proposal)?;
@@ -219,10 +219,10 @@ impl Group {
     ) -> Result<ProposalBuilder, StatementFailure> {
         let key = new_key()?;
         let keys = claim(&key, None, key.node_id(), self.state().ledger)?;
-        let action = statements::admission(parse("member name", name)?, keys, weight_of(weight)?);
+        let admission = Proposal::add_node(name, keys, weight).validated()?;
 
         self.keys.push(key);
-        Ok(Proposal::builder(action).title(&format!("Admit {name}")))
+        Ok(admission)
     }
 
     /// Returns the proposal to remove a member. Give that to [`pass`](Self::pass) or [`propose`](Self::propose).
@@ -231,7 +231,7 @@ impl Group {
     /// If the group never had a member with this name.
     pub fn remove_node(&self, name: &str) -> Result<ProposalBuilder, StatementFailure> {
         let node = self.member_id(name)?;
-        Ok(Proposal::builder(Action::RemoveNode { node }).title(&format!("Remove {name}")))
+        Ok(Proposal::remove_node(node).title(&format!("Remove {name}")))
     }
 
     /// Moves the clock forward, and records the result of each vote whose deadline passes.
@@ -332,6 +332,14 @@ impl Group {
     #[must_use]
     pub fn ledger_bytes(&self) -> &[u8] {
         self.writer.store().bytes()
+    }
+
+    fn current_member(&self, name: &str) -> Result<NodeId, StatementFailure> {
+        let id = self.member_id(name)?;
+        if self.state().members.present(id).is_none() {
+            return Err(invalid("member", format!("{name} has been removed")));
+        }
+        Ok(id)
     }
 
     /// Gives each statement its own time, because two ballots with one timestamp are an equivocation.

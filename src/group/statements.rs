@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::rules::action::{Action, NewMember};
 use crate::rules::kind::Decision;
 use crate::rules::policy::Policy;
 use crate::rules::state::{ProposalState, State};
-use crate::rules::statements::{Ballot, Founder, Founding, Host, MemberKeys};
+use crate::rules::statements::{Ballot, Founder, Founding, Host};
 use crate::values::id::NodeId;
 use crate::values::key::PublicKey;
 use crate::values::label::{Name, Prose};
@@ -67,14 +66,4 @@ pub(crate) fn contradicting(approval: &Ballot) -> Ballot {
         decision: Decision::Reject,
         ..approval.clone()
     }
-}
-
-pub(crate) fn admission(name: Slug, keys: MemberKeys, weight: Weight) -> Action {
-    Action::AddNode(Box::new(NewMember {
-        domain: None,
-        keys,
-        name,
-        roles: BTreeSet::new(),
-        weight,
-    }))
 }

@@ -421,8 +421,8 @@ impl TestGroup {
     pub fn add(&mut self, weight: u64) -> Action {
         let (signer, keys) = self.keys(None);
         self.spare.push(signer);
-        let name = format!("member-{}", self.next_key).parse().expect("a name");
-        statements::admission(name, keys, Weight::new(weight).expect("a weight"))
+        let admission = Proposal::add_node(&format!("member-{}", self.next_key), keys, weight);
+        admission.build().expect("a weight").action
     }
 
     /// The action that removes a member.

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use althing::Decision::{Approve, Reject};
 use althing::ProposalStatus::{Open, Passed, Rejected};
-use althing::audit::{AuditFilter, AuditOperation};
+use althing::audit::{AuditFilter, AuditLog, AuditOperation};
 use althing::replay::replay;
 use althing::rules::grants::CheckReason;
+use althing::testing::{TestGroup, actions};
 use althing::{
-    Context, GrantKind, Group, Head, MlDsaVerifier, Proposal, Seconds, StatementFailure,
+    Ballot, Command, Context, GrantKind, Group, Head, MlDsaVerifier, Proposal, Seconds,
+    StatementFailure,
 };
 
 const HONEST: [&str; 3] = ["ada", "bo", "cy"];
@@ -234,4 +236,62 @@ fn a_check_honours_scopes_and_delegations() {
         group.check("booker", &prod).unwrap().reason,
         CheckReason::Revoked
     );
+}
+
+#[test]
+fn pass_records_nothing_if_a_later_voter_has_been_removed() {
+    let mut group = clinics();
+    group
+        .pass(&HONEST, group.remove_node("dee").unwrap())
+        .unwrap();
+
+    let before = head(&group);
+    let voters = ["ada", "bo", "cy", "dee"];
+    assert!(
+        group
+            .pass(&voters, Proposal::authorize_model("triage"))
+            .is_err()
+    );
+    assert_eq!(head(&group), before);
+}
+
+#[test]
+fn the_prior_decision_of_an_equivocation_is_the_recorded_one() {
+    for (prior, conflicting) in [(Approve, Reject), (Reject, Approve)] {
+        let mut group = TestGroup::of(&[1, 1, 1]);
+        let vote = group.propose(0, actions::authorize("triage"));
+        let first = group.ballot(1, vote, prior);
+        let second = group.signers[1].sign(Ballot {
+            decision: conflicting,
+            ..first.content().clone()
+        });
+        group.submit(&Command::Vote(first)).unwrap();
+        group.submit(&Command::Vote(second)).unwrap();
+
+        let mut log = AuditLog::default();
+        let entries = group.entries();
+        let evidence = entries.iter().flat_map(|it| log.read(it)).last().unwrap();
+        assert_eq!(evidence.details["prior_decision"], prior.name());
+        assert_eq!(evidence.details["conflicting_decision"], conflicting.name());
+    }
+}
+
+#[test]
+fn a_renewal_that_crosses_a_revocation_allows_the_model_again() {
+    let mut group = clinics();
+    let triage = || Proposal::authorize_model("triage");
+    let grant = group.pass(&HONEST, triage()).unwrap();
+    let revocation = group
+        .propose("bo", Proposal::revoke(GrantKind::Model, "triage"))
+        .unwrap();
+    let renewal = group
+        .propose("ada", triage().replaces(grant.into()))
+        .unwrap();
+
+    for vote in [revocation, renewal] {
+        for member in HONEST {
+            group.vote(member, vote, Approve).unwrap();
+        }
+        assert_eq!(group.allows("triage").unwrap(), vote == renewal);
+    }
 }

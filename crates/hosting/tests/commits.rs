@@ -6,7 +6,7 @@ use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan};
 use althing::testing::TestGroup;
 use althing::values::label::Prose;
-use althing::{Proposal, Seconds};
+use althing::{GrantKind, Proposal, Seconds};
 use althing_hosting::testing::TestNode;
 use althing_hosting::{Committed, NodeError, StopRequest};
 
@@ -84,4 +84,24 @@ fn a_commit_that_recorded_nothing_does_not_use_the_plan_up() {
     for _ in 0..2 {
         assert_eq!(commit(&host, 0, &plan).unwrap_err().code(), "ledger.closed");
     }
+}
+
+#[test]
+fn a_revocation_of_an_unknown_bare_name_is_refused() {
+    let mut group = TestGroup::of(&[1, 1]);
+    group.pass(&[0, 1], althing::testing::actions::authorize("triage"));
+    let host = TestNode::of(&group);
+    let revoke = |kind, name| {
+        let proposal = Proposal::revoke(kind, name).title("Unsafe");
+        host.node().propose(&key(&host, 0), proposal)
+    };
+
+    for (kind, name) in [(GrantKind::Model, "triag"), (GrantKind::Agent, "triage")] {
+        assert_eq!(revoke(kind, name).unwrap_err().code(), "subject.unknown");
+    }
+    assert_eq!(votes(&host), 1);
+
+    revoke(GrantKind::Model, "triage").unwrap();
+    revoke(GrantKind::Model, "urn:model:triag").unwrap();
+    assert_eq!(votes(&host), 3);
 }

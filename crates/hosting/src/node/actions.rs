@@ -177,12 +177,14 @@ impl Node {
     ///
     /// # Errors
     /// If the proposal is invalid, the key is not a member's, this machine's clock is known to be wrong, or the rules
-    /// or the guards refuse it.
+    /// or the guards refuse it. The code `subject.unknown` means that it revokes a bare name that the ledger doesn't
+    /// know.
     pub fn propose(
         &self,
         key: &JournaledKey,
         proposal: ProposalBuilder,
     ) -> Result<Submission, NodeError> {
+        self.check_name(&proposal)?;
         let draft = proposal.build()?;
         let plan = self.prepare_for(key, &Intent::propose(draft.clone()))?;
         // The key is borrowed immutably, so it can't journal a ballot, and the plan's extra steps are not signed.
@@ -204,6 +206,21 @@ impl Node {
         let plan = self.prepare_for(key, &Intent::vote(proposal, decision, rationale))?;
         let committed = self.carry_out(key, &plan, &mut |_| Ok(()))?;
         Ok(committed.into_submission(proposal))
+    }
+
+    fn check_name(&self, proposal: &ProposalBuilder) -> Result<(), NodeError> {
+        let check = || {
+            let known = Plans::of(self).known_votes(self.ledger.now())?;
+            Ok(proposal.check_name(&known)?)
+        };
+        match check() {
+            // Another machine may have proposed the subject a moment ago.
+            Err(NodeError::Name(_)) if self.is_cache => {
+                self.catch_up_with_database();
+                check()
+            }
+            checked => checked,
+        }
     }
 
     fn prepare_for(&self, key: &JournaledKey, intent: &Intent) -> Result<Plan, NodeError> {
