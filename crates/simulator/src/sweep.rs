@@ -8,6 +8,7 @@ use althing::values::time::Seconds;
 use althing::{Policy, State, Subject};
 use serde::Serialize;
 
+use crate::file::ScenarioFile;
 use crate::founding::{START, found, key};
 use crate::rule_set::RuleSet;
 use crate::scenario::{MemberPlan, Scenario, ScenarioError};
@@ -73,15 +74,29 @@ impl Sweep {
         Self::over(&groups?, &RuleSet::ALL)
     }
 
-    /// Sweeps the members and policy of each scenario, under each rule set.
+    /// Sweeps the members and policy of each scenario, under each rule set. For a cluster, use
+    /// [`over_files`](Self::over_files).
     ///
     /// # Errors
     /// [`ScenarioError`] if a group can't be founded, or has too many distinct members.
     pub fn over(groups: &[Scenario], rules: &[RuleSet]) -> Result<Self, ScenarioError> {
+        let files = groups
+            .iter()
+            .map(|group| ScenarioFile::new(group.clone(), Mode::Rules));
+        Self::over_files(&Vec::from_iter(files), rules)
+    }
+
+    /// As [`over`](Self::over), in each file's mode. In cluster mode, silent members also block a vote if they halt the
+    /// cluster.
+    ///
+    /// # Errors
+    /// As [`over`](Self::over).
+    pub fn over_files(files: &[ScenarioFile], rules: &[RuleSet]) -> Result<Self, ScenarioError> {
         let mut rows: Vec<SweepRow> = Vec::new();
-        for group in groups {
+        for file in files {
+            let group = file.scenario();
             group.validate()?;
-            let coalitions = Coalitions::of(group)?;
+            let coalitions = Coalitions::of(group, file.setup.mode(group, false))?;
             let genesis = found(group, Mode::Rules)?;
             for rules in rules {
                 let state = State::founded(&genesis.statement, START, rules.constitution());
@@ -127,6 +142,7 @@ fn actions(policy: &Policy) -> Vec<Action> {
 /// The possible coalitions of a group. Members with the same weight and roles are interchangeable, so only one
 /// coalition is listed for each number of them.
 struct Coalitions {
+    mode: Mode,
     keys: Vec<SeededKey>,
     weights: Vec<u64>,
     /// For each coalition, whether each founder belongs to it.
@@ -134,7 +150,7 @@ struct Coalitions {
 }
 
 impl Coalitions {
-    fn of(group: &Scenario) -> Result<Self, ScenarioError> {
+    fn of(group: &Scenario, mode: Mode) -> Result<Self, ScenarioError> {
         let members = group.each_member().into_iter().enumerate();
         let members: Vec<_> = members.filter(|(_, member)| member.is_founder()).collect();
         let alike = |one: &MemberPlan, other: &MemberPlan| {
@@ -167,6 +183,7 @@ impl Coalitions {
         }
 
         Ok(Self {
+            mode,
             keys: members.iter().map(|(number, _)| key(*number)).collect(),
             weights: members
                 .iter()
@@ -183,6 +200,13 @@ impl Coalitions {
             .filter(|(is_in, _)| **is_in == are_in)
             .map(|(_, weight)| weight)
             .sum()
+    }
+
+    /// Returns whether nothing is recorded while all other members are silent. A cluster needs more than two thirds of
+    /// the weight for each entry.
+    fn halts_alone(&self, coalition: &[bool]) -> bool {
+        self.mode == Mode::Cluster
+            && self.weight(coalition, true) <= 2 * self.weight(coalition, false)
     }
 
     fn row(&self, group: &str, rules: RuleSet, matter: Matter, trial: &Trial) -> SweepRow {
@@ -218,8 +242,14 @@ impl Coalitions {
             Matter::Grant | Matter::Order => is_minority(coalition) || is_alone(coalition),
         };
         let takeovers = decides().filter(is_takeover);
+
+        // Members that merely don't vote keep their cluster nodes running, so a halt is no protection from a take-over.
+        let halted = deciding
+            .iter()
+            .filter(|coalition| self.halts_alone(coalition));
+        let blocked = failing.iter().chain(halted);
         let lockups =
-            (failing.iter()).filter(|coalition| !is_minority(coalition) && !is_alone(coalition));
+            (blocked.clone()).filter(|coalition| !is_minority(coalition) && !is_alone(coalition));
 
         SweepRow {
             group: group.to_owned(),
@@ -233,7 +263,7 @@ impl Coalitions {
                 .map(|coalition| self.weight(coalition, true))
                 .min(),
             lockup: lockups.map(|coalition| self.weight(coalition, false)).min(),
-            silence: stops(Stance::Silent),
+            silence: blocked.map(|coalition| self.weight(coalition, false)).min(),
             rejection: stops(Stance::Reject),
             lies: stops(Stance::Lie),
             objection_helps: !helped.is_empty(),

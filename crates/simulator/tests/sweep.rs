@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests fail loudly")]
 
+use althing::rules::action::Matter;
 use althing_simulator::{RuleSet, Sweep};
 
 #[test]
@@ -45,4 +46,25 @@ fn twelve_equal_members_decide_and_stop_at_these_weights() {
         (rules, matter.to_owned(), weights, remarks.to_owned())
     });
     assert_eq!(found, expected);
+}
+
+#[test]
+fn a_silent_third_blocks_everything_in_a_cluster() {
+    let revocations = |mode: &str, count: u64| {
+        let file = format!(
+            "name = 'A'\nmode = '{mode}'\nmembers = [{{ name = 'member', count = {count} }}]"
+        );
+        let sweep = Sweep::over_files(&[file.parse().unwrap()], &[RuleSet::Althing]).unwrap();
+        let row = sweep
+            .rows
+            .iter()
+            .find(|row| row.matters.contains(&Matter::Recall))
+            .unwrap();
+        (row.decides, row.silence, row.lockup)
+    };
+
+    assert_eq!(revocations("host", 5), (Some(3), Some(3), None));
+    assert_eq!(revocations("cluster", 5), (Some(3), Some(2), Some(2)));
+    assert_eq!(revocations("cluster", 6), (Some(4), Some(2), Some(2)));
+    assert_eq!(revocations("cluster", 7), (Some(4), Some(3), Some(3)));
 }

@@ -136,12 +136,9 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
             let sweep = if it.groups.is_empty() {
                 Sweep::over_typical_groups()?
             } else {
-                let groups: Result<Vec<_>, _> = it
-                    .groups
-                    .iter()
-                    .map(|path| read_scenario(path).map(|file| file.scenario().clone()))
-                    .collect();
-                Sweep::over(&groups?, &RuleSet::ALL)?
+                let groups: Result<Vec<_>, _> =
+                    it.groups.iter().map(|path| read_scenario(path)).collect();
+                Sweep::over_files(&groups?, &RuleSet::ALL)?
             };
             if let Some(path) = &it.svg {
                 write_text(path, &sweep.to_svg(), output)?;
