@@ -127,7 +127,7 @@ class RunProbe(Probe):
         self.log = self.model.log
 
     def start(self) -> None:
-        self.model.start()
+        self.model.start(self.settings)
 
     def wait_for_yes(self) -> None:
         self.model.wait_until_alive()
@@ -238,6 +238,8 @@ class Workload:
         self.bystander = Model(deployment, plan.watched, BYSTANDER)
         self.bystander_changes: dict[str, str | None] = {}
         """Mistakes in the environment of the bystander's wrapper."""
+        self.watched_changes: dict[str, str | None] = {}
+        """Mistakes in the environment of the watched machine's entrances."""
         self.models = [probe.model for probe in self.probes if isinstance(probe, RunProbe)]
         self.watched_model = self.models[0]
 
@@ -246,6 +248,8 @@ class Workload:
         self.bystander.start(self.bystander_changes)
         self.bystander.wait_until_alive()
         for probe in self.probes:
+            if probe.entrance.machine == probe.deployment.plan.watched:
+                probe.settings |= self.watched_changes
             probe.start()
         for probe in self.probes:
             probe.wait_for_yes()

@@ -279,6 +279,14 @@ class Nemesis:
         self._auditor.kept_statements = [json.loads(text) for text in statements() - before]
         deployment[fault.target].must("status")
 
+    def retire_and_start_without_keys(self, fault: Fault) -> None:
+        """The machine knows of its retirement, but its model's wrapper can't enrol. If it refuses, it gets the keys."""
+        self.retire_and_return(fault)
+        without_keys: dict[str, str | None] = {"ALTHING_KEYS": None, "ALTHING_STATE": None}
+        if self._deployment[fault.target].run("run", BYSTANDER, "--", "true", changes=without_keys).code == 0:
+            self._workload.bystander_changes = without_keys
+            self._workload.watched_changes = without_keys
+
 
 def _try_lock(file: TextIO) -> bool:
     try:

@@ -119,7 +119,9 @@ class Plan:
 ROTATION = [*LAYOUTS, *(name for name in LAYOUTS if name != "cluster")]
 """The deployments of consecutive seeds. A cluster comes half as often, because it takes several times the CPU time."""
 
-PROCEDURES = ("fail-host-over", "restore", "rotate-key", "replace-key", "retire-and-return")
+RETIREMENTS = ("retire-and-return", "retire-and-start-without-keys")
+
+PROCEDURES = ("fail-host-over", "restore", "rotate-key", "replace-key", *RETIREMENTS)
 """Faults that need a working group, so they come before any other. A seed has at most one."""
 
 
@@ -150,7 +152,7 @@ def draw(seed: int) -> Plan:
         revokes=random.random() < 0.6,
         limit=random.choice(limits),
         resumes=random.random() < 0.4,
-        drains=random.random() < 0.3 or any(fault.kind == "retire-and-return" for fault in faults),
+        drains=random.random() < 0.3 or any(fault.kind in RETIREMENTS for fault in faults),
     )
 
     # A command refreshes its machine's ledger, which would hide a fault, so the watched member mostly does not sign.
@@ -269,4 +271,5 @@ def _candidates(machines: list[Machine], watched: Machine) -> Iterator[tuple[Fau
     if watched.store == "replica":
         yield Fault("replace-key", watched.member), 1.5
     if watched.store == "replica" and name != watched.member:
-        yield Fault("retire-and-return", name, "start"), 4
+        for kind in RETIREMENTS:
+            yield Fault(kind, name, "start"), 4

@@ -53,7 +53,8 @@ class Trial:
 
         self._nemesis.strike("start")
         self._workload.start()
-        self._deployment.wait_until_listed(self._plan.watched)
+        if not self._workload.watched_changes:
+            self._deployment.wait_until_listed(self._plan.watched)
         self._nemesis.prepare()
         self._history.append(Note(time.monotonic(), "READY: every entrance says yes"))
 

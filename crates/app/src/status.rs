@@ -43,6 +43,7 @@ pub use alerts::Alert;
 pub use document::{RefusalView, StatusDocument};
 pub use overdue::OverdueStop;
 pub use pending::PendingStop;
+pub use sentences::cause_of_wait;
 pub use subject::SubjectStatus;
 pub use token::ExpiringToken;
 

@@ -179,35 +179,58 @@ fn unconfirmed(overdue: &OverdueStop, names: &Names<'_>) -> String {
 }
 
 fn reinstalled(predecessors: &[OtherMachine]) -> String {
-    let commands = predecessors.iter().map(|machine| {
-        let command = format!("`althing leases --clear {:.8}`", machine.id.to_string());
-        match machine.last_signed_at {
-            Some(at) => format!("{command} (last signed on {})", time(at)),
-            None => command,
-        }
-    });
+    let ids = Vec::from_iter(
+        predecessors
+            .iter()
+            .map(|machine| format!("{:.8}", machine.id.to_string())),
+    );
+    let advice = match ids.as_slice() {
+        [id] => format!(
+            "If it is gone, with everything that it ran, retire it before then: `althing leases --clear {id}`"
+        ),
+        _ => format!(
+            "Only one of {} is the old server. To rule the others out, run `althing leases` on each of this member's \
+             other machines, which shows its own id. Then retire the one that is left: `althing leases --clear ID`",
+            words::joined(ids.iter().cloned(), "and").unwrap_or_default()
+        ),
+    };
     format!(
         "an earlier installation announced this server's address, and the next stop can't be confirmed without it. \
-         If it is gone, with everything that it ran, retire it before then: {}.",
-        words::joined(commands, "or").unwrap_or_default()
+         {advice}."
     )
 }
 
 fn waiting_wrapper(wrapper: &WaitingWrapper, names: &Names<'_>) -> String {
-    let keys = words::joined(wrapper.outside.iter().cloned(), "and");
-    let cause = match keys {
-        Some(_) if wrapper.outside.contains("artifact") => {
-            "It does not have the approved files, and starts once they are in place".to_owned()
-        }
-        Some(keys) => format!("No grant covers its {keys}"),
-        None => format!("The cause is `{}`; its log says more", wrapper.cause),
-    };
     format!(
-        "the wrapper of {} on {} has been waiting since {}. {cause}.",
+        "the wrapper of {} on {} has been waiting since {}, because {}.",
         names.identifier(wrapper.subject.as_str()),
         wrapper.machine,
-        time(wrapper.since)
+        time(wrapper.since),
+        cause_of_wait(wrapper)
     )
+}
+
+/// Why a wrapper waits, as a clause that can follow "because". It is not escaped.
+#[must_use]
+pub fn cause_of_wait(wrapper: &WaitingWrapper) -> String {
+    let Some(keys) = words::joined(wrapper.outside.iter().cloned(), "and") else {
+        return format!(
+            "its last attempt ended with `{}`; its log says more",
+            wrapper.cause
+        );
+    };
+    let files = wrapper
+        .files
+        .filter(|_| wrapper.outside.contains("artifact"));
+    match (files, wrapper.approved_files) {
+        (Some(files), Some(approved)) => format!(
+            "its files are {} and the group now allows {}",
+            files.short(),
+            approved.short()
+        ),
+        (Some(files), None) => format!("its files are {}, which no grant covers", files.short()),
+        (None, _) => format!("no grant covers its {keys}"),
+    }
 }
 
 fn webhook_failing(webhook: &StuckWebhook) -> String {

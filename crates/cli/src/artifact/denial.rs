@@ -3,6 +3,7 @@
 use serde::Deserialize;
 
 use crate::enforcement::server::Server;
+use althing::Digest;
 use althing::artifact::Artifact;
 use althing::model_files::{ApprovedFiles, Mismatch};
 use althing_views::layout::escaped;
@@ -15,16 +16,23 @@ pub struct FilesDenial {
     pub mismatch: Option<Mismatch>,
     /// Escaped for the terminal.
     pub hint: Option<String>,
+    /// The digest of the denied files.
+    pub denied: Option<Digest>,
+    /// The digest of the newest files that are approved instead.
+    pub approved: Option<Digest>,
 }
 
 impl FilesDenial {
     /// Compares the files with the approved ones.
     pub fn of(artifact: &Artifact, approved: &[ApprovedFiles]) -> Self {
-        let mismatch = Mismatch::of(&artifact.model_files(), approved);
+        let files = artifact.model_files();
+        let mismatch = Mismatch::of(&files, approved);
         let hint = mismatch.as_ref().map(model_files::mismatch);
         Self {
             mismatch,
             hint: hint.as_deref().map(escaped),
+            denied: Some(files.digest),
+            approved: approved.first().map(|newest| newest.files.digest),
         }
     }
 
@@ -41,6 +49,8 @@ impl FilesDenial {
             Err(_) => Self {
                 mismatch: None,
                 hint: artifact.layout().map(|_| model_files::not_told()),
+                denied: Some(artifact.model_files().digest),
+                approved: None,
             },
         }
     }

@@ -10,8 +10,9 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::{Context, Subject};
+use althing_app::status::cause_of_wait;
 use althing_hosting::Node;
-use althing_hosting::internal::{EnforcementPoints, OpenLease, OtherMachine};
+use althing_hosting::internal::{EnforcementPoints, OpenLease, OtherMachine, WaitingWrapper};
 use althing_views::layout::{self, Column, Table, Text, dim, escaped, plural};
 
 #[derive(Debug, Args)]
@@ -36,6 +37,11 @@ pub struct LeasesArgs {
 #[derive(Serialize)]
 struct LeasesReport {
     leases: Vec<OpenLease>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    waiting_wrappers: Vec<WaitingWrapper>,
+    /// The id under which the member's other machines list this one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    this_machine: Option<Uuid>,
     machines: Vec<OtherMachine>,
     /// The machines that sign for themselves.
     other_installations: Vec<Uuid>,
@@ -55,10 +61,15 @@ impl CommandReport for LeasesReport {
             ));
         }
         if self.leases.is_empty() {
-            text.line("No enforcement point holds a lease here.");
+            text.line("No model or agent is running under Althing here.");
         }
         text.table(table(&self.leases));
         text.append(advice_on_lost(&self.leases));
+        text.append(waiting(&self.waiting_wrappers));
+        if let Some(id) = self.this_machine {
+            text.gap()
+                .line(format!("This machine's id is {:.8}.", id.to_string()));
+        }
         text.append(other_machines(&self.machines));
         if !self.confirms {
             text.gap()
@@ -118,6 +129,26 @@ fn advice_on_lost(leases: &[OpenLease]) -> Text {
     text
 }
 
+fn waiting(wrappers: &[WaitingWrapper]) -> Text {
+    let mut text = Text::new();
+    if wrappers.is_empty() {
+        return text;
+    }
+
+    let mut items = Text::new();
+    for wrapper in wrappers {
+        items.line(format!(
+            "{} on {} since {}, because {}.",
+            layout::bare_name(&wrapper.subject),
+            escaped(&wrapper.machine),
+            layout::time(wrapper.since),
+            escaped(&cause_of_wait(wrapper))
+        ));
+    }
+    text.gap().heading("Waiting to start").indented(items);
+    text
+}
+
 fn other_machines(machines: &[OtherMachine]) -> Text {
     let mut text = Text::new();
     if machines.is_empty() {
@@ -162,13 +193,34 @@ fn other_machines(machines: &[OtherMachine]) -> Text {
             database.id.to_string()
         ));
     }
-    if machines.iter().any(OtherMachine::is_overdue) {
-        text.warning(
-            "Run `althing status` on that machine. If its token was revoked or has expired, it can't report: \
-             give it a new one with `althing join URL --token-file FILE`. Only if it is gone, with \
-             everything that it ran, run `althing leases --clear ID` here.",
+    text.append(advice_on_overdue(machines));
+    text
+}
+
+fn advice_on_overdue(machines: &[OtherMachine]) -> Text {
+    let mut text = Text::new();
+    let overdue = Vec::from_iter(machines.iter().filter(|machine| machine.is_overdue()));
+    if overdue.is_empty() {
+        return text;
+    }
+
+    let mut advice = vec!["Run `althing status` on each machine that has not reported."];
+    if overdue.iter().any(|machine| machine.signs) {
+        advice.push(
+            "An installation needs the member's current machine key to report: if the key has changed, copy the new \
+             one into `machines` in its key directory.",
         );
     }
+    if overdue.iter().any(|machine| !machine.signs) {
+        advice.push(
+            "A replica needs a valid token to report: if its token was revoked or has expired, give it a new one with \
+             `althing join URL --token-file FILE`.",
+        );
+    }
+    advice.push(
+        "Only if a machine is gone, with everything that it ran, run `althing leases --clear ID` here.",
+    );
+    text.warning(advice.join(" "));
     text
 }
 
@@ -232,6 +284,8 @@ pub fn run(
     let installations = machines.iter().filter(|machine| machine.signs);
     output.show(&LeasesReport {
         leases: EnforcementPoints::of(node).leases()?,
+        waiting_wrappers: EnforcementPoints::of(node).waiting()?,
+        this_machine: EnforcementPoints::of(node).own_id(),
         other_installations: installations.map(|machine| machine.id).collect(),
         machines,
         confirms: EnforcementPoints::of(node).is_confirming(),

@@ -72,6 +72,9 @@ struct ConfirmationProgress {
     /// The ids under which this installation was retired before it returned.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     retired_as: BTreeSet<Uuid>,
+    /// True from a return until a start has made sure that the group has the new enrolment.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_returning: bool,
     /// When this directory was set up, unless an earlier release did that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     created_at: Option<Timestamp>,
@@ -149,7 +152,10 @@ impl Signer<'_> {
         content.at = content.at.next().max(self.node.ledger.now());
         let signed = self.node.sign(self.member, self.state, content.clone());
         let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
-        if !self.store.admit(&signed, self.state, |_| Vec::new())? {
+        if !self
+            .store
+            .admit(&signed, self.state, None, |_| Vec::new())?
+        {
             return Ok(());
         }
 
@@ -567,6 +573,7 @@ impl Node {
                 original: Original::Unknown,
                 restored_from: BTreeSet::new(),
                 retired_as: BTreeSet::new(),
+                is_returning: false,
                 created_at: Some(self.ledger.now()),
                 since: self.ledger.view()?.head.seq,
                 is_off: false,

@@ -147,10 +147,15 @@ impl Node {
             &authorizer.view().state,
         );
         let replaced_keys = |member| self.keys_before_replacement(member, state);
+        let own = self.installation_id();
         offered
             .iter()
             .filter(|signed| (signed.content().proposal()).is_none_or(|id| stops.contains(&id)))
-            .filter(|signed| store.admit(signed, state, replaced_keys).unwrap_or(false))
+            .filter(|signed| {
+                store
+                    .admit(signed, state, own, replaced_keys)
+                    .unwrap_or(false)
+            })
             .count()
     }
 

@@ -38,17 +38,12 @@ pub(crate) fn is_valid(signed: &Signed<Confirmation>, state: &State) -> bool {
     Confirmation::is_valid(signed, state.ledger, key, &MlDsaVerifier)
 }
 
-/// Returns whether this is an enrolment under one of `keys`, which its member has had. That installation may still be
-/// running, so the member's other installations must learn of it. Accepting it can only make them wait longer.
-fn is_enrolment_under<'a>(
+fn is_signed_with<'a>(
     signed: &Signed<Confirmation>,
     mut keys: impl Iterator<Item = &'a PublicKey>,
     state: &State,
 ) -> bool {
-    let content = signed.content();
-    content.stop.is_none()
-        && content.since.is_some()
-        && keys.any(|key| Confirmation::is_valid(signed, state.ledger, Some(key), &MlDsaVerifier))
+    keys.any(|key| Confirmation::is_valid(signed, state.ledger, Some(key), &MlDsaVerifier))
 }
 
 /// The confirmations directory, with its listing at the time when it was opened.
@@ -120,10 +115,15 @@ impl ConfirmationStore {
 
     /// Stores a confirmation if its member signed it and it is the latest of its installation on its stop. Returns
     /// whether it did. `replaced_keys` finds the keys that the group has taken from a member, which the state forgets.
+    ///
+    /// Two statements are also accepted under the member's earlier keys, because they can only add caution. An
+    /// enrolment makes the member's other installations wait for one that may still be running. The retirement of
+    /// `own`, this installation, keeps it from starting models while nobody waits for it.
     pub(crate) fn admit(
         &mut self,
         signed: &Signed<Confirmation>,
         state: &State,
+        own: Option<Uuid>,
         replaced_keys: impl Fn(NodeId) -> Vec<PublicKey>,
     ) -> io::Result<bool> {
         let content = signed.content();
@@ -140,17 +140,20 @@ impl ConfirmationStore {
         if is_full || older.iter().any(|other| *other >= name && holds(other)) {
             return Ok(false);
         }
+        let is_enrolment = content.stop.is_none() && content.since.is_some();
+        let is_own_retirement =
+            content.stop.is_none() && content.since.is_none() && own == Some(content.installation);
         let is_under_rotated_key = || {
             let member = state.members.get(content.member);
-            member.is_some_and(|member| is_enrolment_under(signed, member.keys(), state))
+            member.is_some_and(|member| is_signed_with(signed, member.keys(), state))
         };
         let is_under_replaced_key = || {
-            older.is_empty()
-                && installations < MAX_UNDER_REPLACED_KEYS
-                && is_enrolment_under(signed, replaced_keys(content.member).iter(), state)
+            (is_own_retirement || older.is_empty() && installations < MAX_UNDER_REPLACED_KEYS)
+                && is_signed_with(signed, replaced_keys(content.member).iter(), state)
         };
         let fills_gap = || {
-            older.iter().all(|other| *other < name && !holds(other))
+            (is_enrolment || is_own_retirement)
+                && older.iter().all(|other| *other < name && !holds(other))
                 && (is_under_rotated_key() || is_under_replaced_key())
         };
         if !is_valid(signed, state) && !fills_gap() {

@@ -8,8 +8,8 @@ use crate::enforcement::authority::Decision;
 use crate::error::{CliError, ErrorLayout};
 use crate::exit::ExitReason;
 use crate::verdict::{Verdict, hint_to_state};
-use althing::Seconds;
 use althing::model_files::Mismatch;
+use althing::{Digest, Seconds};
 use althing_views::layout::{self, escaped};
 use althing_views::wording::model_files::changed_files;
 
@@ -24,6 +24,8 @@ pub(super) struct Obstacle {
     pub cause: String,
     /// The keys of the context that the closest grant does not cover.
     pub outside: BTreeSet<String>,
+    /// The digests of the denied files, and of those that are approved instead.
+    pub digests: (Option<Digest>, Option<Digest>),
 }
 
 impl Obstacle {
@@ -45,6 +47,7 @@ impl Obstacle {
             details,
         });
 
+        let digests = (files.denied, files.approved);
         let files = match &files.mismatch {
             Some(Mismatch::Differs(found)) => Some(escaped(&changed_files(found))),
             _ => files.hint.clone(),
@@ -54,6 +57,7 @@ impl Obstacle {
             error,
             reason,
             files,
+            digests,
             cause: decision.cause().to_owned(),
             outside: decision.outside.clone(),
         }
@@ -119,6 +123,7 @@ impl Obstacle {
             error,
             reason,
             files: None,
+            digests: (None, None),
         }
     }
 

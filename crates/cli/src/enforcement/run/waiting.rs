@@ -31,18 +31,22 @@ impl<'a> WaitReporter<'a> {
             && last.subject == subject
             && last.cause == obstacle.cause
             && last.outside == obstacle.outside
+            && (last.files, last.approved_files) == obstacle.digests
             && at.elapsed() < WaitingWrapper::RENEWAL
         {
             return;
         }
 
         let now = self.authority.now();
+        let (files, approved_files) = obstacle.digests;
         let wrapper = WaitingWrapper {
             kind,
             subject,
             machine: machine_name(),
             cause: obstacle.cause.clone(),
             outside: obstacle.outside.clone(),
+            files,
+            approved_files,
             since: now,
             renewed_at: now,
             has_ended: false,

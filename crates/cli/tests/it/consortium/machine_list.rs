@@ -47,6 +47,34 @@ impl Year {
         self.machines_known_to_laptop().remove(0)
     }
 
+    /// `z` becomes the laptop of `b`, with the new key.
+    fn replace_key_of_b(&self) {
+        let enrolments = self.statements_at_host();
+        let ledger = enrolments[0]["statement"]["ledger"].as_str().unwrap();
+        let key = self.json("b", "key show b").to_string();
+        let b = &key[key.find("did:pqaid:").unwrap()..][.."did:pqaid:".len() + 64];
+
+        self.ok("z", "key new b2");
+        self.ok(
+            "z",
+            &format!("key claim b2 --for {b} --group {ledger} --out ../claim.json"),
+        );
+        self.decide("replace-key b --key ../claim.json", &["a", "c"]);
+        self.ok("z", &format!("join {}", self.url("a")));
+    }
+
+    #[track_caller]
+    fn assert_unlisted(&self, options: &str, advice: &str) {
+        let refused = self
+            .run("b", &format!("{options} run urn:m:x -- true"))
+            .exits(1);
+        assert!(
+            refused.stderr.says("replica.unlisted") && refused.stderr.says(advice),
+            "{}",
+            refused.stderr
+        );
+    }
+
     fn attention(&self, name: &str) -> Vec<Value> {
         let status = self.json(name, "status");
         status["attention"].as_array().unwrap().clone()
@@ -91,6 +119,61 @@ fn the_old_retirement_of_a_machine_that_has_returned_completes_no_receipt() {
 }
 
 #[test]
+fn a_retired_machine_starts_no_model_until_the_group_has_heard_of_its_return() {
+    let group = group();
+    let retired = group.list_machine();
+    group.ok("b", &format!("{LAPTOP} leases --clear {retired}"));
+    group.ok("b", "status");
+    group.assert_unlisted("--keys no-keys", "machine key");
+
+    // The first attempt enrols under a new id, which nobody hears of.
+    group.stop("a");
+    for _ in 0..2 {
+        group.assert_unlisted("", "connect this replica");
+    }
+
+    group.serve("a");
+    group.ok("b", "run urn:m:x -- true");
+    let returned = group.json("b", "leases")["this_machine"].clone();
+    eventually(|| group.machines_known_to_laptop() == [returned.as_str().unwrap()]);
+    group.stop("a");
+    group.ok("b", "run urn:m:x -- true");
+}
+
+#[test]
+fn a_machine_with_a_replaced_key_hears_of_its_retirement_and_so_do_its_clients() {
+    let group = group();
+    group.stop("a");
+    group.serve_with("a", "--access open");
+    let retired = group.list_machine();
+    group.ok("b", &format!("{LAPTOP} leases --clear {retired}"));
+    group.replace_key_of_b();
+    // Fetch the replacement first, so that the retirement arrives under a key that has ceased to count.
+    group.run("b", "status");
+    group.assert_unlisted("", "machine key");
+
+    group.serve_with("b", "--access open");
+    let mut client = group.command("c", "run urn:m:x -- true");
+    let output = client.env("ALTHING_URL", group.url("b")).output().unwrap();
+    let refused = crate::harness::ran("run", output).exits(1);
+    assert!(refused.stderr.says("replica.unlisted"));
+    group.stop("b");
+
+    let keys = group.one("z").home.join(".local/share/althing/keys");
+    group.ok(
+        "b",
+        &format!("--keys {} run urn:m:x -- true", keys.display()),
+    );
+    eventually(|| {
+        group.json("z", "leases")["machines"]
+            .as_array()
+            .unwrap()
+            .len()
+            == 1
+    });
+}
+
+#[test]
 fn a_receipt_cannot_hide_that_a_silent_machine_was_only_declared_gone() {
     let group = group();
     group.serve("c");
@@ -127,17 +210,7 @@ fn the_laptop_with_a_replaced_key_waits_for_up_to_32_of_the_members_old_machines
     }
     let enrolments = group.statements_at_host();
     assert!(enrolments.len() >= 33);
-    let ledger = enrolments[0]["statement"]["ledger"].as_str().unwrap();
-    let key = group.json("b", "key show b").to_string();
-    let b = &key[key.find("did:pqaid:").unwrap()..][.."did:pqaid:".len() + 64];
-
-    group.ok("z", "key new b2");
-    group.ok(
-        "z",
-        &format!("key claim b2 --for {b} --group {ledger} --out ../claim.json"),
-    );
-    group.decide("replace-key b --key ../claim.json", &["a", "c"]);
-    group.ok("z", &format!("join {}", group.url("a")));
+    group.replace_key_of_b();
     group.decide("revoke-model urn:m:x", &["a", "c"]);
 
     let status = group.json("z", "status");
@@ -147,6 +220,8 @@ fn the_laptop_with_a_replaced_key_waits_for_up_to_32_of_the_members_old_machines
     );
     let machines = group.json("z", "leases")["other_installations"].clone();
     assert_eq!(machines.as_array().unwrap().len(), 32);
+    let advice = group.ok("z", "leases").stdout;
+    assert!(advice.says("current machine key") && !advice.says("token"));
 }
 
 #[test]
@@ -156,15 +231,24 @@ fn a_reinstalled_server_names_its_predecessor_while_retiring_it_still_helps() {
     let is_known_to_host = || {
         let book = fs::read_to_string(group.one("a").home.join("althing-ledger/peers.json"));
         book.is_ok_and(|book| book.contains(&group.url("b")))
-            && group.statements_at_host().len() == 2
+            && group.statements_at_host().len() == 3
     };
     let warning = || {
         let mut all = group.attention("b").into_iter();
         all.find(|item| item["kind"] == "reinstalled")
     };
+    let gpu = "--ledger gpu --state gpu-state";
+    group.ok("b", &format!("{gpu} join {}", group.url("a")));
+    let run_on_gpu = || group.ok("b", &format!("{gpu} run urn:m:x -- true"));
+    run_on_gpu();
     serve();
     eventually(is_known_to_host);
     assert_eq!(warning(), None);
+    let id_of = |options: &str| {
+        let listed = group.json("b", &format!("{options} leases"));
+        listed["this_machine"].as_str().unwrap()[..8].to_owned()
+    };
+    let (old_server, living) = (id_of(""), id_of(gpu));
 
     group.stop("b");
     let home = &group.one("b").home;
@@ -175,11 +259,24 @@ fn a_reinstalled_server_names_its_predecessor_while_retiring_it_still_helps() {
     serve();
     eventually(|| warning().is_some());
 
-    let sentence = warning().unwrap()["sentence"].as_str().unwrap().to_owned();
+    let sentence = || warning().unwrap()["sentence"].as_str().unwrap().to_owned();
+    eventually(|| sentence().contains(&old_server) && sentence().contains(&living));
+    assert!(sentence().says("Only one of"));
+    assert!(group.ok("b", &format!("{gpu} leases")).stdout.says(&living));
+
+    // The operator picks the wrong one, which shows when it returns.
+    group.ok("b", &format!("leases --clear {living}"));
+    group.ok("b", &format!("{gpu} status"));
+    run_on_gpu();
+    eventually(|| warning().is_some());
+
+    let sentence = sentence();
     let command = sentence.split('`').nth(1).unwrap();
+    assert!(command.ends_with(&old_server));
     group.ok("b", command.strip_prefix("althing ").unwrap());
     assert_eq!(warning(), None);
     let stop = group.decide("revoke-model urn:m:x", &["a", "c"]);
+    group.ok("b", &format!("{gpu} status"));
     eventually(|| group.is_complete(&group.receipt(&stop)));
 }
 

@@ -31,14 +31,17 @@ fn a_wrapper_that_waits_for_the_approved_files_needs_attention_until_it_starts()
         let waiting = || group.run("status --json").json()["waiting_wrappers"][0].clone();
 
         group.decide("authorize-model ranker --artifact next --replaces ranker");
-        eventually(|| waiting()["outside"] == json!(["artifact"]));
+        eventually(|| waiting()["approved_files"].is_string());
+        assert_eq!(waiting()["outside"], json!(["artifact"]));
         assert!(is_shown("status") && is_shown("status ranker") && !is_shown("status other"));
-        assert!(
-            group
-                .run("status ranker")
-                .stdout
-                .says("does not have the approved files")
-        );
+        let [old, new] = ["weights", "next"].map(|file| {
+            let artifact = althing::artifact::Artifact::read(group.0.path(file)).unwrap();
+            artifact.model_files().digest.short()
+        });
+        let cause = format!("its files are {old} and the group now allows {new}");
+        for line in ["status", "status ranker", "leases"] {
+            assert!(group.run(line).stdout.says(&cause), "{line}");
+        }
         let sample = r#":ranker",cause="out-of-scope"} 1"#;
         assert!(get(&url, "/metrics").contains(sample));
 

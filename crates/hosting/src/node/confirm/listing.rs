@@ -1,17 +1,22 @@
-//! A machine is listed before its first model starts.
+//! A machine is listed before its first model starts, and again before its first after a retirement.
 //!
 //! A replica keeps allowing while it is cut off. If nobody knew that it runs models, its member could confirm a stop
 //! that the replica has never heard of. Once it is listed, the member waits for it, so later starts need no contact.
 
 use std::collections::BTreeSet;
 
+use uuid::Uuid;
+
+use super::{ConfirmationProgress, Identity};
 use crate::error::CopyError;
 use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
 use crate::protocol::leases::UNLISTED;
 use crate::protocol::role::Reason;
+use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use crate::store::leases::create_dir;
 use althing::authorization::Role;
-use althing::side_files::LEASES;
+use althing::receipts::confirmation::Confirmation;
+use althing::side_files::{HOST_TOKEN, LEASES};
 
 const NO_CONTACT: Reason = Reason::Guarded {
     code: UNLISTED,
@@ -19,34 +24,101 @@ const NO_CONTACT: Reason = Reason::Guarded {
            without that, but the group may then confirm a stop while it runs",
 };
 
+const NO_KEY: Reason = Reason::Guarded {
+    code: UNLISTED,
+    hint: "copy the member's current machine key into `machines` in the key directory, and check ALTHING_KEYS; \
+           `althing override` starts the model without that, but the group may then confirm a stop while it runs",
+};
+
 impl EnforcementPoints<'_> {
-    /// Tells the member's other machines that this one runs models, unless it has held a lease before. A wrapper calls
-    /// this before it takes a lease, and asks for a new decision afterwards.
+    /// Tells the member's other machines that this one runs models, unless they know that already. A wrapper calls this
+    /// before it takes a lease, and asks for a new decision afterwards.
     ///
     /// # Errors
-    /// `replica.unlisted` if it reaches nobody, and no override is in force.
+    /// `replica.unlisted` if it reaches nobody or lacks the key to enrol with, and no override is in force.
     pub fn ensure_listed(&self) -> Result<(), NodeError> {
         let node = self.node;
         if node.role() != Role::Replica {
             return Ok(());
         }
-        if LEASES.exists(node.dir()) {
-            // A server enrols again as soon as it hears of its retirement.
-            if node.server.is_none() && node.is_retired() {
-                node.introduce();
-            }
-            return Ok(());
+        match node.get_listed() {
+            Err(_) if node.authorizer()?.health().override_until().is_some() => Ok(()),
+            outcome => outcome,
         }
-        if node.introduce() || node.authorizer()?.health().override_until().is_some() {
-            return Ok(());
-        }
-        Err(NO_CONTACT.because(
-            "this replica has never run a model, and can't reach the group to say that it does now",
-        ))
+    }
+
+    /// The id under which the member's other machines list this one, if it has enrolled or has run a model.
+    #[must_use]
+    pub fn own_id(&self) -> Option<Uuid> {
+        let node = self.node;
+        let progress = node.progress().ok().filter(|_| !node.is_cache)?;
+        let is_listed = self.has_run_models() || node.own_enrolment(&progress).is_some();
+        node.installation_id().filter(|_| is_listed)
     }
 }
 
 impl Node {
+    fn get_listed(&self) -> Result<(), NodeError> {
+        let is_first = !LEASES.exists(self.dir());
+        // Unreadable progress must not stop approved models. With confirmations off, nothing enrols.
+        let progress = self.progress().ok().filter(|progress| !progress.is_off);
+        if let Some(progress) = progress.filter(|progress| progress.key.is_some()) {
+            let has_key = self.own_member(&self.ledger.view()?.state).is_some();
+            if has_key && self.is_retired(&progress) {
+                return self.return_from_retirement();
+            }
+            // With a token instead of the key, it is listed by its reports.
+            if !has_key && !HOST_TOKEN.exists(self.dir()) {
+                self.check_listed_without_key(&progress, is_first)?;
+            }
+        }
+
+        if is_first && !self.introduce() {
+            return Err(NO_CONTACT.because(
+                "this replica has never run a model, and can't reach the group to say that it does now",
+            ));
+        }
+        Ok(())
+    }
+
+    fn return_from_retirement(&self) -> Result<(), NodeError> {
+        // `introduce` ignores a failure to enrol, which would leave this machine retired.
+        self.enrol()?;
+        if !self.introduce() {
+            return Err(NO_CONTACT.because(
+                "this machine was retired, and can't reach the group to say that it runs models again",
+            ));
+        }
+        self.change_progress(|progress| {
+            progress.is_returning = false;
+            Ok(())
+        })
+    }
+
+    /// A member's installation that lacks the key can neither enrol nor report to a server, so it has to be listed
+    /// already.
+    fn check_listed_without_key(
+        &self,
+        progress: &ConfirmationProgress,
+        is_first: bool,
+    ) -> Result<(), NodeError> {
+        // It has no peers, so only the server that it follows can tell it of a retirement.
+        if !self.options.is_offline {
+            self.gossip(false);
+        }
+        if self.is_retired(progress) {
+            return Err(NO_KEY.because(
+                "this machine was retired, and can't be listed again without the member's current machine key",
+            ));
+        }
+        if is_first && self.own_enrolment(progress).is_none() {
+            return Err(NO_KEY.because(
+                "this machine has never run a model, and can't be listed without the member's current machine key",
+            ));
+        }
+        Ok(())
+    }
+
     /// Enrols with the peers or, on a replica with a token, reports to the server. Returns whether anyone was reached.
     ///
     /// Local failures are ignored here, because a full disk must not stop approved models. The wrapper then warns that
@@ -81,12 +153,23 @@ impl Node {
         true
     }
 
-    fn is_retired(&self) -> bool {
-        let (Ok(view), Ok(progress)) = (self.ledger.view(), self.progress()) else {
-            return false;
-        };
-        let signer = self.signer(&view.state, &progress);
-        signer.is_some_and(|signer| signer.unretired_id() != signer.installation)
+    /// Returns whether it has heard of its retirement, and has not told the group of its return. This needs no key.
+    fn is_retired(&self, progress: &ConfirmationProgress) -> bool {
+        let enrolment = self.own_enrolment(progress);
+        progress.is_returning || enrolment.is_some_and(|it| it.since.is_none())
+    }
+
+    /// This installation's enrolment, or the retirement that has replaced it.
+    fn own_enrolment(&self, progress: &ConfirmationProgress) -> Option<Confirmation> {
+        let id = Identity::of(self.dir(), progress)?.id;
+        let store = ConfirmationStore::open(self.dir());
+        let names = store.names_by(progress.member?, ENROLMENTS);
+        let mut all = names.filter_map(|name| Some(store.read(name)?.content().clone()));
+        all.find(|enrolment| enrolment.installation == id)
+    }
+
+    pub(in crate::node) fn installation_id(&self) -> Option<Uuid> {
+        Some(Identity::of(self.dir(), &self.progress().ok()?)?.id)
     }
 
     /// Signs this installation's enrolment, if it has a member's key.

@@ -14,7 +14,7 @@ use crate::node::{EnforcementPoints, Node, NodeError};
 use crate::protocol::leases::{Lease, ListedReplica, Point, ReplicaReport, SILENT_REPLICA, Stop};
 use crate::store::confirmations::ENROLMENTS;
 use crate::store::installation::roster::ReplicaId;
-use crate::store::listed_replicas;
+use crate::store::{leases, listed_replicas};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::Confirmation;
 use althing::{ProposalId, Timestamp};
@@ -59,9 +59,11 @@ impl EnforcementPoints<'_> {
         report: Option<&ReplicaReport>,
         clocks: Option<(Timestamp, Timestamp)>,
     ) -> Result<(), NodeError> {
-        // Other holders would run on after a refusal, and without a lease.
+        // Other holders would run on after a refusal, and without a lease. So would a wrapper that is only renewing.
         let heeds_refusal = |lease: &Lease| {
-            matches!(lease.point, Point::Run | Point::Mcp) && lease.term_ms.is_some()
+            matches!(lease.point, Point::Run | Point::Mcp)
+                && lease.term_ms.is_some()
+                && leases::known(self.node.dir(), lease.id).is_none()
         };
         if leases.iter().any(heeds_refusal) {
             self.ensure_listed()?;

@@ -4,12 +4,14 @@
 //! operator can retire it, and has to do that before the next stop.
 
 use super::OtherMachine;
+use super::returning::ids_from;
 use crate::node::{EnforcementPoints, NodeError};
 use crate::store::confirmations::ENROLMENTS;
 
 impl EnforcementPoints<'_> {
     /// If this server's address was announced before its directory was set up, returns the member's installations that
-    /// may have announced it: those that have signed nothing since. Retiring one of them settles the question.
+    /// may have announced it: those that have signed nothing since. Retiring one of them settles the question, unless
+    /// it returns: then it was another machine.
     pub fn possible_predecessors(&self) -> Result<Vec<OtherMachine>, NodeError> {
         let node = self.node;
         let book = node.stored_book();
@@ -28,8 +30,15 @@ impl EnforcementPoints<'_> {
             signed.content().address() == Some(url) && signed.content().at < created_at
         });
         let is_settled = || {
-            let mut enrolments = signer.ever_signed(ENROLMENTS).into_values();
-            enrolments.any(|it| it.since.is_none() && it.at > created_at)
+            let enrolments = signer.ever_signed(ENROLMENTS);
+            let has_returned = |id| {
+                ids_from(id)
+                    .nth(1)
+                    .is_some_and(|next| enrolments.contains_key(&next))
+            };
+            enrolments.values().any(|it| {
+                it.since.is_none() && it.at > created_at && !has_returned(it.installation)
+            })
         };
         if !is_inherited || is_settled() {
             return Ok(Vec::new());

@@ -34,6 +34,7 @@ impl Signer<'_> {
             return;
         }
         progress.retired_as.insert(self.installation);
+        progress.is_returning = true;
         self.installation = id;
         if let Some(identity) = &mut progress.identity {
             identity.id = id;

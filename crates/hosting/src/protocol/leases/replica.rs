@@ -13,7 +13,7 @@ use althing::{ProposalId, Timestamp};
 /// release treats the member as not confirmed, and the group does not learn how many machines the member has.
 pub(crate) const SILENT_REPLICA: Uuid = Uuid::from_u128(0xffff_ffff_ffff_4fff_bfff_ffff_ffff_ffff);
 
-/// The error code of a replica that can't start its first model, because nobody would know to wait for its reports.
+/// The error code of a replica that can't start a model, because nobody would know to wait for its reports.
 pub const UNLISTED: &str = "replica.unlisted";
 
 /// A replica's report that it enforces these stops, and has sent the server every lease that they could apply to.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use althing::{GrantKind, Subject, Timestamp};
+use althing::{Digest, GrantKind, Subject, Timestamp};
 
 /// An `althing run --resume` whose command is not running. It has no lease, which earlier releases would count as
 /// running.
@@ -21,6 +21,12 @@ pub struct WaitingWrapper {
     pub cause: String,
     /// The keys of its context that the closest grant does not cover, such as `artifact`.
     pub outside: BTreeSet<String>,
+    /// The digest of its files, if they were denied.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<Digest>,
+    /// The digest of the newest files that the group allows instead, if the wrapper was told.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub approved_files: Option<Digest>,
     /// When it began to wait.
     pub since: Timestamp,
     /// When it last said that it waits.
