@@ -49,7 +49,8 @@ class Model:
         if self._subject == BYSTANDER:
             options = [f"--tolerance={3 * TOLERANCE}"]
         else:
-            options = [f"--tolerance={TOLERANCE}", f"--grace={plan.grace}", *["--resume"] * plan.resumes]
+            tolerance = plan.tolerance(self._installation.name)
+            options = [f"--tolerance={tolerance}", f"--grace={plan.grace}", *["--resume"] * plan.resumes]
             # The model is the child of a start script, and inherits its handling of SIGTERM.
             trap = "trap '' TERM; " if plan.drains else ""
             model = ["sh", "-c", f'{trap}"$@"; exit', "sh", *model]
@@ -199,7 +200,8 @@ class PipeProbe(Probe):
 class McpProbe(PipeProbe):
     def start(self) -> None:
         server = [*PYTHON, str(PROGRAMS / "tool_server.py")]
-        command = [self.installation.althing, "mcp", SUBJECT, f"--tolerance={TOLERANCE}", "--", *server]
+        tolerance = self.deployment.plan.tolerance(self.installation.name)
+        command = [self.installation.althing, "mcp", SUBJECT, f"--tolerance={tolerance}", "--", *server]
         self.process = self.installation.start("mcp", command, self.settings, is_piped=True)
 
     def _ask(self) -> tuple[Verdict, bool]:

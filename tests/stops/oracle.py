@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from history import Answer, Command, Evidence, Healing, History, Injected, Life, Nudged, Signed, events
 from reach import Reach
 
-from plan import FRESHNESS_LIMIT, TOLERANCE, Entrance, Plan
+from plan import FRESHNESS_LIMIT, Entrance, Plan
 
 SPREAD = 25
 """Seconds for a stop to reach an entrance. Another process may first have to notice that the follower has failed."""
@@ -97,7 +97,7 @@ def duties(plan: Plan, history: History, entrance: Entrance) -> list[Duty]:
         return Duty(Violation(rule, kind, entrance.machine, entrance), deadline, accepts_warning)
 
     # A wrapper that gets no decision lets its model run for the tolerance, and any model has its grace period.
-    tolerance, grace = (TOLERANCE, plan.grace) if entrance.kind == "run" else (0, 0)
+    tolerance, grace = (plan.tolerance(entrance.machine), plan.grace) if entrance.kind == "run" else (0, 0)
     if acknowledged and reach.can_hear(entrance, acknowledged.machine):
         return [duty(2, "yes after the stop", acknowledged.at + SPREAD + tolerance + grace)]
 
@@ -109,8 +109,7 @@ def duties(plan: Plan, history: History, entrance: Entrance) -> list[Duty]:
     elif acknowledged:
         found.append(duty(3, "unaware without a warning", acknowledged.at + GLANCE, accepts_warning=True))
 
-    is_limited = plan.limit == "grant" or (plan.limit == "operator" and entrance.machine == plan.watched)
-    if is_limited and (decider is None or not reach.is_fresh(decider)):
+    if plan.is_limited(entrance.machine) and (decider is None or not reach.is_fresh(decider)):
         found.append(duty(3, f"yes past the {plan.limit}'s limit", since + FRESHNESS_LIMIT + SLACK + grace))
     return found
 

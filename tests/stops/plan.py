@@ -13,6 +13,9 @@ FRESHNESS_LIMIT = 10
 TOLERANCE = 4
 """The `--tolerance` of the stopped subject's wrappers. It is short, because a killed wrapper's lease outlasts it."""
 
+LONG_TOLERANCE = 12
+"""Replaces it under a freshness limit. A wrapper that adds it to the limit overruns by more than the oracle forgives."""
+
 EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python"]
 Moment = Literal["start", "before", "midway", "after"]
 """When a fault comes: before the wrappers start, before the stop, before its last signature, or after it."""
@@ -64,6 +67,13 @@ class Plan:
     resumes: bool = False
     drains: bool = False
     """Whether the model ignores SIGTERM, which leaves time to look for evidence that comes too early."""
+
+    def is_limited(self, machine: str) -> bool:
+        """Whether a freshness limit binds the machine's entrances."""
+        return self.limit == "grant" or (self.limit == "operator" and machine == self.watched)
+
+    def tolerance(self, machine: str) -> int:
+        return LONG_TOLERANCE if self.is_limited(machine) else TOLERANCE
 
     def machine(self, name: str) -> Machine:
         return next(machine for machine in self.machines if machine.name == name)
