@@ -14,7 +14,7 @@ TOLERANCE = 4
 """The `--tolerance` of the stopped subject's wrappers. It is short, because a killed wrapper's lease outlasts it."""
 
 LONG_TOLERANCE = 12
-"""Replaces it under a freshness limit. A wrapper that adds it to the limit overruns by more than the oracle forgives."""
+"""Replaces it under a freshness limit. A wrapper that adds it to the limit overruns the oracle's slack."""
 
 EntranceKind = Literal["check", "run", "mcp", "gate", "http", "python"]
 Moment = Literal["start", "before", "midway", "after"]
