@@ -22,8 +22,13 @@ use crate::values::time::Timestamp;
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 pub struct Consequences {
-    /// The time of the decision that this assumes: the earliest that the rules permit.
+    /// The time of the decision that this assumes: the deadline if the vote waits for that, and otherwise the earliest
+    /// that the rules permit.
     pub decided_at: Timestamp,
+    /// Whether the vote waits until `decided_at`.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub waits: bool,
     /// The grant that it issues, and those that allow at other times because of it.
     pub changes: Vec<GrantChange>,
     /// The grants of its subject that go on allowing as they would have.
@@ -63,7 +68,19 @@ impl Consequences {
         local: Option<&Authorizer>,
         now: Timestamp,
     ) -> Self {
-        Self::compare(state, vote, local, now, !vote.content.action.is_stop())
+        let runs_others = !vote.content.action.is_stop();
+        Self::compare(state, vote, local, now, None, runs_others)
+    }
+
+    /// Those of an open vote that waits until `end`. The votes that end earlier are decided without regard to it.
+    pub(super) fn of_waiting(
+        state: &State,
+        vote: &ProposalState,
+        local: Option<&Authorizer>,
+        now: Timestamp,
+        end: Timestamp,
+    ) -> Self {
+        Self::compare(state, vote, local, now, Some(end), true)
     }
 
     /// Those of an open vote if no other vote passes. This is cheap enough for each row of a list.
@@ -74,7 +91,7 @@ impl Consequences {
         local: Option<&Authorizer>,
         now: Timestamp,
     ) -> Self {
-        Self::compare(state, vote, local, now, false)
+        Self::compare(state, vote, local, now, None, false)
     }
 
     /// Those of a proposal that the ledger does not have; `None` if it is too large to be signed.
@@ -108,6 +125,7 @@ impl Consequences {
         vote: &ProposalState,
         local: Option<&Authorizer>,
         now: Timestamp,
+        waits_until: Option<Timestamp>,
         runs_others: bool,
     ) -> Self {
         let now = now.max(state.now);
@@ -121,7 +139,8 @@ impl Consequences {
 
         let without = state.with_open_votes(others.iter().copied());
         let without = without.settled(Timestamp::MAX);
-        let decided = pass(state, vote, &others, now);
+        let at = waits_until.unwrap_or_else(|| earliest_decision(state, vote, now));
+        let decided = pass(state, vote, &others, at.max(now));
         let with = decided.settled(Timestamp::MAX);
 
         let ended = decided.proposals.last_ended();
@@ -135,6 +154,7 @@ impl Consequences {
             .and_then(|vote| vote.ended.as_ref());
         let mut found = Self {
             decided_at: decided.now,
+            waits: waits_until.is_some(),
             changes: Vec::new(),
             unchanged: Vec::new(),
             superseded: superseded.map(|other| other.id).collect(),
@@ -182,13 +202,7 @@ impl Consequences {
     }
 }
 
-/// The state right after a vote has passed, as early as its rules permit.
-fn pass(
-    state: &State,
-    vote: &ProposalState,
-    others: &BTreeSet<ProposalId>,
-    now: Timestamp,
-) -> State {
+fn earliest_decision(state: &State, vote: &ProposalState, now: Timestamp) -> Timestamp {
     let today = state
         .constitution
         .rules(&state.policy, &vote.content.action);
@@ -197,12 +211,16 @@ fn pass(
         .iter()
         .chain(&today)
         .any(|rule| rule.runs_in_full);
-    let at = if runs_in_full {
-        vote.deadline.max(now)
-    } else {
-        now
-    };
+    if runs_in_full { vote.deadline } else { now }
+}
 
+/// The state right after a vote has passed at `at`.
+fn pass(
+    state: &State,
+    vote: &ProposalState,
+    others: &BTreeSet<ProposalId>,
+    at: Timestamp,
+) -> State {
     let mut copy = state
         .with_open_votes(others.iter().copied())
         .settled(at)

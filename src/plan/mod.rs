@@ -46,7 +46,7 @@ pub use past::past_of;
 pub use planner::{PlanError, Planner, StopCounter, add_kept};
 pub use prospect::Prospect;
 #[doc(hidden)]
-pub use reversal::reversals;
+pub use reversal::{outlasting_grants, reversals};
 pub use wider::WiderVote;
 #[doc(hidden)]
 pub use wider::wider_votes;

@@ -3,13 +3,14 @@
 //! A decision supersedes only older votes on the very same thing. A newer vote on the policy survives it, and so does a
 //! renewal of the version that it replaces. The test here ignores ballots, so it also finds a vote that is one short.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::crossing::{allows_again, restores};
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms, Matter};
 use crate::rules::state::{ProposalState, ProposalStatus};
-use crate::values::id::Subject;
+use crate::values::id::{GrantId, ProposalId, Subject};
+use crate::values::time::Timestamp;
 
 /// Whether `vote` undoes `decision` if both pass. At least one of them is still open.
 pub(super) fn undoes(state: &State, vote: &ProposalState, decision: &ProposalState) -> bool {
@@ -30,12 +31,16 @@ pub(super) fn undoes(state: &State, vote: &ProposalState, decision: &ProposalSta
         return is_open && !is_superseded && restores(state, action, decision);
     }
 
+    // A vote that has passed still counts, because the replacement does not end the grant that it issued.
+    (is_open || state.grants.stands(vote.id)) && allows_replaced(state, action, decided)
+}
+
+/// Whether `action` allows something that `decided` replaces.
+fn allows_replaced(state: &State, action: &Action, decided: &Action) -> bool {
     let (Some((_, terms)), Some((_, replacement))) = (action.grants(), decided.grants()) else {
         return false;
     };
-    // A vote that has passed still counts, because the replacement does not end the grant that it issued.
-    (is_open || state.grants.stands(vote.id))
-        && !covers(replacement, terms)
+    !covers(replacement, terms)
         && given_up(state, decided)
             .any(|old| old.subject == terms.subject && allows_again(&terms.scope, &old.scope))
 }
@@ -72,6 +77,58 @@ pub fn reversals(state: &State) -> Vec<(&ProposalState, &ProposalState)> {
         }
     }
     found
+}
+
+/// What such votes leave behind once both have passed: each grant that allows what a replacement was meant to end, with
+/// that replacement. It counts while the replacement, or a successor that does not go back to the old terms, is in force.
+#[must_use]
+pub fn outlasting_grants(state: &State, now: Timestamp) -> BTreeMap<GrantId, ProposalId> {
+    let mut found = BTreeMap::new();
+    for (id, current) in state.grants.ending_after(now) {
+        if !state.grants.stands(id) {
+            continue;
+        }
+        for decision in with_predecessors(state, id) {
+            let decided = &decision.content.action;
+            if given_up(state, decided).next().is_none() {
+                continue;
+            }
+            let others = state.grants.standing(current.kind, &current.terms.subject);
+            for other in others.filter_map(|other| state.proposals.get(other)) {
+                let action = &other.content.action;
+                let is_wanted = action
+                    .grants()
+                    .is_some_and(|(_, terms)| covers(&current.terms, terms));
+                if !is_wanted
+                    && overlapped(other, decision)
+                    && allows_replaced(state, action, decided)
+                {
+                    found.insert(other.id, decision.id);
+                }
+            }
+        }
+    }
+    found
+}
+
+/// The vote on a grant, and those on the grants that it has replaced, directly or not.
+fn with_predecessors(state: &State, grant: GrantId) -> Vec<&ProposalState> {
+    let mut seen = BTreeSet::new();
+    let mut next = vec![grant];
+    while let Some(id) = next.pop() {
+        if seen.insert(id)
+            && let Some(grant) = state.grants.get(id)
+        {
+            next.extend(&grant.terms.replaces);
+        }
+    }
+    Vec::from_iter(seen.into_iter().filter_map(|id| state.proposals.get(id)))
+}
+
+/// Whether two votes that have ended were open at the same time.
+fn overlapped(one: &ProposalState, other: &ProposalState) -> bool {
+    let ends = one.ended.as_ref().zip(other.ended.as_ref());
+    ends.is_some_and(|(end, other_end)| one.entry < other_end.entry && other.entry < end.entry)
 }
 
 /// The open votes, and those that have ended since `vote` opened.

@@ -252,7 +252,8 @@ impl CliSession {
             && let Ok(view) = self.view_for_lookups()
         {
             // Only a member's key signs anything there.
-            let members = &view.state.members;
+            let state = view.state.settled(self.now());
+            let members = &state.members;
             let own = keys
                 .iter()
                 .filter(|key| members.with_key(&key.export.key).is_some());
@@ -276,13 +277,23 @@ impl CliSession {
         }
     }
 
-    /// The key here of the member with this name, unless a key has that name. They differ after a rename or a rotation.
+    /// The key here of the member with this name, unless a key that has not been replaced has that name. They differ
+    /// after a rename, a rotation or a replacement.
     fn key_of_member(&self, name: &str) -> Option<String> {
-        if self.keys.public(name).err()?.code() != "key.not-found" {
+        let namesake = match self.keys.public(name) {
+            Ok(_) if self.keys.list().ok()?.len() == 1 => return None,
+            Ok(export) => Some(export.key),
+            Err(error) if error.code() == "key.not-found" => None,
+            Err(_) => return None,
+        };
+        let view = self.view_for_lookups().ok()?;
+        let state = view.state.settled(self.now());
+        let members = &state.members;
+        let is_replaced = |key| members.knows_key(key) && members.with_key(key).is_none();
+        if !namesake.as_ref().is_none_or(is_replaced) {
             return None;
         }
-        let view = self.view_for_lookups().ok()?;
-        let (_, member) = view.state.members.named(name)?;
+        let (_, member) = members.named(name)?;
         self.keys.find_by_key(member.voting_key()?).ok()?
     }
 

@@ -97,8 +97,13 @@ fn last_decided<'a>(state: &'a SettledState<'_>) -> Vec<&'a ProposalState> {
 }
 
 impl Participation {
-    fn of(decided: &[&ProposalState], id: NodeId) -> Self {
-        let places = decided.iter().filter_map(|it| it.electorate.get(&id));
+    /// Votes under an earlier name are left out, because the seat may have changed hands.
+    fn of(state: &SettledState<'_>, decided: &[&ProposalState], id: NodeId) -> Self {
+        let former_names = state.former_names();
+        let own = decided
+            .iter()
+            .filter(|it| former_names.in_vote(id, it).is_none());
+        let places = own.filter_map(|it| it.electorate.get(&id));
         let places: Vec<_> = places.collect();
         Self {
             votes: places.iter().filter(|it| it.last_vote().is_some()).count(),
@@ -149,7 +154,7 @@ impl NodeView {
             machine_key: member.machine_key.as_ref().map(PublicKey::fingerprint),
             joined_at: member.joined_at,
             left_at: member.left_at,
-            participation: Participation::of(decided, id),
+            participation: Participation::of(state, decided, id),
             evidence: evidence.map(|it| EvidenceSummary::of(state, it)).collect(),
         }
     }

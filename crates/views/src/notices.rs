@@ -24,6 +24,7 @@ use crate::wording::names::Names;
 use crate::wording::words::{self};
 use althing::authorization::Standings;
 use althing::plan::dormant::is_dormant;
+use althing::plan::outlasting_grants;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::order::OrderBy as _;
@@ -45,6 +46,7 @@ impl Timeline<'_> {
             standings: self.standings(),
             successors: successors(self.state),
             reversals: reversals::by_open_vote(self.state),
+            outlasting: outlasting_grants(self.state, self.now),
             names,
         };
 
@@ -56,6 +58,7 @@ impl Timeline<'_> {
                     notices.extend(notifier.propose_again(event));
                     if event.is_past {
                         notices.extend(notifier.unopposed_revocation(event, outcome));
+                        notices.extend(notifier.outlasted(event));
                     } else {
                         notices.extend(notifier.open_vote(event));
                         notices.extend(notifier.returning(event));
@@ -108,6 +111,8 @@ struct Notifier<'a> {
     standings: Standings<'a>,
     successors: BTreeMap<GrantId, ProposalId>,
     reversals: BTreeMap<ProposalId, reversals::Reversal<'a>>,
+    /// The grants that allow what a replacement was meant to end, each with that replacement.
+    outlasting: BTreeMap<GrantId, ProposalId>,
     names: &'a Names<'a>,
 }
 

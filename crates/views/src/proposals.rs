@@ -10,7 +10,7 @@ use super::nodes::NodeName;
 use super::text::failure;
 use crate::model::outcome::Outcome;
 use crate::model::voters::{Count, awaited, counts};
-use crate::wording::progress::rules_of;
+use crate::wording::progress::{rules_of, total_note};
 use althing::rules::event::Consensus;
 use althing::rules::policy::Rule;
 use althing::rules::preview::Preview;
@@ -316,7 +316,9 @@ fn counted(
         format!("Out of a total weight of {total}, {approve} approved and {reject} rejected.");
     let missing = decision.shortfalls.iter();
     let missing = missing.map(|it| format!("Requirement not met: {it}."));
-    let mut said: Vec<String> = std::iter::once(count).chain(missing).collect();
+    let mut said = vec![count];
+    said.extend(total_note(state, proposal, total).map(str::to_owned));
+    said.extend(missing);
     if decision.has_passed() {
         let held = needs(state, proposal).into_iter();
         said.extend(held.map(|it| format!("It met the requirement: {it}.")));

@@ -14,13 +14,22 @@ use crate::rules::grants::CheckReason;
 use crate::rules::kind::Decision;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::rules::statements::{Ballot, Withdrawal, hash_of, id_of};
-use crate::rules::{Command, Refusal};
-use crate::values::id::ProposalId;
+use crate::rules::{Command, Refusal, State};
+use crate::values::id::{NodeId, ProposalId};
 use crate::values::label::Prose;
+use crate::values::order::OrderBy as _;
+use crate::values::time::Timestamp;
 
 impl Planner<'_> {
     /// A step that signs nothing, on a vote as it stands.
     pub(super) fn step_on(&self, id: ProposalId) -> Result<PlanStep, Refusal> {
+        let mut step = self.outline(id)?;
+        step.consequences = self.consequences(&self.ledger, id, &step);
+        Ok(step)
+    }
+
+    /// A step without its consequences, which depend on when the vote is decided.
+    fn outline(&self, id: ProposalId) -> Result<PlanStep, Refusal> {
         let (_, vote) = self.find(id)?;
         let mut past = past_of(&self.ledger, &vote.content.action);
         // An earlier step of this planner may have passed an imagined stop.
@@ -30,7 +39,7 @@ impl Planner<'_> {
             action: vote.content.action.clone(),
             vote: Some(VoteBrief::of(vote)),
             prospect: self.prospect(id)?,
-            consequences: self.consequences(vote),
+            consequences: None,
             past,
         })
     }
@@ -166,7 +175,8 @@ impl Planner<'_> {
         reason: &Prose,
         is_for_file: bool,
     ) -> Result<PlanStep, PlanError> {
-        let mut step = self.step_on(id)?;
+        let mut step = self.outline(id)?;
+        let before_ballot = self.ledger.clone();
         let vote = self
             .signed
             .proposals
@@ -197,6 +207,7 @@ impl Planner<'_> {
             .apply(self.now.max(self.signed.now), &Event::VoteCast(ballot));
 
         step.prospect = self.prospect(id)?;
+        step.consequences = self.consequences(&before_ballot, id, &step);
         step.draft = Some(StatementDraft::Ballot {
             proposal: id,
             decision,
@@ -211,7 +222,7 @@ impl Planner<'_> {
         id: ProposalId,
         is_for_file: bool,
     ) -> Result<PlanStep, PlanError> {
-        let step = self.step_on(id)?;
+        let step = self.outline(id)?;
         let command = Command::Withdraw(imagined(Withdrawal {
             ledger: self.ledger.ledger,
             proposal: self.find(id)?.1.hash,
@@ -233,7 +244,6 @@ impl Planner<'_> {
             prospect: Prospect::Ended {
                 status: ProposalStatus::Withdrawn,
             },
-            consequences: None,
             past: Vec::new(),
             ..step
         })
@@ -278,24 +288,66 @@ impl Planner<'_> {
         Ok(prospect)
     }
 
-    fn consequences(&self, vote: &ProposalState) -> Option<Consequences> {
-        match self.ledger.proposals.get(vote.id) {
-            Some(recorded) if recorded.ended.is_some() => None,
-            Some(recorded) => Some(Consequences::of_vote(
-                &self.ledger,
-                recorded,
-                self.local,
-                self.now,
-            )),
-            None => {
-                let draft = ProposalDraft {
-                    action: vote.content.action.clone(),
-                    title: vote.content.title.clone(),
-                    description: Prose::default(),
-                    parameters: serde_json::Map::new(),
-                };
-                Consequences::of_draft(&self.ledger, &draft, self.local, self.now)
-            }
+    /// What changes in `ledger` if a vote passes at the time that its step's prospect names.
+    fn consequences(
+        &self,
+        ledger: &State,
+        id: ProposalId,
+        step: &PlanStep,
+    ) -> Option<Consequences> {
+        let Some(vote) = ledger.proposals.get(id) else {
+            let draft = ProposalDraft {
+                action: step.action.clone(),
+                title: self.signed.proposals.get(id)?.content.title.clone(),
+                description: Prose::default(),
+                parameters: serde_json::Map::new(),
+            };
+            return Consequences::of_draft(ledger, &draft, self.local, self.now);
+        };
+        if vote.ended.is_some() {
+            return None;
         }
+        Some(match self.waits_until(vote, &step.prospect) {
+            Some(end) => Consequences::of_waiting(ledger, vote, self.local, self.now, end),
+            None => Consequences::of_vote(ledger, vote, self.local, self.now),
+        })
+    }
+
+    /// When a vote passes with the approvals that it has or is said to need, unless those decide it at once.
+    fn waits_until(&self, vote: &ProposalState, prospect: &Prospect) -> Option<Timestamp> {
+        if vote.content.action.is_stop() {
+            return None;
+        }
+        match prospect {
+            Prospect::PassesAtDeadline { deadline } => Some(*deadline),
+            Prospect::NeedsMore {
+                approvals: Some(count),
+                from,
+            } => {
+                let mut lightest = from.clone();
+                lightest.order_by(|member| vote.electorate.get(member).map(|it| it.weight));
+                lightest.truncate(*count);
+                (!self.is_decided_by(vote, &lightest)?).then_some(vote.deadline)
+            }
+            _ => None,
+        }
+    }
+
+    /// Whether a vote would pass at once if these members approved it too.
+    fn is_decided_by(&self, vote: &ProposalState, members: &[NodeId]) -> Option<bool> {
+        let mut copy = self.ledger.clone();
+        let at = self.now.max(copy.now);
+        for member in members {
+            let ballot = imagined(Ballot {
+                cast_at: at,
+                decision: Decision::Approve,
+                ledger: copy.ledger,
+                proposal: vote.hash,
+                rationale: Prose::default(),
+                voter: *member,
+            });
+            copy.apply(at, &Event::VoteCast(ballot.ok()?));
+        }
+        Some(copy.is_decided_early(copy.proposals.get(vote.id)?))
     }
 }

@@ -311,7 +311,11 @@ pub fn run(
     match command {
         FoundingCommand::Show(show) => output.show(&FoundingFile::read(&show.file)?.report())?,
         FoundingCommand::Sign(sign) => {
-            let name = session.key_name(sign.signer.as_deref())?;
+            // A key that another group has replaced can still be a founder's.
+            let name = match sign.signer.as_deref() {
+                Some(name) if session.keys().public(name).is_ok() => name.to_owned(),
+                given => session.key_name(given)?,
+            };
             let file = FoundingFile::sign_in_place(&sign.file, &name, session, output)?;
             output.report(&file.report().after(session.has_shown()));
         }

@@ -327,7 +327,7 @@ fn write_claim(
         (group, _) => {
             let state = session
                 .state(PastArgs::default())
-                .map_err(without_ledger)?
+                .map_err(|failure| without_ledger(failure, arguments))?
                 .current;
             let node = member.map(|text| resolve::member(&state, text));
             (group.unwrap_or(state.ledger), node.transpose()?)
@@ -339,14 +339,22 @@ fn write_claim(
 }
 
 /// A newcomer can't fetch the ledger before the admission, so the usual hint to join would lead in a circle.
-fn without_ledger(failure: CliError) -> CliError {
+fn without_ledger(failure: CliError, arguments: &ClaimArgs) -> CliError {
     if failure.code != "ledger.not-found" {
         return failure;
     }
-    failure.hint(
-        "ask a member for the ledger id, which `althing verify` prints, and add --group LEDGER-ID. With --for, also \
-         give the member's id instead of its name",
-    )
+    let mut steps = Vec::new();
+    if arguments.group.is_none() {
+        steps.push("ask a member for the ledger id, which `althing verify` prints, and add --group LEDGER-ID");
+    }
+    if arguments
+        .member
+        .as_ref()
+        .is_some_and(|it| it.parse::<NodeId>().is_err())
+    {
+        steps.push("give --for the member's whole id, which `althing members show NAME` prints on a member's machine");
+    }
+    failure.hint(format!("without a ledger, {}", steps.join(". Also ")))
 }
 
 fn claim_own(

@@ -65,7 +65,7 @@ pub fn run(
     let view = authorizer.view();
     let member = match (&status.name, &status.member) {
         (Some(_), _) => None,
-        (None, Some(text)) => Some(resolve::member(authorizer.state(), text)?),
+        (None, Some(text)) => Some(reader(authorizer.state(), text, session)?),
         (None, None) => match voters_here(authorizer.state(), session)?[..] {
             [only] => Some(only),
             _ => None,
@@ -160,6 +160,15 @@ fn with_blocks(mut error: CliError, session: &CliSession) -> CliError {
         error.causes.push(format!("{subject} stays blocked here"));
     }
     error
+}
+
+/// The member that `--as` names. The commands that sign take the name of its key, so that works here too.
+fn reader(state: &State, text: &str, session: &CliSession) -> Result<NodeId, CliError> {
+    resolve::member(state, text).or_else(|error| {
+        let key = session.keys().public(text).ok();
+        let holder = key.and_then(|export| state.members.with_key(&export.key));
+        holder.map(|(member, _)| member).ok_or(error)
+    })
 }
 
 /// The members who can vote with a key in the key directory.

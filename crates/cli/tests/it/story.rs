@@ -130,9 +130,8 @@ fn changes_its_members(place: &Place) {
     place.ok("key new eve-2");
     let rotated = place.ok("rotate-key eve-2 --as eve");
     assert!(rotated.stderr.contains("Your key changes"), "{rotated:#?}");
-    place
-        .run("propose remove-node ada --title No --as eve")
-        .exits(4);
+    // The member's name selects its new key, although the old one has that name.
+    place.ok("propose remove-node ada --title No --dry-run --as eve");
 
     place.ok("key new eve-3");
     place.pass("replace-key eve --key eve-3");

@@ -13,7 +13,7 @@ use althing::ledger::LedgerWriter;
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::storage::{FileStore, LockTimeout};
-use althing::testing::{SignatureMode, actions, genesis};
+use althing::testing::{SignatureMode, TestGroup, actions, genesis};
 use althing::{
     Action, Command, Decision, Digest, KeyAlgorithm, Ledger, Policy, ProposalId, SigningKey,
     Statement,
@@ -52,6 +52,18 @@ impl Group {
         Self {
             _temporary: Some(temporary),
             ..group
+        }
+    }
+
+    /// A group with this history, which may have any members and lie in the past.
+    pub fn with_history(history: &TestGroup) -> Self {
+        let temporary = tempfile::tempdir().unwrap();
+        let installed = history.install(temporary.path());
+        Self {
+            dir: temporary.path().to_owned(),
+            ledger: Ledger::open(installed.ledger_dir()).unwrap(),
+            keys: Vec::new(),
+            _temporary: Some(temporary),
         }
     }
 
@@ -166,6 +178,7 @@ fn serve_in_this_process() {
     for option in options.split_whitespace() {
         match option.split_once('=').unwrap_or((option, "0")) {
             ("tokens", _) => config.access = AccessMode::Tokens,
+            ("read-only", _) => althing::storage::forbid_writes(&dir.join("ledger")),
             ("signs", _) => {
                 config.signer = Some(key_of(0, &dir));
                 config.machine = Some(machine_key(&dir));

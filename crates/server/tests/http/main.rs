@@ -13,6 +13,7 @@ mod board;
 mod decisions;
 mod described;
 mod documents;
+mod due;
 mod first_release;
 mod gate;
 mod harness;

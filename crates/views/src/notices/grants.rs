@@ -108,6 +108,11 @@ impl Notifier<'_> {
             return None;
         }
 
+        // The group has replaced what it allows, so nobody should be asked to renew it.
+        if self.outlasted_replacement(event.proposal).is_some() {
+            return None;
+        }
+
         // A delegation that has already ended with its parent has nothing left to lose.
         let mut parents = self.state.grants.lineage(id).skip(1);
         if parents.any(|parent| parent.ended.is_some_and(|(_, at)| at < event.at)) {
@@ -246,7 +251,11 @@ impl Notifier<'_> {
     }
 
     /// The grants that the group keeps in force. A freeze or a block changes nothing about renewing or reviewing them.
-    fn approved(&self, subject: &Subject, at: Timestamp) -> impl Iterator<Item = GrantId> {
+    pub(super) fn approved(
+        &self,
+        subject: &Subject,
+        at: Timestamp,
+    ) -> impl Iterator<Item = GrantId> {
         let live = live_grants(&self.standings, subject, at).into_iter();
         live.filter(|grant| matches!(grant.decision, CheckReason::Granted | CheckReason::Frozen))
             .map(|grant| grant.id)

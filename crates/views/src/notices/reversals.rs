@@ -1,4 +1,4 @@
-//! Notices of open votes that would undo a decision.
+//! Notices of open votes that would undo a decision, and of the grants that they leave behind.
 
 use std::collections::BTreeMap;
 
@@ -6,12 +6,12 @@ use super::Notifier;
 use crate::model::inventory::Status;
 use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::Event;
-use crate::wording::reversals::{allowed, changed};
+use crate::wording::reversals::{allowed, changed, revoke_command};
 use crate::{SettledState, layout};
 use althing::plan::dormant::is_dormant;
 use althing::plan::{Prospect, reversals};
 use althing::rules::state::ProposalState;
-use althing::{ProposalId, ProposalStatus, Subject};
+use althing::{GrantId, ProposalId, ProposalStatus, Subject};
 
 #[derive(Clone, Copy)]
 pub(super) struct Reversal<'a> {
@@ -109,7 +109,6 @@ impl Notifier<'_> {
 
     /// A replacement ends only the grants that it names, so a grant that passed while it waited outlasts it.
     fn outlasting(&self, event: &Event<'_>, grant: &ProposalState) -> Option<Notice> {
-        let (kind, terms) = grant.content.action.grants()?;
         let id = layout::id(self.state, grant.id);
         let noun = self.names.grant_noun();
         let headline = format!(
@@ -120,14 +119,57 @@ impl Notifier<'_> {
 
         let mut notice = Notice::new(Topic::Returning, "outlasted", event, headline);
         notice.label = "closes";
-        notice.detail = if self.names.is_for_terminal() {
-            let name = layout::argument(self.state, &terms.subject);
-            format!("To end it too: althing propose revoke-{kind} {name} --grant {id} --title TEXT")
-        } else {
-            format!("To end it too, revoke that {noun}.")
-        };
+        notice.detail = self.how_to_end(grant.id)?;
         notice.offer("Go to the vote", notice.link());
         Some(notice)
+    }
+
+    /// The same once both votes have passed, for as long as the grant is in force.
+    pub(super) fn outlasted(&self, event: &Event<'_>) -> Option<Notice> {
+        let grant = event.proposal;
+        let replacement = self.outlasted_replacement(grant)?;
+        let (_, terms) = grant.content.action.grants()?;
+        if !self
+            .approved(&terms.subject, self.now)
+            .any(|id| id == grant.id)
+        {
+            return None;
+        }
+
+        let headline = format!(
+            "Vote {} was meant to replace {}, but {} {} still allows it",
+            replacement.short(),
+            allowed(self.names, grant),
+            self.names.grant_noun(),
+            layout::id(self.state, grant.id)
+        );
+        let mut notice = Notice::new(Topic::Returning, "approved", event, headline);
+        notice.key = format!("outlasting:{}", grant.id);
+        notice.detail = self.how_to_end(grant.id)?;
+        self.offer_revocation(&mut notice, grant);
+        Some(notice)
+    }
+
+    /// The replacement that a grant has outlasted. Another use of the same model is meant to go on.
+    pub(super) fn outlasted_replacement(&self, grant: &ProposalState) -> Option<ProposalId> {
+        let replacement = self.state.proposals.get(*self.outlasting.get(&grant.id)?)?;
+        self.share_a_use(grant, replacement)
+            .then_some(replacement.id)
+    }
+
+    fn how_to_end(&self, grant: GrantId) -> Option<String> {
+        let subject = self.state.grants.get(grant)?.terms.subject.as_str();
+        let revocation = self.state.proposals.about(subject).find(|vote| {
+            let revoked = vote.content.action.revokes();
+            vote.ended.is_none() && revoked.is_some_and(|(_, terms)| terms.grant_id == Some(grant))
+        });
+        Some(match revocation {
+            Some(vote) => format!("Vote {} would end it.", vote.id.short()),
+            None if self.names.is_for_terminal() => {
+                format!("To end it too: {}", revoke_command(self.state, grant)?)
+            }
+            None => format!("To end it too, revoke that {}.", self.names.grant_noun()),
+        })
     }
 
     /// The revoked system that a vote is going to bring back without undoing a recorded decision: the revocation is

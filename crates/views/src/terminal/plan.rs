@@ -123,13 +123,18 @@ fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
     }
 
     if !decides && !is_enough {
-        // Until the decision gives it dates, a new grant alone only repeats the terms.
+        // A new grant alone adds little to the terms.
         let repeats_terms =
             worded.changes.len() == 1 && steps.iter().all(|step| step.action.grants().is_some());
         if worded.changes.is_empty() || repeats_terms {
             return text;
         }
-        text.line("If it passes:");
+        let mut consequences = steps.iter().flat_map(|step| &step.consequences);
+        if consequences.any(|found| found.waits) {
+            text.line("If it passes at the deadline:");
+        } else {
+            text.line("If it passes:");
+        }
     }
     for change in &worded.changes {
         let (sign, summary) = match change.split_at_checked(2) {

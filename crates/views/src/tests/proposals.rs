@@ -76,7 +76,8 @@ fn a_vote_says_what_it_lacks_and_why_it_ended() {
         ),
         (
             "failed",
-            "Out of a total weight of 4, 3 approved and 0 rejected.; It met the requirement: approval by more than 1/2 of the weight, by at least \
+            "Out of a total weight of 4, 3 approved and 0 rejected.; The total includes weight that was added after this vote opened, which \
+             can't vote on it.; It met the requirement: approval by more than 1/2 of the weight, by at least \
              2/3 of those who approve or reject, by 2 members, 30 days for voting.; It was decided at once: it would pass even if everyone else rejected it.; It could not be carried out: another member had taken the name.",
             "",
         ),

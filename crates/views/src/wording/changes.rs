@@ -8,12 +8,12 @@ use super::words::{self, listed};
 use crate::layout::duration;
 use crate::model::inventory::short_name;
 use crate::model::standing::covers;
-use althing::authorization::{DenialCause, LocalDenial, Period};
+use althing::authorization::{DenialCause, LocalDenial, Period, Standings};
 use althing::plan::{Consequences, GrantChange};
 use althing::rules::action::Matter;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantKind, State, Timestamp};
+use althing::{Action, GrantId, GrantKind, State, Timestamp};
 
 fn allows(periods: &[Period], at: Timestamp) -> bool {
     periods.iter().any(|period| period.contains(at))
@@ -63,8 +63,10 @@ fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
     }
 }
 
-/// "fraud where version is 2.0: ends now". Times that depend on the decision are dates only if `decides_now`.
+/// "fraud where version is 2.0: ends now". Times that depend on the decision are dates only if `decides_now`, or if the
+/// vote waits for its deadline.
 pub(super) fn summary(
+    state: &State,
     names: &Names<'_>,
     action: &Action,
     change: &GrantChange,
@@ -73,16 +75,23 @@ pub(super) fn summary(
 ) -> String {
     let decided_at = found.decided_at;
     let noun = names.grant_noun();
+    if let Some(effect) = through_other_vote(state, names, action, change, decided_at) {
+        return format!("{}: {effect}", grant_name(names, change));
+    }
+
     let when = if decides_now {
-        "now"
+        "now".to_owned()
+    } else if found.waits {
+        format!("on {}", names.moment(decided_at))
     } else {
-        "at the decision"
+        "at the decision".to_owned()
     };
+    let is_dated = decides_now || found.waits;
     let end = match (
         change.after.last().and_then(|last| last.until),
         change.terms.duration_seconds,
     ) {
-        (Some(end), Some(length)) if !decides_now && end == decided_at.saturating_add(length) => {
+        (Some(end), Some(length)) if !is_dated && end == decided_at.saturating_add(length) => {
             match change.after.first() {
                 // The old end is shown as a date, so the new one has to be comparable with it.
                 Some(first) if first.from == decided_at && !change.terms.replaces.is_empty() => {
@@ -106,7 +115,7 @@ pub(super) fn summary(
             if found
                 .changes
                 .iter()
-                .any(|new| takes_over(new, change, decided_at)) =>
+                .any(|new| new.grant.is_none() && takes_over(new, change, decided_at)) =>
         {
             let term = match last_end(&change.before) {
                 Some(end) => format!("runs until {}", names.moment(end)),
@@ -133,12 +142,47 @@ pub(super) fn summary(
         (Some(first), Action::EmergencyFreeze { .. }) => {
             format!("frozen until {}", names.moment(first.from))
         }
-        (Some(first), _) if first.from > decided_at => {
+        (Some(first), _) if first.from > decided_at || found.waits => {
             format!("allowed from {}, {end}", names.moment(first.from))
         }
         (Some(_), _) => format!("allowed {end}"),
     };
     format!("{}: {effect}", grant_name(names, change))
+}
+
+/// A difference that arises because the decision changes the outcome of another open vote.
+fn through_other_vote(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    change: &GrantChange,
+    decided_at: Timestamp,
+) -> Option<String> {
+    let id = change.grant?;
+    let start = change.before.first()?.from;
+    if state.grants.get(id).is_none() && start > decided_at && change.after.is_empty() {
+        return Some(format!(
+            "vote {} would allow it from {}, but has no effect after this decision",
+            id.short(),
+            names.moment(start)
+        ));
+    }
+
+    // A decision on the members or the policy ends no grant itself.
+    if action.matter() != Matter::Order || change.after.is_empty() {
+        return None;
+    }
+    let term = |periods: &[Period]| match last_end(periods) {
+        Some(end) => format!("until {}", names.moment(end)),
+        None => "with no end date".to_owned(),
+    };
+    Some(format!(
+        "{} {} runs {} instead of {}",
+        names.grant_noun(),
+        id.short(),
+        term(&change.after),
+        term(&change.before)
+    ))
 }
 
 /// Where the consequences are not what the terms suggest.
@@ -150,8 +194,9 @@ pub(super) fn warnings(
     found: &Consequences,
 ) -> Vec<String> {
     if let Some(code) = &found.failure {
+        let when = if found.waits { " at its deadline" } else { "" };
         return vec![format!(
-            "This can no longer be carried out, whatever the votes ({code})."
+            "This can no longer be carried out{when}, whatever the votes ({code})."
         )];
     }
 
@@ -273,19 +318,22 @@ fn interruption(
         .artifact_digests()
         .is_subset(&new.terms.scope.artifact_digests());
     let is_other_version = !keeps_files || !new.terms.scope.overlaps(&old.terms.scope);
+    let when = if found.waits {
+        format!("on {}", names.moment(at))
+    } else {
+        "at the deciding vote".to_owned()
+    };
     Some(if new.terms.subject != old.terms.subject {
-        format!(
-            "{system} loses the replaced {noun} at the deciding vote, and stops where it relies on it."
-        )
+        format!("{system} loses the replaced {noun} {when}, and stops where it relies on it.")
     } else if is_other_version && names.is_for_terminal() {
         format!(
-            "The running version stops at the deciding vote. To overlap the two versions, propose the new one as a \
+            "The running version stops {when}. To overlap the two versions, propose the new one as a \
              separate grant, and revoke {} later.",
             old.grant?.short()
         )
     } else if is_other_version {
         format!(
-            "The running version of {system} stops at the deciding vote. To overlap the two, propose the new one without \
+            "The running version of {system} stops {when}. To overlap the two, propose the new one without \
              replacing the old approval, and revoke only the old one once the new one runs."
         )
     } else if let Some(first) = new.after.first().filter(|first| first.from > at) {
@@ -295,8 +343,9 @@ fn interruption(
         )
     } else {
         format!(
-            "Today {system} may run {limits}. At the deciding vote, it stops wherever the new limits are not met, \
-             and in programs that do not state them in their checks."
+            "Today {system} may run {limits}. {}, it stops wherever the new limits are not met, \
+             and in programs that do not state them in their checks.",
+            words::capitalized(&when)
         )
     })
 }
@@ -414,15 +463,51 @@ fn stopped_delegates(names: &Names<'_>, action: &Action, found: &Consequences) -
     })
 }
 
-/// Consequences assume the earliest decision. One at the deadline comes too late for a grant that expires before.
-pub(super) fn gap(names: &Names<'_>, found: &Consequences, deadline: Timestamp) -> Option<String> {
-    let new = found.changes.iter().find(|change| change.grant.is_none())?;
-    let replaced = found
-        .changes
-        .iter()
-        .filter(|old| old.grant.is_some_and(|id| new.terms.replaces.contains(&id)));
-    let end = replaced.filter_map(|old| old.before.last()?.until).min()?;
-    (end < deadline).then(|| {
-        format!("The old {} ends on {}, before this vote does. Unless enough members approve to decide it early, there is a gap.", names.grant_noun(), names.moment(end))
-    })
+/// A decision at the deadline comes too late for a grant that expires before, unless another vote bridges that time.
+pub(super) fn gap(
+    state: &State,
+    names: &Names<'_>,
+    action: &Action,
+    now: Timestamp,
+    deadline: Timestamp,
+) -> Option<String> {
+    let (_, terms) = action.grants()?;
+    let ends = terms.replaces.iter().filter_map(|id| {
+        let future = state.forecast([&state.grants.get(*id)?.terms.subject]);
+        end_with_successors(&future, *id, now, deadline)
+    });
+    let end = ends.min()?;
+    Some(format!(
+        "The old {} ends on {}, before this vote does. Unless enough members approve to decide it early, there is a gap.",
+        names.grant_noun(),
+        names.moment(end)
+    ))
+}
+
+/// When a grant ends without another taking its place, if that is between `now` and `deadline`.
+fn end_with_successors(
+    future: &State,
+    mut id: GrantId,
+    now: Timestamp,
+    deadline: Timestamp,
+) -> Option<Timestamp> {
+    let standings = Standings::of(future);
+    let mut end = last_end(&standings.periods(id, now))?;
+    while end < deadline {
+        let old = future.grants.get(id)?;
+        let takes_its_place = |other: &&GrantId| {
+            future.grants.get(**other).is_some_and(|new| {
+                let is_alike =
+                    new.terms.replaces.contains(&id) || covers(&new.terms.scope, &old.terms.scope);
+                is_alike && allows(&standings.periods(**other, end), end)
+            })
+        };
+        let mut others = future.grants.of(old.kind, &old.terms.subject).iter();
+        let Some(successor) = others.find(takes_its_place) else {
+            return Some(end);
+        };
+        id = *successor;
+        end = last_end(&standings.periods(id, end))?;
+    }
+    None
 }

@@ -228,12 +228,16 @@ pub fn of_failure(
     let has_outlived_it = approvals(state, names, action, parameters, now)
         .iter()
         .any(|(_, grant)| grant.granted_at <= ended_at);
-    has_outlived_it.then(|| {
-        format!(
-            "This vote stopped nothing: {}",
-            unchanged(state, names, action, parameters, now)
-        )
-    })
+    if !has_outlived_it {
+        return None;
+    }
+
+    let unchanged = unchanged(state, names, action, parameters, now);
+    // Nobody meant to stop anything by letting a renewal or an upgrade lapse.
+    if action.grants().is_some() && Outcome::of(proposal) == Outcome::Lapsed {
+        return Some(unchanged);
+    }
+    Some(format!("This vote stopped nothing: {unchanged}"))
 }
 
 /// The live grants of the use or system that an action grants or revokes, the newest first.

@@ -12,7 +12,7 @@ use super::{changes, consequences, reversals, warnings};
 use crate::layout;
 use crate::text::plural;
 use crate::wording::objections::earlier_objections;
-use althing::authorization::VoteBrief;
+use althing::authorization::{Standings, VoteBrief};
 use althing::plan::{Caution, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft};
 use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State};
 
@@ -57,7 +57,7 @@ impl WordedPlan {
             worded.add_background(step, state, names);
             let margin = Margin::after(state, plan, step);
             worded.verdict.extend(verdict(step, &margin, names));
-            worded.add_changes(step, names);
+            worded.add_changes(step, state, names);
             worded.add_warnings(step, &margin, state, names);
         }
         worded.verdict.dedup();
@@ -101,14 +101,14 @@ impl WordedPlan {
         }
     }
 
-    fn add_changes(&mut self, step: &PlanStep, names: &Names<'_>) {
+    fn add_changes(&mut self, step: &PlanStep, state: &State, names: &Names<'_>) {
         let Some(found) = &step.consequences else {
             return;
         };
         let decides_now = step.prospect == Prospect::DecidesNow;
         for change in found.changes.iter().take(SHOWN_CHANGES) {
             let sign = if changes::is_loss(change) { '-' } else { '+' };
-            let summary = changes::summary(names, &step.action, change, found, decides_now);
+            let summary = changes::summary(state, names, &step.action, change, found, decides_now);
             self.changes.push(format!("{sign} {summary}"));
         }
         if found.changes.len() > SHOWN_CHANGES {
@@ -169,7 +169,7 @@ impl WordedPlan {
             .extend(warnings::of_terms(state, names, action, now));
         if step.prospect != Prospect::DecidesNow {
             self.warnings
-                .extend(changes::gap(names, &found, margin.deadline));
+                .extend(changes::gap(state, names, action, now, margin.deadline));
         }
 
         if action.is_stop()
@@ -186,8 +186,13 @@ impl WordedPlan {
                 .extend(warnings::similar_name(state, names, action));
         }
         // Rejecting the grant of a system that has none leaves nothing running.
-        let is_first_grant =
-            found.unchanged.is_empty() && found.changes.iter().all(|change| change.grant.is_none());
+        let runs_today = action.grants().is_some_and(|(kind, terms)| {
+            let standings = Standings::of(state);
+            standings.live_grants(kind, &terms.subject, now).count() > 0
+        });
+        let is_first_grant = !runs_today
+            && found.unchanged.is_empty()
+            && found.changes.iter().all(|change| change.grant.is_none());
         if step.decision() == Some(Decision::Reject) && !is_first_grant {
             self.warnings.extend(vote.map(|vote| {
                 consequences::of_rejecting(state, names, action, &vote.content.parameters, now)

@@ -70,6 +70,27 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
     (needed, decisive_weight(&rules, total))
 }
 
+/// Why a vote's total weight is not that of the members who can vote on it, if it isn't.
+pub fn total_note(state: &State, vote: &ProposalState, total: u64) -> Option<&'static str> {
+    let at_opening: u64 = vote.electorate.values().map(|it| it.weight.get()).sum();
+    if total > at_opening {
+        return Some(
+            "The total includes weight that was added after this vote opened, which can't vote on it.",
+        );
+    }
+
+    let end = vote.ended.as_ref().map_or(Timestamp::MAX, |end| end.at);
+    let has_left_meanwhile = |member: &NodeId| {
+        let is_removed_by_it = vote.status == ProposalStatus::Passed
+            && matches!(&vote.content.action, Action::RemoveNode { node } if node == member);
+        let left_at = state.members.get(*member).and_then(|it| it.left_at);
+        !is_removed_by_it && left_at.is_some_and(|at| at <= end)
+    };
+    vote.electorate.keys().any(has_left_meanwhile).then_some(
+        "The total includes members who left after this vote opened, whose approvals don't count.",
+    )
+}
+
 /// Whether an open vote can pass without another approval: as it stands, or once rejections are taken back.
 pub fn has_enough_approvals(state: &State, proposal: &ProposalState) -> bool {
     let shortfalls = state.shortfalls(proposal, OtherVotes::AsCast);

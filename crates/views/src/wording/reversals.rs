@@ -4,7 +4,7 @@ use super::names::Names;
 use super::warnings::other_vote;
 use crate::layout;
 use althing::rules::state::ProposalState;
-use althing::{Action, State, Subject};
+use althing::{Action, GrantId, State, Subject};
 
 /// For the plan of a decision that `other` undoes.
 pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
@@ -66,4 +66,15 @@ pub(crate) fn allowed(names: &Names<'_>, vote: &ProposalState) -> String {
 pub(crate) fn freeze_command(state: &State, subject: &Subject) -> String {
     let name = layout::argument(state, subject);
     format!("althing stop {name} --reason TEXT")
+}
+
+/// The command that proposes to revoke one grant.
+pub(crate) fn revoke_command(state: &State, id: GrantId) -> Option<String> {
+    let grant = state.grants.get(id)?;
+    Some(format!(
+        "althing propose revoke-{} {} --grant {} --title TEXT --approve",
+        grant.kind,
+        layout::argument(state, &grant.terms.subject),
+        layout::id(state, id)
+    ))
 }

@@ -3,10 +3,11 @@
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::resolve;
-use crate::session::{CliSession, each_line};
+use crate::session::{CliSession, PastArgs, each_line};
 use althing::chain::line::Line;
 use althing::values::slug::Slug;
 use althing::{Entry, Event, NodeId};
+use althing_views::moment::MomentViews as _;
 
 /// The id of the only member that ever had this name, so that a filter also finds its entries under other names. An id
 /// or id prefix is returned as it is.
@@ -21,6 +22,12 @@ pub fn id_of(text: &str, session: &CliSession) -> Result<String, CliError> {
         }
         Ok(true)
     })?;
+    // A decision at a deadline is not among the entries until the host has written it.
+    if let Ok(present) = session.state(PastArgs::default()) {
+        let state = present.settled();
+        let members = state.members.ever();
+        names.extend(members.map(|(id, member)| (id, member.name.clone())));
+    }
 
     let has_name = |name: &Slug| name.as_str().eq_ignore_ascii_case(text);
     let mut holders = Vec::new();

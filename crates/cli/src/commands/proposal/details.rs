@@ -168,6 +168,9 @@ fn requirements(state: &State, vote: &ProposalState) -> Text {
 
     let mut text = Text::new();
     text.table(table);
+    if let Some(note) = progress::total_note(state, vote, tally.total) {
+        text.line(note);
+    }
     if rules.iter().any(|rule| rule.runs_in_full) {
         text.line("The policy allows no decision before the deadline.");
     }

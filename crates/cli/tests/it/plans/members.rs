@@ -176,3 +176,24 @@ fn each_plan_for_a_removal_says_that_the_members_models_stop() {
         );
     }
 }
+
+#[test]
+fn a_claim_without_a_ledger_asks_for_the_whole_id() {
+    let group = three_equals();
+    let ledger = group.json("verify")["ledger"].take();
+    let ledger = ledger.as_str().unwrap();
+    let member = group.json("members show bea")["id"].take();
+    let member = member.as_str().unwrap();
+    let (_, hash) = member.rsplit_once(':').unwrap();
+
+    let place = Place::empty();
+    place.ok("key new bea-2");
+    let claim = |id: &str| place.run(&format!("key claim bea-2 --for {id} --group {ledger}"));
+    let refused = claim(&hash[..8]).stderr;
+    assert!(
+        refused.says("whole id, which `althing members show NAME` prints"),
+        "{refused}"
+    );
+    assert!(!refused.says("--group"), "{refused}");
+    claim(member).exits(0);
+}

@@ -1,5 +1,6 @@
 //! What was shown is what happens, through every interface.
 
+mod deadlines;
 mod interfaces;
 mod members;
 mod properties;

@@ -1,11 +1,16 @@
 //! What is said about waiting votes, in generated histories in which several are open at once.
 //!
-//! 1. A vote that is said to pass at its deadline passes if nobody signs anything more. No other vote does.
+//! 1. A vote that is said to pass at its deadline passes if nobody signs anything more. No other vote does. It passes at
+//!    the time that its plan assumes, and each grant in that plan ends when the plan says.
 //! 2. If one vote undoes another, a plan says so before the last of their ballots is signed, and so does the status.
 //! 3. A command that reads gives the same answer before and after the due events are written.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use althing::Timestamp;
+use althing::authorization::Standings;
+use althing::keys::MlDsaVerifier;
+use althing::ledger::LedgerView;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
@@ -104,7 +109,7 @@ fn history_of(kind: Kind) -> impl Strategy<Value = (Option<Motion>, Vec<Motion>)
     (proptest::option::of(bystander), motions_of(kind))
 }
 
-fn founded() -> Place {
+pub(super) fn founded() -> Place {
     let place = Place::empty();
     for name in MEMBERS.iter().chain(&["fir"]) {
         place.ok(&format!("key new {name}"));
@@ -172,6 +177,27 @@ impl Findings {
         if !holds {
             count.faults.push(what.to_string());
         }
+    }
+}
+
+/// Compares the dates in the plan of a vote that has passed with what has happened.
+fn check_dates(place: &Place, kind: Kind, vote: &Signed, passed_at: &str, found: &mut Findings) {
+    let planned = &vote.plan["steps"][0]["consequences"];
+    let decided_at = &planned["decided_at"];
+    found.check(
+        1,
+        kind,
+        decided_at == passed_at,
+        format!("{decided_at} is not {passed_at}"),
+    );
+
+    let view = LedgerView::open(&place.path("althing-ledger"), &MlDsaVerifier).unwrap();
+    let future = view.state.settled(Timestamp::MAX);
+    let standings = Standings::of(&future);
+    for change in planned["changes"].as_array().unwrap() {
+        let grant = change["grant"].as_str().unwrap_or(&vote.id);
+        let periods = standings.periods(grant.parse().unwrap(), passed_at.parse().unwrap());
+        found.check(1, kind, change["after"] == json!(periods), change);
     }
 }
 
@@ -266,6 +292,9 @@ fn play(start: &Place, kind: Kind, history: &(Option<Motion>, Vec<Motion>), foun
     let is_promised = outcome == "passes-at-deadline" || outcome == "decides-now";
     let has_passed = passed_at(&json!(last.id)).is_some();
     found.check(1, kind, is_promised == has_passed, outcome);
+    if let Some(at) = passed_at(&json!(last.id)) {
+        check_dates(&place, kind, last, at, found);
+    }
 
     let times = Vec::from_iter(signed.iter().map(|vote| passed_at(&json!(vote.id))));
     let was_open = |id: &str| {
