@@ -260,13 +260,17 @@ impl Model {
             || spent + freezes.max(1) + revocations.max(1) <= DAILY_STATEMENTS + 2
     }
 
-    /// Returns whether a ballot is, or would be, the first of its voter on its proposal.
+    /// Returns whether a ballot is, or would be, the first of its voter on its proposal. Ballots in evidence count too.
     fn is_first(&self, ballot: &Signed<Ballot>) -> bool {
         let about = |it: &Signed<Ballot>| (it.content().proposal, it.content().voter);
-        let first = self.history.iter().find_map(|past| match &past.event {
-            Event::VoteCast(past) if about(past) == about(ballot) => Some(past),
+        let is_first = self.history.iter().find_map(|past| match &past.event {
+            Event::VoteCast(past) if about(past) == about(ballot) => Some(past == ballot),
+            Event::ByzantineDetected(found) => match &**found {
+                Evidence::Ballots(past) if about(&past.first) == about(ballot) => Some(false),
+                _ => None,
+            },
             _ => None,
         });
-        first.is_none_or(|first| first == ballot)
+        is_first.unwrap_or(true)
     }
 }

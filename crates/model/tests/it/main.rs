@@ -6,6 +6,7 @@ mod companion;
 mod constitutions;
 mod differences;
 mod histories;
+mod invalid_commands;
 mod rare_matters;
 mod replaying;
 mod small_groups;
