@@ -1,5 +1,7 @@
 //! How a check's answer depends on the installation's own condition: freshness, clock, faults, blocks and failovers.
 
+mod denials;
+
 use std::fs;
 use std::path::Path;
 use std::sync::{Arc, Mutex};

@@ -23,6 +23,7 @@ mod embedding;
 mod generated;
 mod golden;
 mod group;
+mod guards;
 mod kills;
 mod ledger;
 mod merkle;
@@ -36,13 +37,14 @@ mod rules;
 mod silence;
 mod snapshots;
 mod specification;
+mod stop_receipts;
 mod succession;
 
-use althing::Event;
 use althing::ledger::{LedgerWriter, WriteTime};
 use althing::rules::Command;
 use althing::storage::EntryStore;
 use althing::testing::{SignatureMode, TestGroup};
+use althing::{Action, Decision, Event, ProposalId, Timestamp};
 use proptest::test_runner::{Config, FileFailurePersistence};
 
 /// A proptest configuration whose regressions land in `proptest-regressions/` at the top. `PROPTEST_CASES` asks for
@@ -83,4 +85,15 @@ fn write<L: EntryStore>(group: &TestGroup, signatures: SignatureMode, store: L) 
         "the same statements, the same history"
     );
     writer
+}
+
+/// Has the only member of a group pass an action without moving the clock.
+fn pass_at_once(group: &mut TestGroup, action: Action) -> ProposalId {
+    // Each statement moves the clock on by a microsecond.
+    let earlier = Timestamp::from_micros(group.now.as_micros() - 1).unwrap();
+    group.now = earlier;
+    let proposal = group.propose(0, action);
+    group.now = earlier;
+    group.vote(0, proposal, Decision::Approve).unwrap();
+    proposal
 }

@@ -226,3 +226,13 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn the_size_of_a_note_is_checked_before_its_content() {
+    let max = althing::chain::note::MAX_NOTE_BYTES;
+    let found = max + 1;
+    assert_eq!(
+        SignedNote::parse(&vec![0; found]),
+        Err(NoteError::TooLong { max, found })
+    );
+}

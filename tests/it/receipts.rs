@@ -1,6 +1,7 @@
 //! A receipt gives the same answer as the ledger, and can't be edited to allow what the ledger denies.
 
-use althing::receipts::file::ReceiptEntry;
+use althing::chain::line::MAX_LINE_BYTES;
+use althing::receipts::file::{MAX_RECEIPT_BYTES, MalformedReceipt, ReceiptEntry};
 use althing::receipts::{ReceiptQuestion, ReceiptTrust, TrustedGroup, VerifiedReceipt};
 use althing::rules::Command;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
@@ -405,4 +406,124 @@ proptest! {
             .and_then(|receipt| receipt.verify(&founders(&group), &StandInVerifier).ok());
         prop_assert!(verified.is_none(), "byte {}, bit {}", at, bit);
     }
+}
+
+#[test]
+fn a_receipt_is_refused_under_the_name_of_another_ledger() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let grant = authorize(&mut group);
+    let mut receipt = receipt(&mut group, grant);
+
+    let mut head = *receipt.checkpoint.head();
+    head.origin.ledger = LedgerId::of_founding("{}");
+    receipt.checkpoint = althing::Checkpoint::unsigned(head).unwrap();
+    let refused = receipt.verify(&ReceiptTrust::Nobody, &StandInVerifier);
+    assert_eq!(refused.unwrap_err().code(), "receipt.founding");
+}
+
+#[test]
+fn a_delegation_allows_nothing_if_its_parent_is_left_out() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let (_, delegation) = delegate(&mut group);
+    let mut receipt = receipt(&mut group, delegation);
+    receipt.held.truncate(1);
+
+    let verified = receipt.verify(&founders(&group), &StandInVerifier).unwrap();
+    let question = (
+        GrantKind::Delegation,
+        &actions::agent("helper"),
+        &context("sha256:aa"),
+    );
+    assert_eq!(answer(&verified, question, group.now), "parent-not-live");
+}
+
+#[test]
+fn a_receipt_is_written_and_read_up_to_its_limits_and_no_further() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let grant = authorize(&mut group);
+    let receipt = receipt(&mut group, grant);
+
+    for (line, path, fits) in [
+        (MAX_LINE_BYTES, 53, true),
+        (MAX_LINE_BYTES + 1, 1, false),
+        (1, 54, false),
+    ] {
+        let mut receipt = receipt.clone();
+        receipt.record = Some(ReceiptEntry {
+            line: "x".repeat(line),
+            path: vec![althing::Digest::ZERO; path],
+        });
+        assert_eq!(
+            receipt.to_bytes().is_ok(),
+            fits,
+            "{line} bytes, {path} hashes"
+        );
+    }
+    let huge = Receipt::parse(&vec![0; MAX_RECEIPT_BYTES + 1]);
+    assert!(matches!(huge, Err(MalformedReceipt::TooLarge { .. })));
+}
+
+#[test]
+fn only_the_canonical_form_of_a_known_format_is_read() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let grant = authorize(&mut group);
+    let text = String::from_utf8(receipt(&mut group, grant).to_bytes().unwrap()).unwrap();
+
+    let error = |text: String| Receipt::parse(text.as_bytes()).unwrap_err().to_string();
+    assert!(error(format!(" {text}")).contains("not in canonical form"));
+    assert!(error(text.replace("receipt/v1", "receipt/v9")).contains("a newer version"));
+}
+
+#[test]
+fn each_part_of_a_receipt_is_bound_to_its_checkpoint() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let grant = authorize(&mut group);
+    let honest = receipt(&mut group, grant);
+    let code = |edit: fn(&mut Receipt)| {
+        let mut receipt = honest.clone();
+        edit(&mut receipt);
+        receipt
+            .verify(&founders(&group), &StandInVerifier)
+            .unwrap_err()
+            .code()
+    };
+
+    assert_eq!(
+        code(|it| it.group.members.truncate(2)),
+        "receipt.other-state"
+    );
+    assert_eq!(
+        code(|it| it.held[0].grant.grant_id = GrantId::from_uuid(Default::default())),
+        "receipt.other-state"
+    );
+    assert_eq!(code(|it| it.entries[1].path.reverse()), "receipt.inclusion");
+}
+
+#[test]
+fn a_receipt_shows_the_last_record_under_an_anchor() {
+    let mut group = TestGroup::of(&[1, 1, 1]);
+    let grant = authorize(&mut group);
+    // Records have the same form as entries, so a ledger can stand in for a log.
+    let log = TestGroup::of(&[1]);
+    let tree = checkpoint(&log, []).head().tree;
+    let anchor = althing::rules::statements::RecordsAnchor {
+        anchored_at: group.now,
+        ledger: group.state.ledger,
+        log: "triage".parse().unwrap(),
+        node: group.id(0),
+        root: tree.root,
+        size: tree.size,
+    };
+    group
+        .submit(&Command::AnchorRecords(
+            group.signers[0].sign(anchor.clone()),
+        ))
+        .unwrap();
+    group.submit(&Command::RecordState).unwrap();
+
+    let record = Some((all_entries(&log).remove(0), &anchor));
+    let signed = checkpoint(&group, &group.signers);
+    let receipt = Receipt::create(&group.bytes()[..], grant, record, signed, &StandInVerifier);
+    let verified = receipt.unwrap().verify(&founders(&group), &StandInVerifier);
+    assert_eq!(verified.unwrap().record.unwrap().seq, tree.size);
 }

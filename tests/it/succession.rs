@@ -584,3 +584,122 @@ fn the_independent_verifier_agrees() {
         }
     }
 }
+
+#[test]
+fn a_history_that_repeats_itself_or_is_reformatted_is_refused() {
+    let mut world = grown(SignatureMode::StandIn);
+    world.keep(&[0, 1]);
+    let honest = world.receipt(&[1, 2]);
+    let anchor = world.ledger_id();
+
+    for list in ["entries", "checkpoints"] {
+        let repeated = edited(&honest, |receipt| {
+            let list = receipt["history"][list].as_array_mut().unwrap();
+            list.insert(0, list[0].clone());
+        });
+        assert_eq!(
+            world.verdict(&repeated, &anchor),
+            "receipt.history",
+            "{list}"
+        );
+    }
+    assert_eq!(
+        world.verdict(&format!(" {honest}"), &anchor),
+        "receipt.malformed"
+    );
+
+    let elsewhere = World::new(SignatureMode::StandIn, &[2]);
+    assert_eq!(
+        world.verdict(&honest, &elsewhere.ledger_id()),
+        "receipt.other-ledger"
+    );
+}
+
+#[test]
+fn a_history_ends_at_the_receipts_checkpoint_and_comes_from_its_ledger() {
+    let mut world = grown(SignatureMode::StandIn);
+    let mut other = world.clone();
+    let receipt = ReceiptFile::from(world.first_version(&[0, 1]));
+    let with_history = |world: &World, kept: &[Checkpoint]| {
+        let file =
+            receipt
+                .clone()
+                .with_history(&world.group.bytes()[..], kept, world.mode.verifier());
+        file.map(|file| file.to_text().unwrap())
+            .map_err(|error| error.code())
+    };
+    let expected = with_history(&world, &[]);
+
+    let own = receipt.grant_receipt().unwrap().checkpoint.clone();
+    world.admit(1);
+    assert_eq!(with_history(&world, &[own]), expected);
+
+    other.admit(2);
+    assert_eq!(with_history(&other, &[]), Err("checkpoint.inconsistent"));
+}
+
+#[test]
+fn trust_counts_only_the_steps_after_the_anchor() {
+    let mut world = grown(SignatureMode::StandIn);
+    world.keep(&[0, 1]);
+    let receipt = world.receipt(&[1, 2]);
+    let trust = world.verify(&receipt, &world.ledger_id()).unwrap();
+    assert_eq!(
+        trust.to_string(),
+        "the founders (member-0), then 1 cosigned change of members"
+    );
+    assert_eq!(trust.caveats(), [Caveat::LedgerIdOnly]);
+
+    let remembered = TrustAnchor::Remembered(trust.newest_group().unwrap().clone());
+    let again = world.verify(&receipt, &remembered).unwrap();
+    assert_eq!(again.basis().whose, "the remembered members");
+}
+
+#[test]
+fn no_group_is_remembered_if_a_members_voting_key_is_left_out() {
+    let mut world = grown(SignatureMode::StandIn);
+    let receipt = world.receipt(&[0, 1, 2]);
+    let shortened = edited(&receipt, |receipt| {
+        receipt["history"]["entries"].as_array_mut().unwrap().pop();
+    });
+
+    let remembers = |receipt| {
+        let trust = world.verify(receipt, &world.ledger_id()).unwrap();
+        trust.newest_group().is_some()
+    };
+    assert!(remembers(&receipt));
+    assert!(!remembers(&shortened));
+}
+
+#[test]
+fn another_group_at_the_remembered_entry_is_a_conflict_whoever_signed_it() {
+    let mut world = World::new(SignatureMode::StandIn, &[3]);
+    let mut fork = world.clone();
+    world.admit(1);
+    fork.admit(2);
+    let memory = world.memory().unwrap();
+    let receipt = fork.receipt(&[0]);
+    assert_eq!(world.verdict(&receipt, &memory), "receipt.conflict");
+}
+
+#[test]
+fn a_receipt_from_the_instant_of_the_last_change_is_superseded() {
+    let mut world = World::new(SignatureMode::StandIn, &[1]);
+    let mut before = world.clone();
+    world.group.rotate(0).unwrap();
+    let memory = world.memory().unwrap();
+
+    let receipt = before.receipt(&[0]);
+    assert_eq!(
+        before.group.now,
+        world.group.history.iter().nth_back(1).unwrap().at
+    );
+    assert_eq!(world.verdict(&receipt, &memory), "superseded");
+}
+
+#[test]
+fn a_majority_of_the_founders_is_not_enough_in_a_group_that_has_grown() {
+    let mut world = grown(SignatureMode::StandIn);
+    let receipt = world.receipt(&[0]);
+    assert_eq!(world.verdict(&receipt, &world.ledger_id()), REFUSED);
+}

@@ -6,6 +6,8 @@ mod forgery;
 mod forms;
 mod grants;
 mod honesty;
+mod limits;
+mod lookups;
 mod members;
 mod powers;
 mod promises;

@@ -1,7 +1,8 @@
 //! Statements and foundings that the rules refuse.
 
 use althing::Decision::Approve;
-use althing::rules::statements::{HostChange, RecordsAnchor};
+use althing::rules::evidence::Evidence;
+use althing::rules::statements::{HostChange, KeyClaim, KeyRotation, MemberKeys, RecordsAnchor};
 use althing::rules::{Command, Refusal};
 use althing::testing::actions::authorize;
 use althing::testing::{SignatureMode, StandInVerifier, StepOutcome, TestGroup, genesis};
@@ -50,6 +51,31 @@ fn anchor(group: &mut TestGroup, change: fn(&mut RecordsAnchor)) -> Option<Refus
     change(&mut anchor);
     let next = group.signers[0].sign(anchor);
     group.submit(&Command::AnchorRecords(next)).err()
+}
+
+/// Member 0 rotates to keys that `change` has altered.
+fn rotate(group: &mut TestGroup, change: fn(&mut TestGroup, &mut MemberKeys)) -> Option<Refusal> {
+    let (_, mut keys) = group.keys(Some(0));
+    change(group, &mut keys);
+    let rotation = KeyRotation {
+        keys,
+        ledger: group.state.ledger,
+        rotated_at: group.now,
+    };
+    let signed = group.signers[0].sign(rotation);
+    group.submit(&Command::RotateKey(Box::new(signed))).err()
+}
+
+/// Member 0 rotates its key until it has `left` statements left today.
+fn spend(group: &mut TestGroup, left: u32) {
+    let member = group.state.members.get(group.id(0)).unwrap();
+    for _ in left..member.statements_left(group.now) {
+        group.rotate(0).unwrap();
+    }
+}
+
+fn accuse(group: &mut TestGroup, evidence: Evidence) -> StepOutcome {
+    group.submit(&Command::Accuse(Box::new(evidence)))
 }
 
 /// The members `by` sign a failover to member 1 that `change` has altered.
@@ -150,6 +176,34 @@ pub const STATEMENTS: &[(&str, Attempt, &str)] = &[
         (0..100).for_each(|_| drop(group.rotate(1).unwrap()));
         group.rotate(1).err()
     }, "member.budget"),
+    ("a withdrawal as the last statement of a day", |group| about(group, |group, on| {
+        spend(group, 1);
+        group.withdraw(0, on)
+    }), TAKEN),
+    ("a withdrawal beyond the budget", |group| about(group, |group, on| {
+        spend(group, 0);
+        group.withdraw(0, on)
+    }), "member.budget"),
+    ("evidence beyond the budget", |group| {
+        spend(group, 0);
+        accuse(group, group.two_heads(0)).err()
+    }, "member.budget"),
+    ("an anchor beyond the budget", |group| {
+        spend(group, 1);
+        anchor(group, |it| it.size = 6)
+    }, "member.budget"),
+    ("evidence for another group", |group| accuse(group, TestGroup::of(&[1, 2]).two_heads(0)).err(), "statement.ledger"),
+    ("evidence at the greatest height", |group| accuse(group, group.double_vote(0, HEAVIEST)).err(), TAKEN),
+    ("evidence beyond the greatest height", |group| accuse(group, group.double_vote(0, HEAVIEST + 1)).err(), "evidence.none"),
+    ("a rotation", |group| rotate(group, |_, _| {}), TAKEN),
+    ("a rotation without proof of possession", |group| rotate(group, |group, keys| {
+        keys.proof = group.keys(Some(0)).1.proof;
+    }), "key.claim"),
+    ("a rotation to another member's key, with its proof", |group| rotate(group, |group, keys| {
+        keys.voting_key = key(1).key().clone();
+        let (ledger, voting_key) = (group.state.ledger, keys.voting_key.clone());
+        keys.proof = key(1).sign(KeyClaim { ledger, machine_key: None, node: keys.node, voting_key }).signature;
+    }), "key.used"),
     ("an entry at the time of the last", |group| {
         group.rotate(0).unwrap();
         group.submit(&Command::RecordState).err()
