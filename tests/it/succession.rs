@@ -703,3 +703,19 @@ fn a_majority_of_the_founders_is_not_enough_in_a_group_that_has_grown() {
     let receipt = world.receipt(&[0]);
     assert_eq!(world.verdict(&receipt, &world.ledger_id()), REFUSED);
 }
+
+#[test]
+fn a_former_key_cannot_sign_another_record_for_the_remembered_entry() {
+    let mut world = World::new(SignatureMode::StandIn, &[1]);
+    let former = world.group.signers[0].clone();
+    world.group.rotate(0).unwrap();
+    let mut fork = world.group.clone();
+    let memory = world.memory().unwrap();
+
+    fork.submit(&Command::RecordState).unwrap();
+    let signed = checkpoint(&fork, [&former]);
+    let verifier = world.mode.verifier();
+    let receipt = Receipt::create(&fork.bytes()[..], world.grant, None, signed, verifier);
+    let receipt = ReceiptFile::from(receipt.unwrap()).to_text().unwrap();
+    assert_eq!(world.verdict(&receipt, &memory), "receipt.conflict");
+}
