@@ -284,9 +284,7 @@ fn a_renewal_that_crosses_a_revocation_allows_the_model_again() {
     let revocation = group
         .propose("bo", Proposal::revoke(GrantKind::Model, "triage"))
         .unwrap();
-    let renewal = group
-        .propose("ada", triage().replaces(grant.into()))
-        .unwrap();
+    let renewal = group.propose("ada", triage().replaces(grant)).unwrap();
 
     for vote in [revocation, renewal] {
         for member in HONEST {
