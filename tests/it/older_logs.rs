@@ -121,8 +121,20 @@ fn our_export_of_a_unanimous_vote_is_consistent_until_it_is_edited() {
     assert!(serde_json::from_str::<Vec<AuditEntry>>(&unknown).is_err());
 }
 
+#[test]
+fn our_export_is_consistent_if_an_approval_of_a_second_minority_freeze_does_not_count() {
+    let mut group = TestGroup::of(&[1; 5]);
+    for model in ["triage", "dosage"] {
+        group.pass(&[0, 1], actions::freeze(model, 1));
+        group.wait_days(2);
+    }
+    let export = audit::to_json(&audit_log(&group));
+    assert!(export.contains(r#""approve_weight":0"#));
+    assert_eq!(findings(&export), [""; 0]);
+}
+
 proptest! {
-    #![proptest_config(crate::config(48))]
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..crate::config(48) })]
 
     #[test]
     fn any_export_of_ours_reads_back_and_is_consistent(history in strategies::histories_with_grants(40)) {

@@ -110,7 +110,12 @@ impl ExportedHistory {
             "node_removed" => drop(self.weights.insert(actor, None)),
             "proposal_created" => {
                 require(proposal.is_err(), "the proposal was created before")?;
-                self.proposals.entry(id).or_default().kind_and_subject = kind_and_subject;
+                let proposal = self.proposals.entry(id).or_default();
+                // A minority freeze does not count members who have recently supported another one (CON-23).
+                let is_freeze =
+                    kind_and_subject[0].as_deref() == Some(ProposalKind::EmergencyFreeze.name());
+                proposal.has_unknown_weights = self.is_althing && is_freeze;
+                proposal.kind_and_subject = kind_and_subject;
             }
             "vote_cast" if self.is_althing => {
                 let proposal = proposal?;
