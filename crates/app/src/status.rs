@@ -92,6 +92,7 @@ pub struct OwnFacts<'a> {
     /// The subjects of the leases that only an operator can end.
     lost_leases: Vec<Subject>,
     has_silent_machine: bool,
+    is_retired: bool,
     unretired_originals: Vec<Uuid>,
     /// The installations that this server may have replaced.
     predecessors: Vec<OtherMachine>,
@@ -209,6 +210,7 @@ impl<'a> OwnFacts<'a> {
         Self {
             lost_leases: leases.into_iter().map(|lease| lease.subject).collect(),
             has_silent_machine,
+            is_retired: points.stays_retired(authorizer.state()),
             unretired_originals: points.unretired_originals().unwrap_or_default(),
             predecessors: points.possible_predecessors().unwrap_or_default(),
             waiting: points.waiting().unwrap_or_default(),

@@ -265,8 +265,8 @@ fn upstream_hint(error: &UpstreamError) -> Option<&'static str> {
             Some("one process writes at a time: try again, or wait longer with --wait SECONDS")
         }
         UpstreamError::Changed { .. } | UpstreamError::Gone { .. } => Some(
-            "the history on the server was rewritten or rolled back; this machine's cache still has the \
-             earlier entries",
+            "the database's history was rewritten or rolled back, and this machine's cache still has the earlier \
+             entries. If it was restored from a backup, run `althing verify --forget`, which keeps the lost stops",
         ),
         _ => crate::upstream::hint(error),
     }

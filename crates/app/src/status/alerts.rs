@@ -37,6 +37,8 @@ pub enum Alert<'a> {
     ServerDown(&'a str),
     /// Another server answers at the address of this one, whose ledger is in a database.
     SecondServer,
+    /// This machine is retired, and can't be listed again.
+    Retired,
     OriginalNotRetired(&'a Uuid),
     /// The installations that this server may have replaced.
     Reinstalled(&'a [OtherMachine]),
@@ -88,6 +90,9 @@ impl Status<'_> {
         alerts.extend(self.held_down().map(Alert::WaitingWrapper));
 
         // Whether stops take effect.
+        if own.is_retired {
+            alerts.push(Alert::Retired);
+        }
         if !own.lost_leases.is_empty() {
             alerts.push(Alert::LostLease(&own.lost_leases));
         }
@@ -184,6 +189,7 @@ impl Alert<'_> {
             Self::Unconfirmed(_) => "unconfirmed_stop",
             Self::ServerDown(_) => "server_down",
             Self::SecondServer => "second_server",
+            Self::Retired => "retired",
             Self::OriginalNotRetired(_) => "original_not_retired",
             Self::Reinstalled(_) => "reinstalled",
             Self::WaitingWrapper(_) => "waiting_wrapper",
@@ -222,6 +228,8 @@ impl Alert<'_> {
         match self {
             // Any subject may have been stopped without this installation knowing.
             Self::Unhealthy(_) | Self::ServerDown(_) | Self::AwaitsReplicas => true,
+            // No subject starts here, or is counted.
+            Self::Retired => true,
 
             Self::Blocked(block) => holders.iter().any(|it| block.subject.as_ref() == Some(*it)),
             Self::DroppedDecision(stop) => holders.iter().any(|it| stop.target.covers(it)),

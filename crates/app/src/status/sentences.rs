@@ -30,6 +30,7 @@ impl Alert<'_> {
             Self::Unconfirmed(_) => "NOT CONFIRMED:",
             Self::ServerDown(_) => "SERVER DOWN:",
             Self::SecondServer => "TWO SERVERS:",
+            Self::Retired => "RETIRED:",
             Self::OriginalNotRetired(_) => "RESTORED:",
             Self::Reinstalled(_) => "REINSTALLED:",
             Self::WaitingWrapper(_) => "NOT RUNNING:",
@@ -82,6 +83,10 @@ impl Alert<'_> {
             ),
             Self::SecondServer => "a second server answers at this host's address. The two share the \
                 database, but no logins, tokens or blocks. Keep one server active, and stop the other."
+                .to_owned(),
+            Self::Retired => "this machine was retired, so it starts no model, and the group confirms stops \
+                without counting what still runs here. Copy the member's current machine key into `machines` in the \
+                key directory, and check ALTHING_KEYS."
                 .to_owned(),
             Self::OriginalNotRetired(id) => format!(
                 "the installation that the backup came from has not been retired, so this member can't confirm a \

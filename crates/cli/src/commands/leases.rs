@@ -268,6 +268,10 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    // Leases are local files, so they can be listed while the database is down.
+    if let Some(outage) = session.fetch_database_if_reachable()? {
+        session.warn(&format!("{}; using the local cache", escaped(&outage)));
+    }
     let node = session.node()?;
     if let Some(is_on) = args.confirm {
         session.expect_online()?;

@@ -10,7 +10,7 @@ use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::authorization::{Permission, Standings};
+use althing::authorization::{Permission, Role, Standings};
 use althing::keys::StoredSecret;
 use althing::ledger::signing::JournaledKey;
 use althing::names::NameError;
@@ -19,8 +19,9 @@ use althing::rules::action::FreezeTarget;
 use althing::values::label::Prose;
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_app::situation::Situation;
+use althing_app::status::Alert;
 use althing_hosting::StopRequest;
-use althing_hosting::internal::{Plans, StopSummary, SyncOptions};
+use althing_hosting::internal::{Plans, Replication, StopSummary, SyncOptions};
 use althing_views::layout::{self, Text, bold, escaped};
 use althing_views::wording::owners;
 use althing_views::wording::plan::WordedPlan;
@@ -246,26 +247,32 @@ pub fn run(
         });
 
         // The stop has been sent, so nothing may fail it now. `althing status` reports a ledger that can't be read.
-        for warning in unenforced_uses(&target, session).unwrap_or_default() {
+        for warning in loose_ends(&target, session).unwrap_or_default() {
             session.warn(&escaped(&warning));
         }
     }
     Ok(super::check::exit(is_stopped))
 }
 
-/// A warning for each stopped use of the target that may still be running.
-fn unenforced_uses(target: &FreezeTarget, session: &CliSession) -> Result<Vec<String>, CliError> {
+/// A warning for each stopped use of the target that may still be running, and one if the replicas can't fetch the stop.
+fn loose_ends(target: &FreezeTarget, session: &CliSession) -> Result<Vec<String>, CliError> {
     let node = session.unsynced_node()?;
     let authorizer = node.authorizer()?;
     let situation = Situation::now(node, &authorizer).for_terminal();
 
     let mut stopped = situation.not_switched_off();
     stopped.retain(|stop| target.covers(&stop.stopped.subject));
-    let warnings = Vec::from_iter(
+    let mut warnings = Vec::from_iter(
         stopped
             .iter()
             .map(|stop| owners::unenforced(&situation.names, stop)),
     );
+
+    if node.role() == Role::Host
+        && let Some(url) = Replication::of(node).unserved_address(&situation.state)
+    {
+        warnings.push(Alert::ServerDown(&url).sentence(&situation.state, &situation.names, None));
+    }
     Ok(warnings)
 }
 

@@ -149,7 +149,14 @@ fn a_machine_with_a_replaced_key_hears_of_its_retirement_and_so_do_its_clients()
     group.ok("b", &format!("{LAPTOP} leases --clear {retired}"));
     group.replace_key_of_b();
     // Fetch the replacement first, so that the retirement arrives under a key that has ceased to count.
+    let is_warned = |options: &str| {
+        let status = group.run("b", &format!("{options} --json status"));
+        let status: Value = serde_json::from_str(&status.stdout).unwrap();
+        let mut attention = status["attention"].as_array().unwrap().iter();
+        attention.any(|item| item["kind"] == "retired")
+    };
     group.run("b", "status");
+    assert!(is_warned(""));
     group.assert_unlisted("", "machine key");
 
     group.serve_with("b", "--access open");
@@ -164,6 +171,7 @@ fn a_machine_with_a_replaced_key_hears_of_its_retirement_and_so_do_its_clients()
         "b",
         &format!("--keys {} run urn:m:x -- true", keys.display()),
     );
+    assert!(!is_warned(&format!("--keys {}", keys.display())));
     eventually(|| {
         group.json("z", "leases")["machines"]
             .as_array()

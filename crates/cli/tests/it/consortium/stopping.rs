@@ -216,6 +216,18 @@ fn a_member_that_has_confirmed_through_a_peer_has_been_reached() {
 }
 
 #[test]
+fn a_stop_at_the_host_warns_if_the_replicas_cannot_fetch_it() {
+    let group = group();
+    let warns = || {
+        let stop = group.run("a", "stop urn:m:x --reason Incident");
+        stop.stderr.says("no server runs here")
+    };
+    assert!(!warns());
+    group.stop("a");
+    assert!(warns());
+}
+
+#[test]
 fn a_stop_whose_twin_denies_asks_for_no_more_approvals() {
     let group = group();
     group.stop("a");

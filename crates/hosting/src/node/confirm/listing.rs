@@ -14,6 +14,7 @@ use crate::protocol::leases::UNLISTED;
 use crate::protocol::role::Reason;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use crate::store::leases::create_dir;
+use althing::State;
 use althing::authorization::Role;
 use althing::receipts::confirmation::Confirmation;
 use althing::side_files::{HOST_TOKEN, LEASES};
@@ -45,6 +46,16 @@ impl EnforcementPoints<'_> {
             Err(_) if node.authorizer()?.health().override_until().is_some() => Ok(()),
             outcome => outcome,
         }
+    }
+
+    /// Whether this machine has heard of its retirement, and has neither the key nor a token to be listed again with.
+    #[must_use]
+    pub fn stays_retired(&self, state: &State) -> bool {
+        let node = self.node;
+        let is_retired = |progress| node.is_retired(&progress);
+        node.own_member(state).is_none()
+            && !HOST_TOKEN.exists(node.dir())
+            && node.progress().is_ok_and(is_retired)
     }
 
     /// The id under which the member's other machines list this one, if it has enrolled or has run a model.

@@ -433,6 +433,7 @@ fn in_an_outage_a_stop_names_who_keeps_running_and_its_advice_works() {
         said.contains("without a machine key keep running"),
         "{said}"
     );
+    assert_eq!(gpu.json("leases")["leases"].as_array().unwrap().len(), 1);
     gpu.says("block urn:model:triage --reason Drill", 0);
     gpu.await_log("stopped triage");
 
