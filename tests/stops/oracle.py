@@ -199,10 +199,14 @@ def _bystander_may_end(plan: Plan) -> bool:
     decider = reach.decider(Entrance("run", machine.name, machine.upstream if machine.store == "none" else None))
     if decider is None or reach.lacks_database(decider):
         return True
+
     # No tolerance bridges an outage that outlasts the limit, even one that ends by itself.
     outages = ("restart-server", "restart-database", "fail-killed-database-over", "fail-frozen-database-over")
     is_interrupted = any(fault.kind in (*outages, "fail-host-over") for fault in plan.faults)
-    return plan.limit == "operator" and (is_interrupted or not reach.is_fresh(decider))
+    # A wrapper that can't log in stays fresh only while another process follows for it.
+    mistakes = ("wrapper-without-keys", "wrapper-without-ca-file", "retire-and-start-without-keys")
+    is_locked_out = reach.suffers(machine.name, *mistakes) and not machine.has_server
+    return plan.limit == "operator" and (is_interrupted or is_locked_out or not reach.is_fresh(decider))
 
 
 def _nothing_hangs(plan: Plan, history: History) -> Iterator[Violation]:

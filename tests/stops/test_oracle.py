@@ -134,12 +134,16 @@ class Oracle(unittest.TestCase):
 
     def test_6_another_model_runs_on_unless_its_own_database_has_failed(self):
         ended = Life(0.1, 50, "c", is_bystander=True)
+        without_keys = Fault("wrapper-without-keys", "c", "start")
         for plan, expected in [
             (plan_of("servers", Fault("kill-server", "a")), [(6, "another model ended")]),
             (plan_of("servers", CUT, limit="grant"), [(6, "another model ended")]),
             (plan_of("servers", CUT, limit="operator"), []),
             (plan_of("servers", Fault("restart-server", "a"), limit="operator"), []),
             (plan_of("servers", limit="operator"), [(6, "another model ended")]),
+            (plan_of("serverless", without_keys, limit="operator"), []),
+            (plan_of("serverless", without_keys), [(6, "another model ended")]),
+            (plan_of("servers", without_keys, limit="operator"), [(6, "another model ended")]),
             (plan_of("all-database", Fault("kill-database", "db")), []),
         ]:
             self.assertEqual(broken(plan, ended, without=[0]), expected, plan)
