@@ -6,9 +6,10 @@ docs/reference/promise.md has the same table, and a test compares the two.
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from layout import HOST
 from oracle import Violation
 
-from plan import Plan
+from plan import Fault, Plan
 
 
 @dataclass(frozen=True)
@@ -38,8 +39,14 @@ def _is_all_on_database(plan: Plan, violation: Violation) -> bool:
 
 
 def _was_restored_later(plan: Plan, violation: Violation) -> bool:
-    restores = [fault for fault in plan.faults if (fault.kind, fault.moment) == ("restore", "after")]
+    restores = [fault for fault in plan.faults if fault.kind == "restore" and _finishes_late(plan, fault)]
     return any(plan.machine(fault.target).member == violation.member for fault in restores)
+
+
+def _finishes_late(plan: Plan, restore: Fault) -> bool:
+    """A restored host waits for every member's replica, and one without a server may first call with the stop."""
+    waits = restore.target == HOST and not all(plan.machine(member).has_server for member in plan.members)
+    return restore.moment == "after" or waits
 
 
 EXCEPTIONS = (
@@ -66,7 +73,7 @@ EXCEPTIONS = (
     ),
     Exemption(
         4,
-        "A member whose machine is restored from a backup after the stop may never confirm that stop.",
+        "A member whose restore from a backup finishes after the stop may never confirm that stop.",
         "The restored machine can't vouch for what ran on the lost one.",
         "never confirmed",
         _was_restored_later,

@@ -28,6 +28,8 @@ class Exceptions(unittest.TestCase):
             (restored, Violation(4, "never confirmed", member="c"), True),
             (restored, Violation(4, "never confirmed", member="b"), False),
             (plan_of("servers", Fault("restore", "c")), Violation(4, "never confirmed", member="c"), False),
+            (plan_of("serverless", Fault("restore", "a")), Violation(4, "never confirmed", member="a"), True),
+            (plan_of("servers", Fault("restore", "a")), Violation(4, "never confirmed", member="a"), False),
             (plan_of("serverless"), Violation(4, "needs a command", "c"), True),
             (plan_of("serverless"), Violation(4, "needs a command", "a"), False),
             (plan_of("serverless"), Violation(4, "never confirmed", member="c"), False),
