@@ -106,6 +106,10 @@ class Nemesis:
         """The new wrapper may refuse to start the model, if another fault has cut it off."""
         model = self._workload.watched_model
         model.wrapper.terminate()
+        if self._plan.drains:
+            # The wrapper waits for a model that ignores SIGTERM, which a service manager would kill in the end.
+            others = processes.descendants(model.wrapper.pid)
+            processes.kill([pid for pid in others if processes.name_of(pid) != "lease-watchdog"])
         wait_for("the wrapper to end", lambda: model.wrapper.poll() is not None)
         model.start()
 

@@ -1,15 +1,17 @@
 //! A ledger directory's role in the group: the host that it follows, whether it is in a cluster, and its stored
 //! checkpoints. The locks between the processes that share the directory are here too.
 
+use std::collections::BTreeSet;
 use std::fs::{File, TryLockError};
 use std::io;
 use std::os::unix::net::UnixStream;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-use crate::threads;
+use crate::{lock, threads};
 use althing::authorization::quorum::is_attested;
 use althing::authorization::{Installation, host_signature};
 use althing::side_files::{self, CHECKPOINT, CLUSTER, HOST, NODE_KEYS, NODE_SOCKET, SideFile};
@@ -144,6 +146,16 @@ pub(crate) fn checkpoint(dir: &Path, file: SideFile) -> Option<Checkpoint> {
     Checkpoint::parse(file.read(dir).ok()??.as_bytes()).ok()
 }
 
+/// How long to wait for a lock. Its holder needs it for milliseconds, unless the disk is slow.
+const LOCK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How long to wait for a lock whose last wait has timed out. Its holder is probably paused, and one command takes the
+/// lock many times.
+const STUCK_LOCK_TIMEOUT: Duration = Duration::from_millis(100);
+
+/// The locks whose last wait in this process has timed out.
+static STUCK_LOCKS: Mutex<BTreeSet<PathBuf>> = Mutex::new(BTreeSet::new());
+
 /// An exclusive lock between the processes that share a ledger directory.
 pub(crate) struct Lock(File);
 
@@ -211,13 +223,20 @@ impl Lock {
     }
 
     fn acquire(dir: &Path, file: SideFile) -> io::Result<Self> {
+        let path = file.path(dir);
+        let timeout = match lock(&STUCK_LOCKS).contains(&path) {
+            true => STUCK_LOCK_TIMEOUT,
+            false => LOCK_TIMEOUT,
+        };
+
         let attempt = || Self::attempt(dir, file).transpose();
-        if let Some(outcome) =
-            threads::retry(Duration::from_secs(10), Duration::from_millis(2), attempt)
-        {
+        if let Some(outcome) = threads::retry(timeout, Duration::from_millis(2), attempt) {
+            lock(&STUCK_LOCKS).remove(&path);
             return outcome;
         }
-        let message = format!("another process holds {}", file.path(dir).display());
+
+        let message = format!("another process holds {}", path.display());
+        lock(&STUCK_LOCKS).insert(path);
         Err(io::Error::new(io::ErrorKind::WouldBlock, message))
     }
 }

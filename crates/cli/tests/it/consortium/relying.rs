@@ -148,6 +148,18 @@ fn a_command_asks_the_peers_although_a_wrapper_without_keys_is_following() {
 }
 
 #[test]
+fn a_stop_gets_through_while_another_process_keeps_the_side_files_locked() {
+    const STOP: &str = "stop urn:m:x --reason Incident";
+    let group = group();
+    group.run("b", STOP).exits(3);
+
+    let lock = fs::File::create(group.one("c").home.join("althing-ledger/replica.lock")).unwrap();
+    lock.lock().unwrap();
+    assert_eq!(group.json("c", STOP)["stopped"], true);
+    eventually(|| group.run("a", "check urn:m:x").code == 3);
+}
+
+#[test]
 fn a_wrapper_without_credentials_warns_once_whatever_the_host_answers() {
     let group = group();
     let warnings = |set_up: fn(&mut Command)| {
