@@ -4,7 +4,6 @@
 
 pub(crate) mod conditions;
 pub mod facts;
-pub(crate) mod former_names;
 pub mod inventory;
 pub mod notices;
 pub mod outcome;

@@ -1,10 +1,12 @@
 //! The state that every view is built from.
 
+pub(crate) mod former_names;
+
 use std::borrow::Cow;
 use std::ops::Deref;
 use std::sync::OnceLock;
 
-use crate::model::former_names::FormerNames;
+use self::former_names::FormerNames;
 use althing::authorization::{Authorizer, Standings};
 use althing::plan::{Future, Prospect};
 use althing::rules::state::ProposalState;

@@ -10,7 +10,7 @@ use super::subjects::slug;
 pub use super::subjects::{short_name, system_kind};
 use super::switch_off::StoppedUse;
 use super::system_uses::UseIndex;
-use crate::model::former_names::FormerNames;
+use crate::settled::former_names::FormerNames;
 use crate::text::date;
 use althing::authorization::Authorizer;
 use althing::records::UseCounts;

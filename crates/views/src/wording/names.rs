@@ -14,11 +14,11 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use crate::input;
 use crate::model::facts::{SYSTEM, member_name, system_name};
-use crate::model::former_names::FormerNames;
 use crate::model::inventory::short_name;
 use crate::model::standing::KINDS;
 use crate::model::subjects::subject_for;
 use crate::model::system_uses::UseIndex;
+use crate::settled::former_names::FormerNames;
 use althing::plan::outgrown::offered_key;
 use althing::rules::action::FreezeTarget;
 use althing::values::label::Name;
