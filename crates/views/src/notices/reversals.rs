@@ -57,7 +57,10 @@ impl Notifier<'_> {
         let mut notice = Notice::new(Topic::Returning, "returns", event, headline);
         notice.detail = if self.names.is_for_terminal() {
             let id = layout::id(self.state, vote.id);
-            format!("To prevent that: althing vote {id} reject")
+            match passes(self.state, vote) {
+                true => format!("Its approvers can prevent that: althing vote {id} reject"),
+                false => format!("To object: althing vote {id} reject"),
+            }
         } else if passes(self.state, vote) {
             format!(
                 "The vote has enough approvals, and passes on {} unless members change their votes.",

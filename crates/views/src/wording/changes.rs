@@ -13,7 +13,7 @@ use althing::plan::{Consequences, GrantChange};
 use althing::rules::action::Matter;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, GrantKind, State, Timestamp};
+use althing::{Action, GrantId, GrantKind, ProposalId, State, Timestamp};
 
 fn allows(periods: &[Period], at: Timestamp) -> bool {
     periods.iter().any(|period| period.contains(at))
@@ -214,7 +214,7 @@ pub(super) fn warnings(
             found
                 .changes
                 .iter()
-                .filter_map(|old| interruption(names, new, old, found)),
+                .filter_map(|old| interruption(state, names, new, old, found)),
         );
         sentences.extend(
             found
@@ -289,8 +289,20 @@ fn obstacle(names: &Names<'_>, change: &GrantChange, cause: &DenialCause) -> Opt
     })
 }
 
+/// An open vote that would go on allowing all that `old` does.
+fn open_renewal(state: &State, old: &GrantChange) -> Option<ProposalId> {
+    let mut votes = state.proposals.about(old.terms.subject.as_str());
+    let renewal = votes.find(|vote| {
+        let granted = vote.content.action.grants();
+        vote.ended.is_none()
+            && granted.is_some_and(|(_, terms)| covers(&terms.scope, &old.terms.scope))
+    })?;
+    Some(renewal.id)
+}
+
 /// What runs under a replaced grant, and is allowed by no other right after the decision.
 fn interruption(
+    state: &State,
     names: &Names<'_>,
     new: &GrantChange,
     old: &GrantChange,
@@ -325,6 +337,11 @@ fn interruption(
     };
     Some(if new.terms.subject != old.terms.subject {
         format!("{system} loses the replaced {noun} {when}, and stops where it relies on it.")
+    } else if is_other_version && let Some(renewal) = open_renewal(state, old) {
+        format!(
+            "The running version of {system} stops {when}, unless vote {} passes too.",
+            renewal.short()
+        )
     } else if is_other_version && names.is_for_terminal() {
         format!(
             "The running version stops {when}. To overlap the two versions, propose the new one as a \

@@ -294,7 +294,7 @@ impl WordedPlan {
             Caution::UndoneBy(id) => {
                 let Some(other) = state.proposals.get(*id) else { return };
                 if other.ended.is_none() {
-                    self.hints.push(format!("To prevent that: althing vote {} reject", id.short()));
+                    self.hints.push(format!("To object to the other vote: althing vote {} reject", id.short()));
                 }
                 reversals::undone_by(state, names, other)
             }

@@ -56,6 +56,18 @@ fn a_waiting_renewal_bridges_the_gap_before_an_upgrade() {
 }
 
 #[test]
+fn an_upgrade_is_not_said_to_stop_a_version_that_an_open_vote_renews() {
+    let place = founded();
+    let upgrade = "renew triage --version 2";
+    assert!(!dry_run(&place, upgrade).says("passes too"));
+
+    let (renewal, _) = waiting(&place, "renew triage");
+    let plan = dry_run(&place, upgrade);
+    let caveat = format!("unless vote {} passes too", &renewal[..8]);
+    assert!(plan.says(&caveat), "{plan}");
+}
+
+#[test]
 fn a_grant_that_outlasts_its_upgrade_needs_attention_until_it_ends() {
     let place = founded();
     let (renewal, _) = waiting(&place, "renew triage");
