@@ -29,6 +29,9 @@ PROGRAMS = Path(__file__).parent / "programs"
 PYTHON = [sys.executable, "-S"]
 DENIED = 3
 
+WARNING, ALL_CLEAR = b"a stop may not reach this wrapper", b"stops reach this wrapper again"
+"""A wrapper prints each once. If their wording changes, the checker only becomes stricter."""
+
 
 class Model:
     """`althing run` around a process that logs its own life."""
@@ -110,13 +113,15 @@ class Probe(ABC):
 
     def wait_for_yes(self) -> None:
         wait_for(f"{self.entrance} to say yes", lambda: self.ask().verdict == "yes", 0.5)
-        self._healthy_log_size = self._log_size()
+        self._healthy_log_size = len(self._read_log())
 
-    def _log_size(self) -> int:
-        return self.log.stat().st_size if self.log.exists() else 0
+    def _read_log(self) -> bytes:
+        return self.log.read_bytes() if self.log.exists() else b""
 
     def _has_warned(self) -> bool:
-        return self._log_size() > self._healthy_log_size
+        """Whether it has printed anything since it was ready, or has not taken back a warning from before."""
+        log = self._read_log()
+        return len(log) > self._healthy_log_size or log.rfind(WARNING) > log.rfind(ALL_CLEAR)
 
 
 class RunProbe(Probe):
