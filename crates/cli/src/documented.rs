@@ -67,7 +67,7 @@ fn every_kind_has_its_own_options() {
         ("revoke-agent", "grant"),
         ("delegation", &format!("{GRANT} parent")),
         ("revoke-delegation", "grant"),
-        ("renew", "grant duration expires"),
+        ("renew", "grant version artifact duration expires"),
         ("emergency-freeze", "duration"),
         ("lift-freeze", ""),
         ("add-node", "name weight role domain"),
