@@ -78,7 +78,8 @@ impl CommandReport for StatusReport<'_> {
             text.line(format!("Cluster at height {height}: {quorum}"));
         }
 
-        if self.lacks_voting_key {
+        // A removed member has lost its seat, not its key.
+        if self.lacks_voting_key && self.status.health.state() != Fault::Removed.name() {
             text.line(NO_VOTING_KEY);
         }
 

@@ -58,13 +58,13 @@ fn a_waiting_renewal_bridges_the_gap_before_an_upgrade() {
 #[test]
 fn an_upgrade_is_not_said_to_stop_a_version_that_an_open_vote_renews() {
     let place = founded();
-    let upgrade = "renew triage --version 2";
-    assert!(!dry_run(&place, upgrade).says("passes too"));
+    let (upgrade, _) = waiting(&place, "renew triage --version 2");
+    let shown = || place.ok(&format!("proposal show {upgrade}")).stdout;
+    assert!(shown().says("stops at the deciding vote."), "{}", shown());
 
     let (renewal, _) = waiting(&place, "renew triage");
-    let plan = dry_run(&place, upgrade);
     let caveat = format!("unless vote {} passes too", &renewal[..8]);
-    assert!(plan.says(&caveat), "{plan}");
+    assert!(shown().says(&caveat), "{}", shown());
 }
 
 #[test]
