@@ -320,7 +320,7 @@ def refusals(host: Machine, server: Server) -> None:
     """Starts a model that was revoked, and one that was never approved."""
     for model in ("urn:model:Sepsis", "did:example:refused"):
         host.run(f"run {model} --kind model --context environment=prod -- /bin/true", 3)
-    for line in ("status --as ada", "status urn:model:Sepsis"):
+    for line in ("status --as ada", "status urn:model:Sepsis", "status did:example:refused"):
         assert host.run(line)["refused"]
     server.ask("/v1/status")
 
