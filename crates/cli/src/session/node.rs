@@ -28,7 +28,7 @@ impl CliSession {
             ..LedgerOptions::default()
         };
         let on_progress = self.has_shown().then(super::progress::on_terminal);
-        Node::builder(&self.ledger)
+        let builder = Node::builder(&self.ledger)
             .on_progress(on_progress.flatten())
             .keys(self.keys.clone())
             .other_keys(super::default_keys())
@@ -38,9 +38,13 @@ impl CliSession {
             .pinned_heads(self.memory.heads())
             .max_staleness(self.global.max_staleness)
             .database(self.upstream.clone())
-            .cache_is_current(self.cache.get() != CacheState::Stale)
             .offline(self.global.offline)
-            .private_peers(self.global.private_peers)
+            .private_peers(self.global.private_peers);
+
+        if self.cache.get() == CacheState::Stale {
+            return builder;
+        }
+        builder.cache_is_current()
     }
 
     /// The local ledger for looking up keys and names, which decides nothing. It may not have been verified.

@@ -335,9 +335,9 @@ impl NodeBuilder {
         self
     }
 
-    /// With `true`, vouches for a database's cache, because the caller has just fetched the new entries itself.
-    pub const fn cache_is_current(mut self, is_current: bool) -> Self {
-        self.is_cache_current = is_current;
+    /// Vouches for a database's cache. The caller fetches the new entries itself, and gives up if that fails.
+    pub const fn cache_is_current(mut self) -> Self {
+        self.is_cache_current = true;
         self
     }
 
