@@ -137,7 +137,12 @@ pub(crate) fn has_entry(view: &LedgerView, files: &LedgerFiles, wanted: Head) ->
 
 pub(crate) fn entry(files: &LedgerFiles, seq: u64) -> Option<Entry> {
     let (_, raw) = files.find(seq).ok()??;
-    Entry::read(&Line::decode(&raw).ok()?).ok()
+    decode(&raw).ok()
+}
+
+fn decode(raw: &[u8]) -> io::Result<Entry> {
+    let line = Line::decode(raw).map_err(io::Error::other)?;
+    Entry::read(&line).map_err(io::Error::other)
 }
 
 /// Finds the entry after entry `known` that records `command`, and returns it with the entries of its effects.
@@ -205,9 +210,7 @@ pub(crate) fn head_keys_of(
 ) -> io::Result<Vec<PublicKey>> {
     let mut found = Vec::new();
     for raw in files.range(1, head)? {
-        let raw = raw?;
-        let line = Line::decode(&raw).map_err(io::Error::other)?;
-        let entry = Entry::read(&line).map_err(io::Error::other)?;
+        let entry = decode(&raw?)?;
         let keys = match &entry.event {
             Event::LedgerCreated(genesis) => {
                 let founders = genesis.statement.content().founders.iter();
@@ -245,9 +248,7 @@ pub(crate) fn rotation_of(
         |machine: &Option<PublicKey>, voting: &PublicKey| machine.as_ref().unwrap_or(voting) == key;
     let mut owner = None;
     for raw in files.range(1, head)? {
-        let raw = raw?;
-        let line = Line::decode(&raw).map_err(io::Error::other)?;
-        let entry = Entry::read(&line).map_err(io::Error::other)?;
+        let entry = decode(&raw?)?;
         let keys = match &entry.event {
             Event::LedgerCreated(genesis) => {
                 let mut founders = genesis.statement.content().founders.iter();
@@ -262,7 +263,7 @@ pub(crate) fn rotation_of(
         };
 
         if owner == Some(keys.node) {
-            return Ok(Some(line.seq));
+            return Ok(Some(entry.seq));
         }
         if signs_heads(&keys.machine_key, &keys.voting_key) {
             owner = Some(keys.node);
