@@ -57,10 +57,18 @@ impl GrantStanding {
             .map_or(self.decision, |cause| cause.reason)
     }
 
-    /// Returns whether it has been revoked or replaced, or has expired.
+    /// Returns whether this grant itself has been revoked or replaced, or has expired.
+    ///
+    /// A delegation also ends with its parent, which only [`is_over`](Self::is_over) takes into account.
     #[must_use]
     pub const fn has_ended(&self) -> bool {
         matches!(self.decision, CheckReason::Revoked | CheckReason::Expired)
+    }
+
+    /// Returns whether it can never allow again, because it has ended or a grant that it was delegated from has.
+    #[must_use]
+    pub fn is_over(&self) -> bool {
+        self.has_ended() || self.group_denials.iter().any(DenialCause::is_final)
     }
 
     /// The group's denials, and then this installation's.
@@ -86,6 +94,12 @@ pub struct DenialCause {
 }
 
 impl DenialCause {
+    /// Returns whether it is a revocation or an expiry, which no later decision undoes.
+    #[must_use]
+    pub const fn is_final(&self) -> bool {
+        matches!(self.reason, CheckReason::Revoked | CheckReason::Expired)
+    }
+
     pub(in crate::authorization) fn new(reason: CheckReason, subject: &Subject) -> Self {
         Self {
             reason,

@@ -104,7 +104,7 @@ pub fn tables(state: &SettledState<'_>, subject: Option<&Subject>, times: Times)
         let Some(standing) = standings.grant(id, state.at) else {
             continue;
         };
-        if subject.is_none() && is_over(&standing) {
+        if subject.is_none() && standing.is_over() {
             ended.push(&grant.terms.subject);
             continue;
         }
@@ -174,19 +174,9 @@ fn title(decision: &ProposalState) -> String {
     }
 }
 
-/// Whether a grant has ended, by itself or with a grant that it was delegated from.
-pub fn is_over(standing: &GrantStanding) -> bool {
-    let mut causes = standing.group_denials.iter();
-    standing.has_ended() || causes.any(is_an_end)
-}
-
-const fn is_an_end(cause: &DenialCause) -> bool {
-    matches!(cause.reason, CheckReason::Expired | CheckReason::Revoked)
-}
-
 /// What ended a grant, or what keeps it from allowing, or else how long it lasts.
 pub fn status(state: &State, grant: &Grant, standing: &GrantStanding, times: Times) -> String {
-    if is_over(standing) {
+    if standing.is_over() {
         return ending(state, grant, standing);
     }
 
@@ -235,7 +225,7 @@ fn ending(state: &State, grant: &Grant, standing: &GrantStanding) -> String {
     }
 
     let causes = standing.group_denials.iter();
-    let ends = causes.filter(|cause| is_an_end(cause));
+    let ends = causes.filter(|cause| cause.is_final());
     let at = ends.filter_map(|cause| cause.since).min();
     let on = at.map_or_else(String::new, |at| format!(" on {}", layout::time(at)));
     match grant.parent {

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::items::{self, SHOWN_ITEMS, Stops};
-use crate::commands::authorization::{Times, delegator, is_over, status as grant_status};
+use crate::commands::authorization::{Times, delegator, status as grant_status};
 use crate::commands::leases::running_here;
 use crate::commands::outcome::verb;
 use crate::error::CliError;
@@ -211,7 +211,7 @@ impl SubjectReport<'_> {
         let state = self.state;
         let standing = &self.status.standing;
         let (ended, live): (Vec<_>, Vec<_>) =
-            standing.grants.iter().partition(|it| is_over(&it.standing));
+            standing.grants.iter().partition(|it| it.standing.is_over());
 
         let mut table = Table::new([
             Column::fixed("grant"),
