@@ -2,6 +2,7 @@
 //!
 //! It is derived from the library's state and contains no HTML, so that the terminal, the pages and mail can share it.
 
+pub mod abstention;
 pub(crate) mod conditions;
 pub mod facts;
 pub mod inventory;

@@ -6,6 +6,7 @@ use serde_json::json;
 
 use super::{PageSource, stop};
 use crate::api::group::Answer;
+use crate::api::submit::VoteRequest;
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::Asker;
@@ -45,6 +46,8 @@ enum PostedIntent {
         proposal: Digest,
         decision: Decision,
         rationale: Prose,
+        #[serde(default)]
+        to_owner: bool,
     },
     Freeze {
         subject: Subject,
@@ -68,7 +71,14 @@ impl PostedIntent {
                 proposal,
                 decision,
                 rationale,
-            } => Intent::vote(id_of(&proposal), decision, rationale),
+                to_owner,
+            } => {
+                let vote = VoteRequest {
+                    decision,
+                    rationale,
+                };
+                super::voting::addressed(vote, to_owner)?.on(id_of(&proposal))
+            }
             Self::Freeze { subject, rationale } => stop::intent(state, &subject, rationale)?,
             Self::Withdraw { proposal } => Intent::withdraw(id_of(&proposal)),
             Self::IdenticalStops => Wish::IdenticalStops.into(),

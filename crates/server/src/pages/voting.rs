@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use axum::extract::Path;
 use axum::response::Response;
 use axum::{Form, Json};
+use serde::Deserialize;
 use serde_json::json;
 
 use super::{Content, PageContent, PageSource, login, running, stop};
@@ -12,15 +13,17 @@ use crate::api::group::{Answer, find_proposal};
 use crate::api::submit::{VoteRequest, named_proposal, sign};
 use crate::auth::signing_log;
 use crate::error::HttpError;
-use crate::http::parameters::{Parameters, Posted};
+use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use althing::chain::line::Line;
 use althing::plan::wider_votes;
 use althing::plan::{Intent, outgrown};
 use althing::rules::state::ProposalState;
-use althing::{Ballot, Entry, Event, ProposalId};
+use althing::values::label::Prose;
+use althing::{Ballot, Decision, Entry, Event, ProposalId};
 use althing_app::invitations::Invitations;
 use althing_hosting::internal::ClusterRole;
+use althing_views::model::abstention::addressed_to_owner;
 use althing_views::model::notices::Topic;
 use althing_views::model::timeline::{Timeline, system_of};
 use althing_views::pages::Markup;
@@ -231,14 +234,43 @@ pub(super) async fn objections(asker: Asker, mut parameters: Parameters) -> Answ
     Ok(Json(found.await?))
 }
 
+/// A vote whose reason says so if the member chose to send it to the owner.
+pub(super) fn addressed(mut vote: VoteRequest, to_owner: bool) -> Result<VoteRequest, HttpError> {
+    if to_owner {
+        vote.rationale = addressed_to_owner(vote.decision, vote.rationale)
+            .map_err(|problem| bad("rationale", problem))?;
+    }
+    Ok(vote)
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct PostedBallot {
+    decision: Decision,
+    #[serde(default)]
+    rationale: Prose,
+    to_owner: Option<String>,
+}
+
+impl PostedBallot {
+    fn on(self, proposal: ProposalId) -> Result<Intent, HttpError> {
+        let vote = VoteRequest {
+            decision: self.decision,
+            rationale: self.rationale,
+        };
+        let is_ticked = self.to_owner.as_deref() == Some("on");
+        Ok(addressed(vote.with_plain_lines(), is_ticked)?.on(proposal))
+    }
+}
+
 /// Has the server sign one vote.
 pub(super) async fn sign_one(
     asker: Asker,
     Path(id): Path<String>,
-    Form(vote): Form<VoteRequest>,
+    Form(ballot): Form<PostedBallot>,
 ) -> Result<Response, HttpError> {
     let id = named_proposal(&asker, &id).await?;
-    sign(&asker, vote.with_plain_lines().on(id)).await?;
+    sign(&asker, ballot.on(id)?).await?;
     Ok(login::see(&format!("/proposals/{id}")))
 }
 
@@ -257,14 +289,12 @@ pub(super) async fn sign_several(
         let rationale = parameters
             .take(&format!("rationale.{id}"))?
             .unwrap_or_default();
-        votes.push(
-            VoteRequest {
-                decision,
-                rationale,
-            }
-            .with_plain_lines()
-            .on(id),
-        );
+        let ballot = PostedBallot {
+            decision,
+            rationale,
+            to_owner: parameters.take(&format!("to_owner.{id}"))?,
+        };
+        votes.push(ballot.on(id)?);
     }
     let mut outcome = Ok(());
     for vote in votes {

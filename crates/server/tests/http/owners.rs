@@ -2,7 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -17,6 +17,9 @@ use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::forms::request::RequestForm;
 use althing_views::model::system_uses::{Use, UseIndex, Uses};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use serde_json::json;
 
 use super::harness::{Group, PATIENCE, Server};
 use super::outside::wait_for;
@@ -129,10 +132,47 @@ fn no_request_or_import_changes_another_owner_s_use() {
     assert!(clashes.iter().all(|count| *count > 10), "{clashes:?}");
 }
 
+/// The line after each mail.
+const END: &str = "(end)";
+
+/// The mails that an address has got, each as its headers and its text.
+fn mails_to(sent: &Path, address: &str) -> Vec<String> {
+    let all = fs::read_to_string(sent)
+        .unwrap_or_default()
+        .replace('\r', "");
+    let decoded = all.split_inclusive(END).filter_map(|mail| {
+        let (head, body) = mail.strip_suffix(END)?.split_once("\n\n")?;
+        let text = BASE64.decode(body.replace('\n', "")).unwrap();
+        let head = head.replace("\n ", " ");
+        Some(format!("{head}\n\n{}", String::from_utf8(text).unwrap()))
+    });
+    let header = format!("To: {address}\n");
+    decoded
+        .filter(|mail| mail.trim_start().starts_with(&header))
+        .collect()
+}
+
+/// The same, once one of them has this text.
+fn await_mail(sent: &Path, address: &str, text: &str) -> Vec<String> {
+    let start = Instant::now();
+    loop {
+        let mails = mails_to(sent, address);
+        if mails.iter().any(|mail| mail.contains(text)) {
+            return mails;
+        }
+        assert!(start.elapsed() < PATIENCE, "no {text} in {mails:#?}");
+        thread::sleep(Duration::from_millis(50));
+    }
+}
+
 /// A server that appends its mail to the returned file.
 fn mailing(group: &Group) -> (Server, PathBuf) {
     let (program, sent) = (group.dir.join("sendmail"), group.dir.join("sent"));
-    fs::write(&program, format!("#!/bin/sh\ncat >> {}\n", sent.display())).unwrap();
+    let script = format!(
+        "#!/bin/sh\nprintf '%s\\n{END}\\n' \"$(cat)\" >> {}\n",
+        sent.display()
+    );
+    fs::write(&program, script).unwrap();
     fs::set_permissions(&program, Permissions::from_mode(0o700)).unwrap();
     (
         Server::start(group, &format!("tokens signs mail={}", program.display())),
@@ -317,5 +357,65 @@ fn an_applicant_sees_what_they_sent_and_the_questions() {
         "Are patients told?",
     ] {
         assert!(page.contains(text), "{text}");
+    }
+}
+
+#[test]
+fn an_abstention_s_reason_reaches_the_owner_only_if_the_member_sends_it() {
+    let mut group = Group::new();
+    let (server, sent) = mailing(&group);
+    let chair = member(&server, &group, 0);
+    let link = invite(&chair);
+    submit(&server, &link, "Scribe", "").is(303);
+    let id = sign_first_draft(&group, &server, &chair);
+    let token = group.token(&[TokenScope::Sign]);
+    let headers = [
+        ("authorization", token.as_str()),
+        ("content-type", "application/x-www-form-urlencoded"),
+    ];
+    let cast = |path: &str, body: &str| server.ask("POST", path, &headers, body).is(303);
+    let team_page = || server.ask("GET", &link, &[], "").is(200).text();
+
+    // A question mark is no choice.
+    let view = group.ledger.view().unwrap();
+    let recusal = "My partner works there, so may I sit this out?";
+    let recusal = (Decision::Abstain, recusal.parse().unwrap());
+    let vote = view.state.proposals.get(id).unwrap();
+    let ballot = group.keys[1].vote(recusal, vote, &view.state, group.ledger.now());
+    group.ledger.submit(Command::Vote(ballot.unwrap())).unwrap();
+
+    let one = format!("/proposals/{id}");
+    let unsent = "decision=abstain&rationale=My+partner+too";
+    cast(&one, unsent);
+    assert!(!team_page().contains("My partner"));
+
+    let several = format!("decision.{id}=abstain&rationale.{id}=Name+the+data&to_owner.{id}=on");
+    for (path, body, question) in [
+        (
+            one.as_str(),
+            "decision=abstain&rationale=Is+it+biased&to_owner=on",
+            "Is it biased",
+        ),
+        ("/review", several.as_str(), "Name the data"),
+    ] {
+        cast(path, body);
+        assert!(team_page().contains(question));
+        let mails = await_mail(&sent, "team@clinic.example", question);
+        assert!(!mails.concat().contains("partner"), "{mails:?}");
+    }
+    assert!(!team_page().contains("My partner"));
+
+    // A passkey signs what the plan says.
+    let view = group.ledger.view().unwrap();
+    let vote = view.state.proposals.get(id).unwrap();
+    for (decision, to_owner, expected) in [
+        ("abstain", true, "Question for the owner: Why"),
+        ("abstain", false, "Why"),
+        ("reject", true, "Why"),
+    ] {
+        let ballot = json!({"proposal": vote.hash, "decision": decision, "rationale": "Why", "to_owner": to_owner});
+        let body = json!({"member": vote.content.proposer, "intents": [{"vote": ballot}]});
+        let plans = chair.post("/plan", &body.to_string()).is(200).json();
+        assert_eq!(plans["plans"][0]["drafts"][0]["rationale"], expected);
     }
 }

@@ -357,7 +357,8 @@ fn an_applicant_is_told_how_to_answer_until_the_vote_ends() {
     let mut group = TestGroup::of(&[1; 3]);
     let draft = draft(&group, &scribe(&[]));
     let id = open(&mut group, draft);
-    vote(&mut group, 1, id, Decision::Abstain, "Which data?");
+    let question = "Question for the owner: Which data?";
+    vote(&mut group, 1, id, Decision::Abstain, question);
     let told = |group: &TestGroup| {
         let (state, names) = (settled(group), Names::of(&group.state));
         let ownership = Ownership::of(&state, &names, group.proposal(id));

@@ -7,6 +7,7 @@ use super::mail_subjects;
 use super::names::Names;
 use super::words::{self, moment, shortened};
 use crate::SettledState;
+use crate::model::abstention::brief_for_owner;
 use crate::model::conditions::has_conditions;
 use crate::model::facts::{CONDITIONS, SystemFacts};
 use crate::model::inventory::Status;
@@ -147,7 +148,7 @@ impl<'a> Ownership<'a> {
 
     /// The members' questions and objections, and the reason of those who prevailed, each with its author.
     pub fn comments(&self) -> Vec<(String, String)> {
-        let vote = VoteBrief::of(self.request);
+        let vote = brief_for_owner(self.request);
         let is_decided = matches!(
             Outcome::of(self.request),
             Outcome::Passed | Outcome::Rejected
@@ -303,16 +304,13 @@ impl<'a> Ownership<'a> {
         }
 
         let name = &self.name;
-        for comment in VoteBrief::of(vote).comments {
+        for comment in brief_for_owner(vote).comments {
             let reason = comment.reason.as_str();
             if is_question(comment.decision, reason) {
                 let member = self.names.voter(vote.id, comment.member);
                 let (headline, says) = match comment.decision {
                     Decision::Reject => (format!("An objection to {name}"), "objects to"),
-                    _ if reason.contains(QUESTION_MARKS) => {
-                        (format!("A question about {name}"), "asks about")
-                    }
-                    _ => (format!("A comment on {name}"), "comments on"),
+                    _ => (format!("A question about {name}"), "asks about"),
                 };
                 let mut text = format!("{member} {says} {name}: “{reason}”");
                 if let Some(answer) = self.way_to_answer(vote, &member) {
