@@ -75,7 +75,7 @@ class Board:
             page.wait_for_selector(".reader")
         return page
 
-    def vote(self, people, url, decision="approve", reason=""):
+    def vote(self, people, url, decision="approve", reason="", to_owner=False):
         for person in people:
             page = self.open(person, url)
             if page.is_visible("text=Record a late vote"):
@@ -85,6 +85,8 @@ class Board:
             else:
                 page.check(f"[value={decision}]")
                 give_reason(page, reason)
+                if to_owner:
+                    page.check("text=Send this to the owner")
                 sign(page)
 
     def inspect_wide(self, page, name):

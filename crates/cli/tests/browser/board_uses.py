@@ -72,7 +72,7 @@ def sign_request(board: Board, name: str) -> str:
 
 def approve_both(board: Board, kitchen: Page, applicant: Page) -> None:
     scribe = sign_request(board, "Clinical scribe")
-    board.vote(["ben"], scribe, "abstain", "Are patients told?")
+    board.vote(["ben"], scribe, "abstain", "Are patients told?", to_owner=True)
     board.mail.await_mail(["scribe"], "Are patients told?")
     applicant.reload()
     says(applicant, "Ben Okoro", "#comments")

@@ -156,6 +156,9 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
                     "Your reason"
                     textarea name={ "rationale" (id) } rows="3" maxlength="4000" {}
                     small { "It can never be erased. " (crate::pages::card::NOT_ENFORCED) }
+                }
+                @if proposal.action.grants().is_some() {
+                    label.to-owner { input type="checkbox" name={ "to_owner" (id) }; " Send this to the owner as a question" }
                 } }
             }
         }

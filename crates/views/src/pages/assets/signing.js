@@ -34,7 +34,8 @@
     const decision = inputIn(part, "[name^=decision]:checked")?.value;
     const rationale = inputIn(part, "[name^=rationale]")?.value ?? "";
     const proposal = part.getAttribute("data-ballot");
-    return decision ? [{ vote: { proposal, decision, rationale } }] : [];
+    const isForOwner = Boolean(inputIn(part, "[name^=to_owner]:checked"));
+    return decision ? [{ vote: { proposal, decision, rationale, to_owner: isForOwner } }] : [];
   });
 
   const frozenSubject = form.querySelector("[data-stop]")?.getAttribute("data-stop");
