@@ -49,10 +49,12 @@ pub fn assemble<'a>(
             .iter()
             .filter_map(|stop| state.proposals.get(stop.proposal)),
     );
+    let mut unenforced = situation.unenforced_by(&decisions, None);
+    unenforced.extend(situation.unenforced_without_stop(|at| period.contains(at)));
 
     Ok(Report {
         authorizer,
-        unenforced: situation.unenforced_by(&decisions, None),
+        unenforced,
         unenforced_now: situation.unenforced(None),
         names: situation.names,
         period,

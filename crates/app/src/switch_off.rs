@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::situation::Situation;
 use althing::rules::state::ProposalState;
-use althing::{ProposalId, State, Subject};
+use althing::{ProposalId, State, Subject, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::model::facts::SYSTEM;
 use althing_views::model::switch_off::StoppedUse;
@@ -17,7 +17,7 @@ fn keeps_inventory(state: &State) -> bool {
 }
 
 impl Situation<'_> {
-    /// The latest freeze, revocation or expiry that is in force for each use, or `only` for those of one subject.
+    /// The latest ending that is in force for each use, or `only` for those of one subject.
     pub fn unenforced(&self, only: Option<&Subject>) -> Vec<StoppedUse> {
         self.keep_unenforced(StoppedUse::in_force(&self.state, &self.names, only))
     }
@@ -44,6 +44,17 @@ impl Situation<'_> {
             .iter()
             .flat_map(|stop| StoppedUse::all(&self.state, &self.names, stop, only));
         self.keep_unenforced(stopped.collect())
+    }
+
+    /// The endings that no freeze or revocation names and whose time `is_wanted`, such as expiries and rejections.
+    pub fn unenforced_without_stop(
+        &self,
+        is_wanted: impl Fn(Timestamp) -> bool,
+    ) -> Vec<StoppedUse> {
+        let mut ended = StoppedUse::expired(&self.state, &self.names, None);
+        ended.extend(StoppedUse::unapproved(&self.state, &self.names, None));
+        ended.retain(|one| is_wanted(one.decided_at));
+        self.keep_unenforced(ended)
     }
 
     /// Those of the stops that apply to an unenforced use. A group that keeps no inventory has none.

@@ -133,6 +133,12 @@ impl LinkStyle {
         }
     }
 
+    /// Leads to a use that was never approved. It has no grant to go by, and its system may have other uses.
+    pub(crate) fn unapproved_use(kind: GrantKind, subject: &str, name: &str) -> String {
+        let asked = [("subject", subject), ("kind", kind.name()), ("use", name)];
+        query(&Self::Paths.place(NavItem::Authorizations), asked)
+    }
+
     /// Leads to the evidence that an entry keeps. A served page begins with it.
     #[must_use]
     pub fn evidence(self, seq: u64) -> String {

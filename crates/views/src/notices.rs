@@ -18,11 +18,12 @@ use crate::links::LinkStyle;
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
-use crate::model::standing::live_grants;
+use crate::model::standing::{KINDS, live_grants};
+use crate::model::system_uses::Use;
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
 use crate::wording::names::Names;
 use crate::wording::words::{self};
-use althing::authorization::Standings;
+use althing::authorization::{GrantStanding, Standings};
 use althing::plan::dormant::is_dormant;
 use althing::plan::outlasting_grants;
 use althing::rules::action::Matter;
@@ -39,6 +40,16 @@ impl Timeline<'_> {
 
     /// The notices that follow from some of the events, such as one system's.
     pub fn notices_from(&self, names: &Names<'_>, events: &[Event<'_>]) -> Vec<Notice> {
+        self.notices_about(names, events, None)
+    }
+
+    /// The same, with the words and remedies of one use, if the events are `only` its own.
+    pub(crate) fn notices_about(
+        &self,
+        names: &Names<'_>,
+        events: &[Event<'_>],
+        only: Option<&Use>,
+    ) -> Vec<Notice> {
         let notifier = Notifier {
             timeline: self,
             state: self.state,
@@ -48,6 +59,7 @@ impl Timeline<'_> {
             reversals: reversals::by_open_vote(self.state),
             outlasting: outlasting_grants(self.state, self.now),
             names,
+            only,
         };
 
         let mut notices = Vec::new();
@@ -114,11 +126,17 @@ struct Notifier<'a> {
     /// The grants that allow what a replacement was meant to end, each with that replacement.
     outlasting: BTreeMap<GrantId, ProposalId>,
     names: &'a Names<'a>,
+    /// The use that the reader is looking at. The system's other uses then count for nothing.
+    only: Option<&'a Use>,
 }
 
 impl<'a> Notifier<'a> {
     /// The status of a subject's best grant; `None` if all have ended.
     fn status(&self, subject: &Subject, at: Timestamp) -> Option<Status> {
+        self.live(subject, at).iter().map(Status::from).min()
+    }
+
+    fn live(&self, subject: &Subject, at: Timestamp) -> Vec<GrantStanding> {
         // The forecast has applied deadlines that the host may still be holding back, so it can't speak for the present.
         let present = self.timeline.state.standings();
         let standings = if at <= self.now {
@@ -126,10 +144,16 @@ impl<'a> Notifier<'a> {
         } else {
             &self.standings
         };
-        live_grants(standings, subject, at)
-            .iter()
-            .map(Status::from)
-            .min()
+        let mut live = live_grants(standings, subject, at);
+        if let Some(own) = self.only {
+            live.retain(|grant| self.names.is_grant_of(own, grant.id));
+        }
+        live
+    }
+
+    fn has_several_uses(&self, subject: &Subject) -> bool {
+        let mut kinds = KINDS.iter();
+        kinds.any(|kind| self.names.uses(*kind, subject).are_several())
     }
 
     fn name(&self, subject: &Subject) -> String {
@@ -197,18 +221,30 @@ impl<'a> Notifier<'a> {
     }
 
     fn offer_revocation(&self, notice: &mut Notice, cause: &ProposalState) {
-        let subject = system_of(&cause.content.action);
+        let Some(subject) = system_of(&cause.content.action) else {
+            return;
+        };
+        // A freeze is about every use, but a use's own page must not lead to another's revocation.
+        let own = self.only.and_then(|own| self.state.proposals.get(own.id));
+        let cause = own.unwrap_or(cause);
+
         let mut open = self.state.proposals.open();
         let revocation = open.find(|vote| {
             let revoked = vote.content.action.revokes();
-            revoked.is_some_and(|(_, terms)| Some(&terms.subject) == subject)
+            revoked.is_some_and(|(_, terms)| terms.subject == *subject)
                 && self.share_a_use(cause, vote)
         });
         if let Some(vote) = revocation {
             notice.offer("Vote on the revocation", LinkStyle::Paths.proposal(vote.id));
         } else if let Some(form) = review::revocation_after(self.state, self.names, cause, self.now)
         {
-            notice.offer("Propose to revoke", form.link());
+            let is_whole = cause.content.action.grants().is_none();
+            let label = if is_whole && self.has_several_uses(subject) {
+                "Propose to revoke every use"
+            } else {
+                "Propose to revoke"
+            };
+            notice.offer(label, form.link());
         }
     }
 }

@@ -8,6 +8,7 @@ mod changes;
 pub mod completeness;
 pub mod consequences;
 pub mod effect;
+pub(crate) mod endings;
 pub mod integrity;
 pub mod inventory_csv;
 pub mod mail_subjects;

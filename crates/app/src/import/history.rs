@@ -20,6 +20,7 @@ use althing_views::model::outcome::Outcome as VoteOutcome;
 use althing_views::model::register::same_again;
 use althing_views::model::review;
 use althing_views::model::subjects::slug;
+use althing_views::model::switch_off::sign_in_use;
 use althing_views::model::system_uses::{Identity, Use, is_same_name};
 use althing_views::wording::names::{Names, appearance};
 
@@ -287,6 +288,8 @@ impl<'a> History<'a> {
                 name: row.facts.name.clone(),
             };
             new_use.sign(&mut signed);
+            // Only rows that are in use are proposed.
+            sign_in_use(&mut signed);
         }
         signed
     }

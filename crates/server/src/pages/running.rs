@@ -13,7 +13,7 @@ use althing_views::pages::{Markup, parts};
 /// How long after a decision its page reloads to show the confirmations.
 const WATCHED_SECONDS: u64 = 15;
 
-/// The parts of a stop's page. All are empty for any other vote.
+/// The parts of a stop's page. Any other vote has at most the question whether its use is off.
 #[derive(Default)]
 pub(super) struct StopParts {
     pub(super) running: Markup,
@@ -23,7 +23,15 @@ pub(super) struct StopParts {
 
 pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopParts, HttpError> {
     if !vote.content.action.is_stop() {
-        return Ok(StopParts::default());
+        // A vote that did not pass has ended its use, if that was already running.
+        let has_failed = vote.ended.is_some() && vote.status != ProposalStatus::Passed;
+        if !has_failed {
+            return Ok(StopParts::default());
+        }
+        return Ok(StopParts {
+            running: switch_off::notices(source, &source.unenforced_by(&[vote], None)),
+            ..StopParts::default()
+        });
     }
     let processes = processes(source, vote)?;
     let (Some(end), ProposalStatus::Passed) = (&vote.ended, vote.status) else {

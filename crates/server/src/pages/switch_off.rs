@@ -91,6 +91,11 @@ pub(super) async fn record(
             .member
             .map(|member| names.person(member))
             .or(client.person.name.clone());
+        // The page of an approval's vote may say nothing about its ending.
+        let page = match found.cause {
+            Ending::Expiry => markup::link(&found),
+            _ => LinkStyle::Paths.proposal(id),
+        };
         RecordEvent::new(EventKind::SwitchedOff, state.at)
             .with_subject(found.stopped.subject)
             .with_grant(wanted)
@@ -98,12 +103,7 @@ pub(super) async fn record(
             .with_detail(format!("{}: {}", person.unwrap_or_default(), note.trim()))
             .record(&service.dir, LockTimeout::default(), state.at)
             .map_err(|error| HttpError::from(&error))?;
-
-        // The page of an approval's vote says nothing about its expiry.
-        Ok(match found.cause {
-            Ending::Expiry => LinkStyle::Paths.grant(id),
-            _ => LinkStyle::Paths.proposal(id),
-        })
+        Ok(page)
     };
     Ok(login::see(&asker.read(write).await?))
 }

@@ -9,13 +9,14 @@ use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
 use crate::{Addressee, MailAddress, keep_owner_addresses};
-use althing::{GrantId, GrantKind, State, Subject, SubjectName, Timestamp};
+use althing::{GrantId, GrantKind, ProposalStatus, State, Subject, SubjectName, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::SettledState;
 use althing_views::input;
-use althing_views::model::inventory::{by_use, mark_running, system_kind, systems};
+use althing_views::model::facts::system_name;
+use althing_views::model::inventory::{System, by_use, mark_running, system_kind, systems};
 use althing_views::model::switch_off::{StoppedUse, leaves_only_other_uses};
-use althing_views::model::system_uses::{Use, UseIndex};
+use althing_views::model::system_uses::{Use, UseIndex, is_same_name};
 use althing_views::pages::Markup;
 use althing_views::pages::board::system as markup;
 use althing_views::pages::{LinkStyle, NavItem, links};
@@ -58,6 +59,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let grant = parameters.take("grant")?;
     let (kind, subject) = take_subject(state, grant, parameters)?;
     let (context, given) = take_context(parameters)?;
+    let use_name: Option<String> = parameters.take("use")?;
     let other_day = take_other_day(parameters, state.at)?;
     let uses = source.asker.uses().and_then(Result::ok);
     let found = systems(
@@ -84,24 +86,32 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     };
     let chosen = grant
         .or(sole_grant)
-        .and_then(|id| source.names.use_of_grant(id));
+        .and_then(|id| source.names.use_of_grant(id))
+        .or_else(|| named_use(source, &rows, kind, &subject, &use_name?));
+    let only = if rows.len() > 1 {
+        chosen.as_ref()
+    } else {
+        None
+    };
 
     let mut stops =
         EnforcementPoints::of(&source.asker.service.node).recent_stops(source.authorizer);
     stops.retain(|stop| {
-        stop.subject.covers(&subject) && !is_about_another_use(source, stop, chosen.as_ref())
+        stop.subject.covers(&subject) && only.is_none_or(|own| has_stopped(source, stop, own))
     });
     let by_hand = switch_off::of_stops(source, &stops, &subject);
     let mut unenforced = source.unenforced(Some(&subject));
     mark_running(&mut rows, &unenforced, state.at);
-    unenforced.retain(|stop| chosen.as_ref().is_none_or(|own| own.id == stop.stopped.id));
+    unenforced.retain(|stop| chosen.as_ref().is_none_or(|own| stop.is_of(own)));
     switch_off::mark_untold(source, &mut unenforced);
 
     // If the drafts can't be read, Today says so. This page must still show what is stopped.
     let is_preparer = source.asker.require_preparer().is_ok();
     let drafts = Drafts::new(&source.asker.service.dir, state, state.at);
     let addresses = match &chosen {
-        Some(own) if is_preparer => drafts.addresses_of(&source.names, own).ok(),
+        Some(own) if is_preparer && !own.grants.is_empty() => {
+            drafts.addresses_of(&source.names, own).ok()
+        }
         _ => None,
     };
 
@@ -123,7 +133,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         unenforced: &unenforced,
         still_running: still_running(source, &stops),
         stops: stop::notices(source, &subject),
-        enforcement: enforcement(source, &subject, &stops, &by_hand)?,
+        enforcement: enforcement(source, &subject, only, &stops, &by_hand)?,
     };
     let name = page.title();
 
@@ -140,11 +150,39 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     .with_own_title())
 }
 
-fn is_about_another_use(source: &PageSource<'_>, stop: &ConfirmedStop, own: Option<&Use>) -> bool {
-    let vote = source.state.proposals.get(stop.proposal);
-    let stopped = vote.and_then(|vote| source.names.use_of_vote(vote));
-    own.zip(stopped)
-        .is_some_and(|(own, stopped)| own.id != stopped.id)
+/// The use of this name. Links name one that was only proposed, and must still work once it is approved.
+fn named_use(
+    source: &PageSource<'_>,
+    rows: &[System<'_>],
+    kind: GrantKind,
+    subject: &Subject,
+    name: &str,
+) -> Option<Use> {
+    let mut proposed = rows.iter().filter(|row| row.decision.is_none());
+    let Some(row) = proposed.find(|row| is_same_name(row.name(), name)) else {
+        return source.names.uses(kind, subject).named(name).cloned();
+    };
+
+    let mut votes = source.state.proposals.about(subject.as_str());
+    let first = votes.find(|vote| {
+        let stated = system_name(&vote.content.parameters).unwrap_or_default();
+        vote.status != ProposalStatus::Passed && is_same_name(stated, &row.proposed.name)
+    })?;
+    Some(Use {
+        id: first.id,
+        subject: subject.clone(),
+        grants: Vec::new(),
+        facts: row.proposed.clone(),
+    })
+}
+
+fn has_stopped(source: &PageSource<'_>, stop: &ConfirmedStop, own: &Use) -> bool {
+    let Some(vote) = source.state.proposals.get(stop.proposal) else {
+        // The host has yet to record it, so it may be about any use.
+        return true;
+    };
+    let stopped = StoppedUse::all(&source.state, &source.names, vote, Some(&own.subject));
+    stopped.iter().any(|one| one.is_of(own))
 }
 
 /// Stores the address of a use's owner, or deletes it if the field is empty.
@@ -189,22 +227,28 @@ pub(super) fn still_running(source: &PageSource<'_>, stops: &[ConfirmedStop]) ->
     let failed = stops.iter().filter(|stop| stop.is_still_running());
     markup::still_running(
         &source.names,
-        &Vec::from_iter(failed.map(|stop| shown(source, stop, &[]))),
+        &Vec::from_iter(failed.map(|stop| shown(source, stop, None, &[]))),
     )
 }
 
 /// What the members have confirmed of the subject's recent stops, and where it runs under this server.
-pub(super) fn enforcement(
+fn enforcement(
     source: &PageSource<'_>,
     subject: &Subject,
+    only: Option<&Use>,
     stops: &[ConfirmedStop],
     by_hand: &[StoppedUse],
 ) -> Result<Markup, HttpError> {
     let mut leases = source.asker.leases()?;
-    leases.retain(|lease| lease.subject == *subject);
+    leases.retain(|lease| {
+        let is_another_use = only
+            .zip(lease.grant)
+            .is_some_and(|(own, grant)| !own.grants.contains(&grant));
+        lease.subject == *subject && !is_another_use
+    });
     Ok(markup::enforcement(
         &source.names,
-        &Vec::from_iter(stops.iter().map(|stop| shown(source, stop, by_hand))),
+        &Vec::from_iter(stops.iter().map(|stop| shown(source, stop, only, by_hand))),
         &leases,
     ))
 }
@@ -212,8 +256,14 @@ pub(super) fn enforcement(
 fn shown<'a>(
     source: &PageSource<'_>,
     stop: &'a ConfirmedStop,
+    only: Option<&Use>,
     by_hand: &[StoppedUse],
 ) -> markup::RecentStop<'a> {
+    let remaining = &stop.remaining_grants;
+    let leaves_only_other_uses = match only {
+        Some(own) => !remaining.is_empty() && !remaining.iter().any(|id| own.grants.contains(id)),
+        None => leaves_only_other_uses(&source.state, &source.names, stop.proposal, remaining),
+    };
     markup::RecentStop {
         proposal: stop.proposal,
         subject: &stop.subject,
@@ -221,12 +271,7 @@ fn shown<'a>(
         decided_at: stop.decided_at,
         members: &stop.members,
         is_unenforced: by_hand.iter().any(|one| one.decision == stop.proposal),
-        is_allowed_now: !stop.remaining_grants.is_empty(),
-        leaves_only_other_uses: leaves_only_other_uses(
-            &source.state,
-            &source.names,
-            stop.proposal,
-            &stop.remaining_grants,
-        ),
+        is_allowed_now: !remaining.is_empty(),
+        leaves_only_other_uses,
     }
 }

@@ -234,12 +234,24 @@ fn failed_reviews(
 
 /// Flags the rows of the `unenforced` stops that had happened by `at`, and that nobody has carried out.
 pub fn mark_running(rows: &mut [System<'_>], unenforced: &[StoppedUse], at: Timestamp) {
-    let running = unenforced
-        .iter()
-        .filter(|stop| stop.needs_attention() && stop.decided_at <= at);
-    let grants = BTreeSet::from_iter(running.flat_map(|stop| &stop.stopped.grants));
+    let mut grants = BTreeSet::<GrantId>::new();
+    let mut unapproved = BTreeSet::new();
+    for stop in unenforced {
+        if !stop.needs_attention() || stop.decided_at > at {
+            continue;
+        }
+        let found = &stop.stopped;
+        grants.extend(&found.grants);
+        if found.grants.is_empty() {
+            unapproved.insert((found.subject.as_str(), slug(found.name())));
+        }
+    }
+
     for row in rows {
-        row.may_be_running = row.decision.is_some_and(|vote| grants.contains(&vote.id));
+        row.may_be_running = match row.decision {
+            Some(vote) => grants.contains(&vote.id),
+            None => unapproved.contains(&(row.id, slug(row.name()))),
+        };
     }
 }
 
@@ -348,7 +360,7 @@ fn rows<'a>(
 
             // A row shows its best live grant, or else how the latest one ended.
             let status = Status::from(&standing);
-            if !standing.has_ended() {
+            if !standing.is_over() {
                 system.grants.push((id, status));
             }
             let live = system.grants.iter().map(|(_, status)| *status);

@@ -184,7 +184,7 @@ fn limits_for(context: &Context) -> Option<Vec<String>> {
 }
 
 fn live_scopes<'a>(state: &'a State, standing: &Standing) -> impl Iterator<Item = &'a Scope> {
-    let live = standing.grants.iter().filter(|it| !it.standing.has_ended());
+    let live = standing.grants.iter().filter(|it| !it.standing.is_over());
     live.filter_map(|it| Some(&state.grants.get(it.standing.id)?.terms.scope))
 }
 

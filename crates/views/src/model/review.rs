@@ -157,7 +157,7 @@ pub(crate) fn siblings(state: &State, of: &Use, grant: GrantId, now: Timestamp) 
     let standings = Standings::of(state);
     let is_live = |id: &GrantId| {
         let standing = standings.grant(*id, now.max(state.now));
-        standing.is_some_and(|standing| !standing.has_ended())
+        standing.is_some_and(|standing| !standing.is_over())
     };
     let others = of.grants.iter().copied().filter(|id| *id != grant);
     others.filter(is_live).collect()
@@ -181,7 +181,7 @@ pub fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
     let is_live = |id: &GrantId| {
         standings
             .grant(*id, now.max(state.now))
-            .is_some_and(|grant| !grant.has_ended())
+            .is_some_and(|grant| !grant.is_over())
     };
     of.grants.iter().copied().rfind(is_live)
 }

@@ -1,6 +1,7 @@
 //! The library's standings, in the categories that lists and charts show. Nothing is decided here.
 
-use althing::authorization::{GrantStanding, LocalDenial, Permission, Standings};
+use super::system_uses::was_live;
+use althing::authorization::{DenialCause, GrantStanding, LocalDenial, Permission, Standings};
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{Action, Grant, GrantId, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
@@ -68,7 +69,7 @@ pub(crate) fn covers(wide: &Scope, narrow: &Scope) -> bool {
     narrow.is_within(wide) && names_weights(wide) == names_weights(narrow)
 }
 
-/// A subject's grants that have not ended, of any kind, because a freeze or a block names no kind.
+/// A subject's grants that are not over, of any kind, because a freeze or a block names no kind.
 pub(crate) fn live_grants(
     standings: &Standings<'_>,
     subject: &Subject,
@@ -77,7 +78,28 @@ pub(crate) fn live_grants(
     KINDS
         .into_iter()
         .flat_map(|kind| standings.live_grants(kind, subject, at))
+        .filter(|standing| !standing.is_over())
         .collect()
+}
+
+/// What first ended a grant or one that it was delegated from. A grant that expires as it is revoked has expired.
+pub(crate) fn ending(standing: &GrantStanding) -> Option<&DenialCause> {
+    let ends = standing.group_denials.iter().filter(|it| it.is_final());
+    ends.min_by_key(|end| (end.since, end.reason != CheckReason::Expired))
+}
+
+/// Whether a grant stood just before a vote ended, or stands now if it has not. A delegation stands only while its
+/// parent does.
+pub(crate) fn stood(state: &State, id: GrantId, vote: Option<&ProposalState>) -> bool {
+    if !was_live(state, id, vote) {
+        return false;
+    }
+    let Some(parent) = state.grants.get(id).and_then(|grant| grant.parent) else {
+        return true;
+    };
+    let end = vote.and_then(|vote| vote.ended.as_ref());
+    let parent = Standings::of(state).grant(parent, end.map_or(state.now, |end| end.at));
+    parent.is_some_and(|parent| !parent.is_over())
 }
 
 /// When a grant expires. A delegation does so with its parent at the latest.
@@ -112,7 +134,12 @@ pub(crate) fn end_through_parent(
 impl From<&GrantStanding> for Status {
     fn from(standing: &GrantStanding) -> Self {
         let local = standing.local_denial().and_then(|cause| cause.local);
-        match (standing.permission, local, standing.reason()) {
+        let reason = match ending(standing) {
+            // A check says only that the parent is not live, whether that is for a while or for good.
+            Some(end) if !standing.has_ended() => end.reason,
+            _ => standing.reason(),
+        };
+        match (standing.permission, local, reason) {
             (Permission::Allowed, ..) => Self::Approved,
             (Permission::Unavailable, ..) => Self::Unknown,
             (_, Some(LocalDenial::Blocked), _) => Self::Blocked,

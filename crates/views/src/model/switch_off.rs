@@ -1,44 +1,78 @@
 //! Endings that somebody has to carry out by hand.
 //!
-//! A vendor's product never asks Althing, so no freeze, revocation or expiry switches it off. A use therefore counts
+//! A vendor's product never asks Althing, so no decision switches it off. A use that has ended therefore counts
 //! as running until there is evidence that software enforces it, or a person records that it is off.
+
+mod unapproved;
 
 use std::collections::BTreeSet;
 
 use serde::Serialize;
 
-use super::standing::{KINDS, end_of};
+pub use self::unapproved::{is_in_use, sign_in_use};
+use super::standing::{KINDS, ending, stood};
 use super::subjects::system_kind;
-use super::system_uses::{Use, UseIndex, was_live};
+use super::system_uses::{Use, UseIndex, is_same_name};
 use crate::SettledState;
 use althing::authorization::Standings;
 use althing::receipts::confirmation::{GroupOutcome, MemberOutcome, Obstacle};
 use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::order::OrderBy as _;
-use althing::{Action, Grant, GrantId, ProposalId, ProposalStatus, State, Subject, Timestamp};
+use althing::{
+    Action, Grant, GrantId, GrantKind, ProposalId, ProposalStatus, State, Subject, Timestamp,
+};
 
-/// Why a use may not go on.
+/// What kind of decision ended a use. [`Cause`] says more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
     Freeze,
     Revocation,
-    /// Its last approval has run out.
+    /// No stop names it. It has lost its last approval in another way, or never got one.
     Expiry,
 }
 
-/// One use that was frozen or revoked, or has expired.
+/// Why a use may not go on.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Cause {
+    Freeze,
+    Revocation,
+    /// Its last approval has run out.
+    Expiry,
+    /// The approval that it was delegated from was revoked or replaced.
+    Parent,
+    /// It was running already, and its first approval was rejected or can no longer pass.
+    Rejection,
+    /// The same, but too few members voted.
+    Lapse,
+    /// The same, but the proposal was withdrawn.
+    Withdrawal,
+}
+
+/// One use that has ended.
 #[derive(Debug, Clone, Serialize)]
 pub struct StoppedUse {
-    /// The freeze or revocation. For an expiry, it is the vote on the approval that ran out.
+    /// The freeze or revocation. Otherwise, it is the vote on the approval that ran out or was not given.
     pub decision: ProposalId,
     /// When the use ended.
     pub decided_at: Timestamp,
+    /// A use that was never approved has no grants, and the id of the first proposal that said it was running.
     #[serde(rename = "use")]
     pub stopped: Use,
+    #[serde(skip)]
     pub cause: Ending,
+    #[serde(rename = "cause")]
+    why: Cause,
+    #[serde(skip)]
+    kind: GrantKind,
+    /// The proposals of a use that was never approved.
+    #[serde(skip)]
+    proposals: Vec<ProposalId>,
     /// Released JSON has this field. It follows from `cause`.
     is_freeze: bool,
     /// Whether the server knows that it could not mail the owner.
@@ -54,7 +88,7 @@ pub struct StoppedUse {
     shares_subject: bool,
     #[serde(skip)]
     shares_decision: bool,
-    /// For a revocation or expiry, the freezes in force at the time. A use that was switched off for one is still off.
+    /// Related decisions, such as the freezes in force at the time. A use that was switched off for one is still off.
     #[serde(skip)]
     follows: Vec<ProposalId>,
 }
@@ -82,31 +116,45 @@ fn is_frozen_by(state: &SettledState<'_>, stop: &ProposalState) -> bool {
     freezes.any(|(_, freeze)| freeze.by == stop.id)
 }
 
-/// When a grant ran out, unless it still lasts, or was revoked or replaced first.
-fn ran_out_at(state: &SettledState<'_>, grant: &Grant) -> Option<Timestamp> {
-    let end = end_of(state, grant)?;
-    let was_cut_short = grant.ended.is_some_and(|(_, at)| at < end);
-    (end <= state.at && !was_cut_short).then_some(end)
+/// How and when a grant ran out, by its own term or with its parent. `None` if it still lasts, or was itself revoked
+/// or replaced first.
+fn ran_out(
+    state: &SettledState<'_>,
+    standings: &Standings<'_>,
+    id: GrantId,
+    grant: &Grant,
+) -> Option<(Cause, Timestamp)> {
+    // This is asked of every grant, and a standing takes time.
+    if grant.parent.is_none() && grant.expires_at.is_none_or(|end| state.at < end) {
+        return None;
+    }
+    let standing = standings.grant(id, state.at)?;
+    let end = ending(&standing)?;
+    match end.reason {
+        CheckReason::Expired => Some((Cause::Expiry, end.since?)),
+        _ if end.subject != grant.terms.subject => Some((Cause::Parent, end.since?)),
+        _ => None,
+    }
 }
 
-/// The grant with which a use ran out, and the time. `None` if it has another, or a decision ended the last one.
+/// The grant with which a use ran out, how and when. `None` if it has another, or a decision ended the last one.
 fn expiry(
     state: &SettledState<'_>,
     standings: &Standings<'_>,
     of: &Use,
-) -> Option<(GrantId, Timestamp)> {
+) -> Option<(GrantId, Cause, Timestamp)> {
     let mut expiries = Vec::new();
     let mut last_decided_end = None;
     for id in of.grants.iter().rev() {
         let ended_by = standings.grant(*id, state.at)?.ended_by;
         let decided_end = ended_by.and_then(|by| Some(state.proposals.get(by)?.ended.as_ref()?.at));
-        match ran_out_at(state, state.grants.get(*id)?) {
-            Some(at) if decided_end.is_none_or(|end| at <= end) => expiries.push((*id, at)),
-            _ => last_decided_end = last_decided_end.max(Some(decided_end?)),
+        match ran_out(state, standings, *id, state.grants.get(*id)?) {
+            Some((why, at)) => expiries.push((*id, why, at)),
+            None => last_decided_end = last_decided_end.max(Some(decided_end?)),
         }
     }
-    let (id, at) = expiries.into_iter().max_by_key(|(_, at)| *at)?;
-    (Some(at) > last_decided_end).then_some((id, at))
+    let (id, why, at) = expiries.into_iter().max_by_key(|(.., at)| *at)?;
+    (Some(at) > last_decided_end).then_some((id, why, at))
 }
 
 /// Whether a member has confirmed that something was running under Althing.
@@ -161,6 +209,50 @@ pub fn leaves_only_other_uses(
 }
 
 impl StoppedUse {
+    fn new(why: Cause, decision: ProposalId, at: Timestamp, kind: GrantKind, stopped: Use) -> Self {
+        Self {
+            decision,
+            decided_at: at,
+            stopped,
+            cause: match why {
+                Cause::Freeze => Ending::Freeze,
+                Cause::Revocation => Ending::Revocation,
+                _ => Ending::Expiry,
+            },
+            why,
+            kind,
+            proposals: Vec::new(),
+            is_freeze: why == Cause::Freeze,
+            is_owner_untold: false,
+            is_in_force: true,
+            switched_off: None,
+            shares_subject: false,
+            shares_decision: false,
+            follows: Vec::new(),
+        }
+    }
+
+    pub const fn why(&self) -> Cause {
+        self.why
+    }
+
+    pub(crate) const fn kind(&self) -> GrantKind {
+        self.kind
+    }
+
+    /// The votes that have approved this use, or were meant to.
+    pub fn votes(&self) -> impl Iterator<Item = ProposalId> {
+        self.stopped.grants.iter().chain(&self.proposals).copied()
+    }
+
+    /// Whether this is an ending of that use. One that was never approved goes by its name.
+    pub fn is_of(&self, other: &Use) -> bool {
+        if self.stopped.grants.is_empty() && other.grants.is_empty() {
+            return is_same_name(self.stopped.name(), other.name());
+        }
+        self.stopped.id == other.id
+    }
+
     /// The latest ending that is in force for each use, however old it is; or `only` for those of one subject.
     pub fn in_force(
         state: &SettledState<'_>,
@@ -178,6 +270,7 @@ impl StoppedUse {
         // No stop applies to a use that has expired, so an expiry is always the latest.
         let mut endings = Self::expired(state, index, only);
         endings.extend(stopped);
+        endings.extend(Self::unapproved(state, index, only));
         endings.retain(|one| one.is_in_force && seen.insert(one.stopped.id));
         endings.order_by(|one| std::cmp::Reverse(one.decided_at));
         endings
@@ -189,49 +282,38 @@ impl StoppedUse {
         index: &UseIndex<'_>,
         only: Option<&Subject>,
     ) -> Vec<Self> {
+        let standings = Standings::of(state);
         let subjects: BTreeSet<_> = match only {
             Some(subject) => KINDS.map(|kind| (kind, subject)).into(),
             None => {
-                let grants = state.grants.iter().map(|(_, grant)| grant);
+                let grants = state.grants.iter();
                 grants
-                    .filter(|grant| ran_out_at(state, grant).is_some())
-                    .map(|grant| (system_kind(grant.kind), &grant.terms.subject))
+                    .filter(|(id, grant)| ran_out(state, &standings, *id, grant).is_some())
+                    .map(|(_, grant)| (system_kind(grant.kind), &grant.terms.subject))
                     .collect()
             }
         };
 
-        let standings = Standings::of(state);
         let mut found = Vec::new();
         for (kind, subject) in subjects {
             let uses = index.uses(kind, subject);
             for stopped in uses.all() {
-                let Some((grant, at)) = expiry(state, &standings, stopped) else {
+                let Some((grant, why, at)) = expiry(state, &standings, stopped) else {
                     continue;
                 };
+                let freezes = state.grants.freezes(at);
                 found.push(Self {
-                    decision: grant,
-                    decided_at: at,
-                    stopped: stopped.clone(),
-                    cause: Ending::Expiry,
-                    is_freeze: false,
-                    is_owner_untold: false,
-                    is_in_force: true,
-                    switched_off: None,
                     shares_subject: uses.are_several(),
-                    shares_decision: false,
-                    follows: state
-                        .grants
-                        .freezes(at)
-                        .map(|(_, freeze)| freeze.by)
-                        .collect(),
+                    follows: freezes.map(|(_, freeze)| freeze.by).collect(),
+                    ..Self::new(why, grant, at, kind, stopped.clone())
                 });
             }
         }
         found
     }
 
-    /// The uses that a vote has stopped. There are none unless it is a freeze or revocation that passed. `only` narrows a
-    /// freeze of everything to one subject.
+    /// The uses that a vote has stopped: as a freeze or revocation that passed, or by not approving a use that was
+    /// running. `only` narrows a freeze of everything to one subject.
     pub fn all(
         state: &SettledState<'_>,
         index: &UseIndex<'_>,
@@ -239,7 +321,12 @@ impl StoppedUse {
         only: Option<&Subject>,
     ) -> Vec<Self> {
         let (Some(end), ProposalStatus::Passed) = (&stop.ended, stop.status) else {
-            return Vec::new();
+            let Some((_, terms)) = stop.content.action.grants() else {
+                return Vec::new();
+            };
+            let mut endings = Self::unapproved(state, index, Some(&terms.subject));
+            endings.retain(|one| one.decision == stop.id);
+            return endings;
         };
         let action = &stop.content.action;
         let target = match (action, action.revokes()) {
@@ -272,16 +359,21 @@ impl StoppedUse {
         let had_ended = |id: &GrantId| {
             standings
                 .grant(*id, end.at)
-                .is_some_and(|grant| grant.has_ended())
+                .is_some_and(|grant| grant.is_over())
         };
         let is_hit = |id: &GrantId| {
-            was_live(state, *id, Some(stop))
+            stood(state, *id, Some(stop))
                 && (is_freeze
                     || standings
                         .grant(*id, end.at)
                         .is_some_and(|grant| grant.ended_by == Some(stop.id)))
         };
 
+        let why = if is_freeze {
+            Cause::Freeze
+        } else {
+            Cause::Revocation
+        };
         let mut follows = Vec::new();
         if !is_freeze {
             follows.extend(state.grants.freezes(end.at).map(|(_, freeze)| freeze.by));
@@ -294,26 +386,16 @@ impl StoppedUse {
                 .iter()
                 .filter(|it| it.grants.iter().rev().any(is_hit))
             {
+                let is_in_force = if is_freeze {
+                    is_frozen
+                } else {
+                    stopped.grants.iter().rev().all(had_ended)
+                };
                 found.push(Self {
-                    decision: stop.id,
-                    decided_at: end.at,
-                    stopped: stopped.clone(),
-                    cause: if is_freeze {
-                        Ending::Freeze
-                    } else {
-                        Ending::Revocation
-                    },
-                    is_freeze,
-                    is_owner_untold: false,
-                    is_in_force: if is_freeze {
-                        is_frozen
-                    } else {
-                        stopped.grants.iter().rev().all(had_ended)
-                    },
-                    switched_off: None,
+                    is_in_force,
                     shares_subject: uses.are_several(),
-                    shares_decision: false,
                     follows: follows.clone(),
+                    ..Self::new(why, stop.id, end.at, kind, stopped.clone())
                 });
             }
         }
@@ -353,7 +435,7 @@ impl StoppedUse {
 
     /// Whether the outcome of any stop of the same subject shows that this use has run under Althing at some member.
     ///
-    /// Nobody confirms an expiry, so only the records count for one.
+    /// Nobody confirms an ending without a stop, so only the records count for one.
     pub fn has_run_enforced(&self, outcome: &GroupOutcome) -> bool {
         self.cause != Ending::Expiry && !self.shares_subject && shows_enforcement(outcome)
     }

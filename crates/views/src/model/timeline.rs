@@ -309,6 +309,7 @@ impl<'a> ReviewDates<'a> {
             let live = BTreeSet::from_iter(
                 standings
                     .live_grants(kind, subject, state.at)
+                    .filter(|live| !live.is_over())
                     .map(|live| live.id),
             );
             for found in Uses::of(state, kind, subject).all() {

@@ -1,14 +1,17 @@
 //! Notices of freezes that are in force, about to end, or just over.
 
+use std::collections::BTreeSet;
+
 use super::Notifier;
 use crate::forms::ProposalForm;
 use crate::links;
 use crate::model::inventory::Status;
 use crate::model::notices::{Notice, Topic};
 use crate::model::timeline::Event;
-use althing::Action;
+use crate::wording::words::{listed, shortened};
 use althing::rules::action::FreezeTarget;
 use althing::values::time::Seconds;
+use althing::{Action, Timestamp};
 
 impl Notifier<'_> {
     pub(super) fn freeze(&self, event: &Event<'_>) -> Option<Notice> {
@@ -17,17 +20,19 @@ impl Notifier<'_> {
         };
         // The freeze of an open vote is only a forecast.
         let began = event.proposal.ended.as_ref()?.at;
-        let (name, runs_again) = match target {
-            FreezeTarget::Everything => ("Everything".to_owned(), true),
-            FreezeTarget::Subject(subject) => (
-                self.name(subject),
-                // It may have been blocked, or have expired, since the freeze ended.
-                self.status(subject, event.at.max(self.now)) == Some(Status::Approved),
-            ),
-        };
-        let what_runs = match target {
-            FreezeTarget::Everything => "every approved system that nothing else stops",
-            FreezeTarget::Subject(_) => "it",
+        if let Some(own) = self.only {
+            // A freeze means nothing to a use that has no approval left.
+            self.status(&own.subject, self.now)?;
+        }
+
+        // It may have been blocked, or have expired, since the freeze ended.
+        let what_runs = self.unfrozen(target, event.at.max(self.now));
+        let runs_again = what_runs.is_some();
+        let what_runs = what_runs.unwrap_or_default();
+        let name = match (target, self.only) {
+            (FreezeTarget::Everything, _) => "Everything".to_owned(),
+            (_, Some(own)) => self.names.grant(own.id),
+            (FreezeTarget::Subject(subject), None) => self.name(subject),
         };
 
         let mut notice = if event.is_past {
@@ -58,8 +63,13 @@ impl Notifier<'_> {
             && runs_again
         {
             if notice.topic != Topic::Frozen {
+                let label = if self.has_several_uses(subject) {
+                    "Freeze every use again"
+                } else {
+                    "Freeze it again"
+                };
                 notice.offer(
-                    "Freeze it again",
+                    label,
                     links::query("/stop", [("subject", subject.as_str())]),
                 );
             }
@@ -69,5 +79,34 @@ impl Notifier<'_> {
             notice.offer("Propose to lift", ProposalForm::lift(target).link());
         }
         Some(notice)
+    }
+
+    /// The words for what may run at a time after a freeze; `None` if nothing may.
+    fn unfrozen(&self, target: &FreezeTarget, at: Timestamp) -> Option<String> {
+        let subject = match (self.only, target) {
+            (Some(own), _) => &own.subject,
+            (None, FreezeTarget::Subject(subject)) => subject,
+            (None, FreezeTarget::Everything) => {
+                return Some("every approved system that nothing else stops".to_owned());
+            }
+        };
+        let mut allowed = self.live(subject, at);
+        allowed.retain(|grant| Status::from(grant) == Status::Approved);
+        if allowed.is_empty() {
+            return None;
+        }
+
+        if self.only.is_some() {
+            return Some("this use".to_owned());
+        }
+        if !self.has_several_uses(subject) {
+            return Some("it".to_owned());
+        }
+        let votes = allowed
+            .iter()
+            .filter_map(|grant| self.state.proposals.get(grant.id));
+        let uses = votes.filter_map(|vote| self.names.use_of_vote(vote));
+        let names = BTreeSet::from_iter(uses.map(|found| shortened(found.name(), 60)));
+        listed(names.into_iter()).or_else(|| Some("a new use of it".to_owned()))
     }
 }

@@ -11,7 +11,7 @@ use crate::model::outcome::Outcome;
 use crate::model::register::keeps_terms;
 use crate::model::renewal::is_half_over;
 use crate::model::review::{self, has_failed, is_review};
-use crate::model::standing::live_grants;
+use crate::model::standing::{ending, live_grants};
 use crate::model::timeline::Event;
 use crate::wording::consequences::covers;
 use crate::wording::progress::last_renewal;
@@ -53,7 +53,8 @@ impl Notifier<'_> {
         let label = if event.is_past { "closed" } else { "closes" };
         let mut notice = Notice::new(Topic::ReviewFailed, label, event, headline);
         notice.key = format!("review-failed:{}", proposal.id);
-        notice.detail = match self.status(&terms.subject, self.now) {
+        let standing = state.standings().grant(grant, self.now);
+        notice.detail = match standing.as_ref().map(Status::from) {
             Some(Status::Approved) => "Rejecting a review stops nothing. It may run until the group revokes or limits it.",
             Some(Status::Frozen) if !self.standings.periods(grant, self.now).is_empty() => {
                 "It is frozen now, but may run again when the freeze ends, unless the group revokes it."
@@ -114,8 +115,8 @@ impl Notifier<'_> {
         }
 
         // A delegation that has already ended with its parent has nothing left to lose.
-        let mut parents = self.state.grants.lineage(id).skip(1);
-        if parents.any(|parent| parent.ended.is_some_and(|(_, at)| at < event.at)) {
+        let standing = self.standings.grant(id, event.at)?;
+        if ending(&standing).is_some_and(|end| end.since < Some(event.at)) {
             return None;
         }
 

@@ -33,7 +33,8 @@ impl Notifier<'_> {
 
         let standings = state.standings();
         let mut live = standings.live_grants(kind, subject, self.now);
-        let is_left = live.any(|grant| terms.grant_id.is_none_or(|only| only == grant.id));
+        let is_left = live
+            .any(|grant| !grant.is_over() && terms.grant_id.is_none_or(|only| only == grant.id));
         // A later attempt has a notice of its own.
         let is_repeated = state
             .proposals
@@ -43,8 +44,14 @@ impl Notifier<'_> {
             return None;
         }
 
-        let name = self.name(subject);
+        let is_one_use = terms.grant_id.is_some() && self.has_several_uses(subject);
+        let name = if is_one_use {
+            self.names.vote(vote)
+        } else {
+            self.name(subject)
+        };
         let target = match terms.grant_id {
+            Some(_) if is_one_use && !self.names.is_for_terminal() => name.clone(),
             Some(id) => format!("{} {} of {name}", self.names.grant_noun(), id.short()),
             None => name.clone(),
         };

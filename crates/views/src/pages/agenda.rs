@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use maud::{Markup, html};
 
+use super::board::switch_off;
 use super::card::Card;
 use super::icons::Icon;
 use crate::SettledState;
@@ -11,18 +12,19 @@ use crate::evidence::EvidenceSummary;
 use crate::model::inventory::MAY_BE_RUNNING;
 use crate::model::notices::{Notice, Topic};
 use crate::model::refusals::Refusal;
-use crate::model::switch_off::{Ending, StoppedUse};
+use crate::model::switch_off::StoppedUse;
 use crate::model::timeline::Timeline;
 use crate::pages::{LinkStyle, effect, links, parts, uses};
 use crate::status::{NOTHING_WAITS, StatusItem, StatusSection};
 use crate::text::{calendar_distance, distance, escaped, time_between};
 use crate::uses::{UnauthorizedUse, UnjudgedCalls, plural_uses};
 use crate::wording::effect::Label;
+use crate::wording::endings;
 use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
 use crate::wording::words::{capitalized, shortened};
 use althing::plan::outgrown::is_outgrown;
-use althing::{GrantKind, NodeId, ProposalId};
+use althing::{NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 /// The rows of one list. A link leads to the rest.
@@ -169,19 +171,16 @@ impl Today<'_> {
 
     fn not_switched_off(&self, stop: &StoppedUse) -> Markup {
         let stopped = &stop.stopped;
-        let grant = self.state.grants.get(stopped.id);
-        let kind = grant.map_or(GrantKind::Model, |grant| grant.kind);
         let label = Label::of_use(
             self.names,
-            kind,
+            stop.kind(),
             stopped.subject.as_str(),
             &stopped.facts.name,
         );
         let text = html! {
             p { (effect::name(&label, None)) " " strong { (MAY_BE_RUNNING) } }
             small {
-                @match stop.cause { Ending::Freeze => "Frozen", Ending::Revocation => "Revoked", Ending::Expiry => "Expired" }
-                " on " (parts::day(stop.decided_at)) ". "
+                (endings::label(stop.why())) " on " (parts::day(stop.decided_at)) ". "
                 @match stopped.facts.owner.as_str() {
                     "" => "No owner is on record. Ask those who run it to switch it off.",
                     owner => { "Ask its owner, " (escaped(&shortened(owner, 120))) ", to switch it off." },
@@ -194,7 +193,7 @@ impl Today<'_> {
         } else {
             "Open"
         };
-        parts::alert(&text, &button(&LINKS.grant(stopped.id), words))
+        parts::alert(&text, &button(&switch_off::link(stop), words))
     }
 
     fn votes(&self, title: &str, ids: &[ProposalId], link: &Markup) -> Markup {

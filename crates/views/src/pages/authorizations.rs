@@ -163,7 +163,8 @@ pub fn history(why: &WhyView, links: LinkStyle) -> Markup {
 fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
     let (kind, subject) = (why.check.kind, &why.check.subject);
     let last = why.grants.last().map(|it| &it.grant);
-    let stands = |it: &GrantOrigin| it.grant.ended_at.is_none() && !it.grant.is_over(why.check.at);
+    let lasts = |grant: &GrantView| grant.ended_at.is_none() && !grant.is_over(why.check.at);
+    let stands = |it: &GrantOrigin| it.parents.iter().chain([&it.grant]).all(lasts);
     let is_standing = why.grants.iter().any(stands);
     let grant = match last {
         Some(last) => ("Propose to renew it", ProposalForm::renew(last)),

@@ -10,7 +10,7 @@ use crate::SettledState;
 use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
-use crate::model::switch_off::{StoppedUse, lacks_confirmation};
+use crate::model::switch_off::{Ending, StoppedUse, lacks_confirmation};
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE, icons};
 use crate::text::{escaped, plural};
@@ -18,7 +18,7 @@ use crate::uses::{ChartDay, by_reason, date, denied_of, sum};
 use crate::wording::integrity::Integrity;
 use crate::wording::members;
 use crate::wording::names::Names;
-use crate::wording::{owners, words};
+use crate::wording::{endings, owners, words};
 use althing::authorization::Authorizer;
 use althing::receipts::confirmation::{COVERAGE, GroupOutcome, duration};
 use althing::records::{UseCounts, day_before};
@@ -75,7 +75,7 @@ pub struct Report<'a> {
     pub integrity: Option<Integrity>,
     /// What the members have confirmed of each stop in the period.
     pub outcomes: BTreeMap<ProposalId, GroupOutcome>,
-    /// The uses that the period's stops apply to, where nothing is known to enforce them.
+    /// The uses that have ended in the period, where nothing is known to enforce that.
     pub unenforced: Vec<StoppedUse>,
     /// The same for the stops of any period that are still in force.
     pub unenforced_now: Vec<StoppedUse>,
@@ -308,7 +308,38 @@ impl Report<'_> {
                 }
             });
         }
-        html! { @for row in rows { (row) } }
+        let others = self.unenforced.iter();
+        let mut others = Vec::from_iter(others.filter(|one| one.cause == Ending::Expiry));
+        others.order_by(|one| one.decided_at);
+        html! {
+            @for row in rows { (row) }
+            @for one in others { (self.other_ending(one)) }
+        }
+    }
+
+    /// The row of a use that has ended without a freeze or revocation, and that someone has to switch off.
+    fn other_ending(&self, one: &StoppedUse) -> Markup {
+        let found = &one.stopped;
+        // The vote on an approval that ran out did not decide its end.
+        let vote = self.authorizer.state().proposals.get(one.decision);
+        let proposed_at = match vote {
+            Some(vote) if found.grants.is_empty() => Some(vote.opened_at),
+            _ => None,
+        };
+        html! {
+            tr {
+                th scope="row" {
+                    (said(&self.names.grant(found.id)))
+                    small { (endings::label(one.why()).to_lowercase()) }
+                    details.terms { summary { "Identifier" } small { (found.subject) } }
+                }
+                td { @if let Some(at) = proposed_at { (parts::time(at)) } }
+                td { (parts::time(one.decided_at)) }
+                td { @if let Some(at) = proposed_at { (elapsed(at, one.decided_at)) } }
+                td { (escaped(&owners::unenforced(&self.names, one))) }
+                td {}
+            }
+        }
     }
 
     /// What machines have confirmed of a stop, and which of its uses none of them is known to enforce.

@@ -7,11 +7,12 @@ use maud::{Markup, html};
 use super::figure::{Change, figure};
 use super::icons::Icon;
 use crate::SettledState;
+use crate::model::facts::system_name;
 use crate::model::inventory::system_kind;
 use crate::model::notices::Notice;
 use crate::model::outcome::Outcome;
-use crate::model::standing::{KINDS, charted, live_grants};
-use crate::model::system_uses::{Use, was_live};
+use crate::model::standing::{KINDS, charted, live_grants, stood};
+use crate::model::system_uses::{Use, is_same_name};
 use crate::model::timeline::{Event, EventKind, Timeline, system_of};
 use crate::model::voters::Count;
 use crate::pages::{LinkStyle, effect, links, parts};
@@ -50,17 +51,38 @@ pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) ->
     }
 }
 
-/// Whether a vote from a system's timeline is part of one use's story.
-fn concerns(state: &SettledState<'_>, names: &Names<'_>, own: &Use, vote: &ProposalState) -> bool {
+/// Whether a vote would approve this use. One that was never approved goes by its name.
+pub(crate) fn is_proposal_for(names: &Names<'_>, vote: &ProposalState, own: &Use) -> bool {
+    match names.use_of_vote(vote) {
+        Some(found) => found.id == own.id,
+        None => {
+            let name = system_name(&vote.content.parameters).unwrap_or_default();
+            own.grants.is_empty() && is_same_name(name, &own.facts.name)
+        }
+    }
+}
+
+/// Whether an event from a system's timeline is part of one use's story.
+fn concerns(timeline: &Timeline<'_>, names: &Names<'_>, own: &Use, event: &Event<'_>) -> bool {
+    let vote = event.proposal;
     let action = &vote.content.action;
+    if event.kind == EventKind::FreezeEnds {
+        let live = live_grants(&timeline.standings(), &own.subject, event.at);
+        return live.iter().any(|grant| names.is_grant_of(own, grant.id));
+    }
     if system_of(action).is_some_and(|subject| *subject != own.subject) {
         // It is about an agent that delegates to this one.
         return true;
     }
+    if action.grants().is_some() {
+        return is_proposal_for(names, vote, own);
+    }
     match names.use_of_vote(vote) {
         Some(found) => found.id == own.id,
-        None if action.grants().is_some() => false,
-        None => own.grants.iter().any(|id| was_live(state, *id, Some(vote))),
+        None => {
+            let mut grants = own.grants.iter();
+            grants.any(|id| stood(timeline.state, *id, Some(vote)))
+        }
     }
 }
 
@@ -71,6 +93,7 @@ pub struct Story<'a> {
     timeline: &'a Timeline<'a>,
     subject: &'a Subject,
     events: Vec<Event<'a>>,
+    only: Option<Use>,
     /// Includes the grants of one use, also those that open votes will issue. `None` for a whole system.
     own_grants: Option<BTreeSet<GrantId>>,
     /// The group's decisions alone, which the history consists of.
@@ -90,7 +113,7 @@ impl<'a> Story<'a> {
         let mut events = timeline.of_system(subject);
         let mut own_grants = None;
         if let Some(only) = only {
-            events.retain(|event| concerns(state, names, only, event.proposal));
+            events.retain(|event| concerns(timeline, names, only, event));
             own_grants = Some(events.iter().map(|event| event.proposal.id).collect());
         }
         Self {
@@ -99,6 +122,7 @@ impl<'a> Story<'a> {
             timeline,
             subject,
             events,
+            only: only.cloned(),
             own_grants,
             decided: Standings::of(state),
             here: timeline.standings(),
@@ -119,7 +143,9 @@ impl<'a> Story<'a> {
 
     /// Its freezes and failed reviews.
     pub fn alarms(&self) -> Vec<Notice> {
-        let mut alarms = self.timeline.notices_from(self.names, &self.events);
+        let mut alarms = self
+            .timeline
+            .notices_about(self.names, &self.events, self.only.as_ref());
         alarms.retain(|notice| {
             notice.topic.is_alarm()
                 && notice

@@ -5,6 +5,7 @@ mod board;
 mod cards;
 mod crossing;
 mod effects;
+mod endings;
 mod forms;
 mod history;
 mod margins;

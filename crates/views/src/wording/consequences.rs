@@ -11,6 +11,7 @@ use crate::layout;
 use crate::model::outcome::Outcome;
 pub(crate) use crate::model::standing::covers;
 use crate::model::standing::end_of;
+use crate::model::switch_off::is_in_use;
 use crate::text::plural;
 use althing::authorization::{Authorizer, Standings, VoteBrief};
 use althing::ledger::signing::ProposalDraft;
@@ -204,6 +205,9 @@ pub fn of_rejecting(
         Some(_) if is_approved => {
             format!("Reject does not stop it: {unchanged} To stop it now, propose to revoke it.")
         }
+        Some(_) if is_in_use(parameters) => {
+            "It is already in use. If it is rejected, its owner has to switch it off.".to_owned()
+        }
         // On a page, the choice is called "Keep it".
         None if is_approved && !names.is_for_terminal() => {
             format!("If the group keeps it, {unchanged}")
@@ -263,7 +267,7 @@ fn approvals<'a>(
         .map(|own| own.grants)
         .unwrap_or_default();
     live.rev()
-        .filter(|grant| is_whole || own.contains(&grant.id))
+        .filter(|grant| !grant.is_over() && (is_whole || own.contains(&grant.id)))
         .filter_map(|grant| Some((grant.id, state.grants.get(grant.id)?)))
         .collect()
 }

@@ -3,61 +3,31 @@
 //! An owner is not a member, so nothing that goes to one names another use or links to the board's pages.
 
 use super::consequences::prevailing_reason;
+pub use super::endings::unenforced;
 use super::mail_subjects;
 use super::names::Names;
-use super::words::{self, moment, shortened};
+use super::words::{self, moment};
 use crate::SettledState;
 use crate::model::abstention::brief_for_owner;
 use crate::model::conditions::has_conditions;
 use crate::model::facts::{CONDITIONS, SystemFacts};
 use crate::model::inventory::Status;
-use crate::model::notices::{Notice, Topic};
+use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::review::newest_live;
 use crate::model::standing::end_of;
-use crate::model::switch_off::{Ending, StoppedUse, passed_stops};
+use crate::model::switch_off::{Cause, Ending, StoppedUse, passed_stops};
 use crate::model::system_uses::Use;
+use crate::model::timeline::system_of;
 use althing::authorization::VoteBrief;
-use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 
 pub(crate) const OWNER_UNTOLD: &str = " The owner was not told by mail.";
 
+const SWITCH_OFF: &str = "Make sure that it is switched off, and tell the board when it is.";
+
 const QUESTION_MARKS: [char; 3] = ['?', '？', '؟'];
-
-/// For the board: that nothing is known to enforce a stop, and whom to ask.
-pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
-    let name = names.grant(stop.stopped.id);
-    let what = match stop.cause {
-        Ending::Freeze => "freeze",
-        Ending::Revocation => "revocation",
-        Ending::Expiry => "expiry",
-    };
-    let untold = if stop.is_owner_untold {
-        OWNER_UNTOLD
-    } else {
-        ""
-    };
-    let owner = match stop.stopped.facts.owner.as_str() {
-        "" => "the people who run it (no owner is on record)".to_owned(),
-        owner => format!("its owner, {},", shortened(owner, 120)),
-    };
-
-    match &stop.switched_off {
-        Some(record) => format!(
-            "{name} was recorded as switched off on {} ({}). That is a person's word: no software has confirmed the {what}.",
-            names.moment(record.at()),
-            record.detail().unwrap_or_default()
-        ),
-        None if stop.is_in_force => format!(
-            "{name} may still be running: no software is known to enforce its {what}. Ask {owner} to switch it off.{untold}"
-        ),
-        None => format!(
-            "No software is known to have enforced this {what} of {name}, and there is no record that {owner} carried it out."
-        ),
-    }
-}
 
 /// Whether a member's reason asks for an answer.
 pub(crate) fn is_question(decision: Decision, reason: &str) -> bool {
@@ -248,27 +218,19 @@ impl<'a> Ownership<'a> {
     /// Everything to tell the owner: the votes and stops of the use, and those of the group's `notices` that are about it.
     pub fn news(&self, notices: &[Notice]) -> Vec<OwnerNews> {
         let Some(owned) = &self.owned else {
-            return self.of_vote(self.request);
+            return self.of_request();
         };
         let approved_at = self.request.ended.as_ref().map(|end| end.at);
         let mut news = Vec::new();
-        let mut first_frozen_at = None;
         for vote in passed_stops(self.state, Some(&owned.subject)) {
             let stopped = StoppedUse::all(self.state, self.names, vote, Some(&owned.subject));
             let own = stopped
                 .iter()
                 .find(|stop| stop.stopped.id == owned.id && Some(stop.decided_at) >= approved_at);
-            news.extend(own.map(|stop| self.of_stop(stop, vote)));
-            // The latest stop comes first.
-            if let Some(stop) = own
-                && stop.cause == Ending::Freeze
-            {
-                first_frozen_at = Some(stop.decided_at);
-            }
+            news.extend(own.map(|stop| self.of_stop(owned, stop, vote)));
         }
-        if let Some(since) = first_frozen_at {
-            news.extend(self.of_lifts(owned, since));
-        }
+        news.extend(self.of_freeze_end(owned));
+        news.extend(self.of_parent(owned));
         news.extend(self.of_block(owned));
 
         for vote in self.state.proposals.about(owned.subject.as_str()) {
@@ -277,7 +239,8 @@ impl<'a> Ownership<'a> {
             });
             if vote.entry >= self.request.entry && (replaces_own || owned.grants.contains(&vote.id))
             {
-                news.extend(self.of_vote(vote));
+                news.extend(self.of_decision(vote));
+                news.extend(self.of_comments(vote));
             }
         }
         let own_notices = notices
@@ -287,22 +250,96 @@ impl<'a> Ownership<'a> {
         news
     }
 
-    fn of_vote(&self, vote: &ProposalState) -> Vec<OwnerNews> {
-        let mut news = Vec::new();
-        if vote.ended.is_some() {
-            let mut text = self.decision(vote);
-            if self.owned.is_some() {
-                text += &format!(" {}", self.outcome());
+    /// The news of a use that has no approval.
+    fn of_request(&self) -> Vec<OwnerNews> {
+        let request = self.request;
+        let subject = system_of(&request.content.action);
+        let endings = subject.map(|it| StoppedUse::unapproved(self.state, self.names, Some(it)));
+        let own = endings.into_iter().flatten();
+        let mut own =
+            own.filter(|stop| stop.is_in_force && stop.votes().any(|id| id == request.id));
+
+        // An ending from before this request was told with the earlier one.
+        let ending = own.next().and_then(|stop| {
+            let vote = self.state.proposals.get(stop.decision)?;
+            (vote.entry >= request.entry).then(|| self.of_refusal(&stop, vote))
+        });
+        let mut news = Vec::from_iter(ending.or_else(|| self.of_decision(request)));
+        news.extend(self.of_comments(request));
+        news
+    }
+
+    /// That a use which was already running has got no approval.
+    fn of_refusal(&self, stop: &StoppedUse, vote: &ProposalState) -> OwnerNews {
+        let name = &self.name;
+        let at = moment(stop.decided_at);
+        let mut text = match stop.why() {
+            Cause::Rejection if vote.ended.is_none() => {
+                format!("So many members have rejected {name} that its vote can't pass.")
             }
-            news.push(OwnerNews {
-                key: format!("decided:{}", vote.id),
-                headline: mail_subjects::decision(self.state, vote, &self.name),
-                heading: "The decision",
-                text,
-                is_stop: false,
-            });
+            Cause::Rejection => format!("The board rejected {name} on {at}."),
+            Cause::Withdrawal => format!("The proposal to approve {name} was withdrawn on {at}."),
+            _ => format!("Too few members voted to approve {name}, so its vote lapsed on {at}."),
+        };
+
+        let brief = brief_for_owner(vote);
+        let mut reasons = brief.objections().map(|it| it.reason.as_str());
+        if let Some(reason) = reasons.find(|reason| !reason.trim().is_empty()) {
+            text += &format!(" The reason given: “{reason}”");
+        }
+        text += &format!(" It is listed as in use, but has no approval. {SWITCH_OFF}");
+        self.must_stop(stop, "Not approved", text)
+    }
+
+    /// That a delegation has lately ended with its parent. No vote or notice about the use itself says so.
+    fn of_parent(&self, owned: &Use) -> Option<OwnerNews> {
+        self.state.grants.get(*owned.grants.last()?)?.parent?;
+        let endings = StoppedUse::expired(self.state, self.names, Some(&owned.subject));
+        let stop = endings.iter().find(|stop| stop.is_of(owned))?;
+        let is_own_end = self.state.grants.get(stop.decision)?.expires_at == Some(stop.decided_at);
+        if is_own_end || !self.is_recent(stop.decided_at) {
+            return None;
         }
 
+        let text = format!(
+            "The approval of {} ended on {}, with the approval that it was delegated from. {SWITCH_OFF}",
+            self.name,
+            moment(stop.decided_at)
+        );
+        Some(self.must_stop(stop, "The approval has ended", text))
+    }
+
+    fn must_stop(&self, stop: &StoppedUse, heading: &'static str, text: String) -> OwnerNews {
+        OwnerNews {
+            key: format!("stop:{}", stop.decision),
+            headline: format!("{} must stop", self.name),
+            heading,
+            text,
+            is_stop: true,
+        }
+    }
+
+    fn is_recent(&self, at: Timestamp) -> bool {
+        at <= self.state.at && self.state.at < at.saturating_add(NEWS)
+    }
+
+    fn of_decision(&self, vote: &ProposalState) -> Option<OwnerNews> {
+        vote.ended.as_ref()?;
+        let mut text = self.decision(vote);
+        if self.owned.is_some() {
+            text += &format!(" {}", self.outcome());
+        }
+        Some(OwnerNews {
+            key: format!("decided:{}", vote.id),
+            headline: mail_subjects::decision(self.state, vote, &self.name),
+            heading: "The decision",
+            text,
+            is_stop: false,
+        })
+    }
+
+    fn of_comments(&self, vote: &ProposalState) -> Vec<OwnerNews> {
+        let mut news = Vec::new();
         let name = &self.name;
         for comment in brief_for_owner(vote).comments {
             let reason = comment.reason.as_str();
@@ -333,7 +370,7 @@ impl<'a> Ownership<'a> {
         news
     }
 
-    fn of_stop(&self, stop: &StoppedUse, vote: &ProposalState) -> OwnerNews {
+    fn of_stop(&self, owned: &Use, stop: &StoppedUse, vote: &ProposalState) -> OwnerNews {
         let verb = if stop.cause == Ending::Freeze {
             "froze"
         } else {
@@ -353,53 +390,70 @@ impl<'a> Ownership<'a> {
             ),
         };
 
+        // The end of a freeze means nothing to a use that has lost its approval since.
+        let is_moot =
+            stop.cause == Ending::Freeze && newest_live(self.state, owned, self.state.at).is_none();
+        let heading = "The board has decided on a stop";
+        if !stop.is_in_force || is_moot {
+            return OwnerNews {
+                key: format!("stop:{}", stop.decision),
+                headline: format!("The board {verb} {}", self.name),
+                heading,
+                text: format!("{text} {}", self.outcome()),
+                is_stop: false,
+            };
+        }
+
         let mut freezes = self.state.grants.freezes(self.state.at);
         if let Some((_, freeze)) = freezes.find(|(_, freeze)| freeze.by == stop.decision) {
             text += &format!(" The freeze lasts until {}.", moment(freeze.until));
         }
-        if stop.is_in_force {
-            text += " Make sure that it is switched off, and tell the board when it is. The decision itself stops only software that is connected to Althing.";
-        } else {
-            text += &format!(" {}", self.outcome());
-        }
-        OwnerNews {
-            key: format!("stop:{}", stop.decision),
-            headline: if stop.is_in_force {
-                format!("{} must stop", self.name)
-            } else {
-                format!("The board {verb} {}", self.name)
-            },
-            heading: "The board has decided on a stop",
-            text,
-            is_stop: stop.is_in_force,
-        }
+        text += &format!(
+            " {SWITCH_OFF} The decision itself stops only software that is connected to Althing."
+        );
+        self.must_stop(stop, heading, text)
     }
 
-    fn of_lifts(&self, owned: &Use, since: Timestamp) -> Vec<OwnerNews> {
-        let votes = &self.state.proposals;
-        let everything = votes.about_target(&FreezeTarget::Everything);
-        let mut news = Vec::new();
-        for vote in votes.about(owned.subject.as_str()).chain(everything) {
-            if matches!(vote.content.action, Action::LiftFreeze { .. })
-                && vote.status == ProposalStatus::Passed
-                && let Some(end) = &vote.ended
-                && end.at >= since
-            {
-                news.push(OwnerNews {
-                    key: format!("lift:{}", vote.id),
-                    headline: format!("A freeze of {} is lifted", self.name),
-                    heading: "The board has lifted a freeze",
-                    text: format!(
-                        "The board lifted a freeze of {} on {}. {}",
-                        self.name,
-                        moment(end.at),
-                        self.outcome()
-                    ),
-                    is_stop: false,
-                });
-            }
+    /// That the last freeze has lately run out or been lifted, if this use may run again.
+    fn of_freeze_end(&self, owned: &Use) -> Option<OwnerNews> {
+        let state = self.state;
+        let stops = passed_stops(state, Some(&owned.subject)).into_iter();
+        let freezes = stops.filter_map(|stop| {
+            let mut imposed = state.grants.freezes(stop.ended.as_ref()?.at);
+            imposed.find(|(_, freeze)| freeze.by == stop.id)
+        });
+        let (target, freeze) = freezes.max_by_key(|(_, freeze)| freeze.until)?;
+
+        let was_approved = self.request.ended.as_ref()?.at <= freeze.until;
+        let may_run = self.standing()? == Status::Approved;
+        if !was_approved || !may_run || !self.is_recent(freeze.until) {
+            return None;
         }
-        news
+
+        let name = &self.name;
+        let at = moment(freeze.until);
+        let lift = state.proposals.about_target(target).find(|vote| {
+            matches!(vote.content.action, Action::LiftFreeze { .. })
+                && vote.status == ProposalStatus::Passed
+                && vote.ended.as_ref().map(|end| end.at) == Some(freeze.until)
+        });
+        let (key, text) = match lift {
+            Some(lift) => (
+                format!("lift:{}", lift.id),
+                format!("The board lifted a freeze of {name} on {at}."),
+            ),
+            None => (
+                format!("unfrozen:{}", freeze.by),
+                format!("The freeze of {name} ran out on {at}."),
+            ),
+        };
+        Some(OwnerNews {
+            key,
+            headline: format!("{name} may run again"),
+            heading: Topic::FreezeEnded.heading(),
+            text: format!("{text} You may switch it on again. {}", self.outcome()),
+            is_stop: false,
+        })
     }
 
     fn of_block(&self, owned: &Use) -> Option<OwnerNews> {
@@ -432,7 +486,11 @@ impl<'a> Ownership<'a> {
             ),
             Topic::ReviewDue => (
                 format!("{name} is due for review"),
-                format!("The board's review of {name} is due on {at}."),
+                if notice.label == "overdue" {
+                    format!("The board's review of {name} was due on {day}.")
+                } else {
+                    format!("The board's review of {name} is due on {day}.")
+                },
             ),
             _ => return None,
         };

@@ -8,8 +8,8 @@ use super::names::Names;
 use super::words::{listed, shortened};
 use crate::model::facts::system_name;
 use crate::model::inventory::system_kind;
-use crate::model::standing::KINDS;
-use crate::model::system_uses::{Use, is_same_name, was_live};
+use crate::model::standing::{KINDS, stood};
+use crate::model::system_uses::{Use, is_same_name};
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantTerms, State, Subject};
 
@@ -29,7 +29,7 @@ pub(crate) fn every_use(
         .iter()
         .filter(|uses| uses.are_several())
         .flat_map(|uses| uses.all());
-    let live = shared.filter(|found| found.grants.iter().any(|id| was_live(state, *id, vote)));
+    let live = shared.filter(|found| found.grants.iter().any(|id| stood(state, *id, vote)));
     names_of(live)
         .map(|uses| format!(" This applies to every use of it: {uses}."))
         .unwrap_or_default()
@@ -121,5 +121,5 @@ fn overlaps(state: &State, terms: &GrantTerms, id: GrantId, vote: Option<&Propos
     let other = state.grants.get(id);
     other.is_some_and(|other| other.terms.scope.overlaps(&terms.scope))
         && !terms.replaces.contains(&id)
-        && was_live(state, id, vote)
+        && stood(state, id, vote)
 }

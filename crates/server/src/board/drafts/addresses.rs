@@ -17,7 +17,7 @@ use althing::rules::state::ProposalState;
 use althing::{GrantId, ProposalStatus, State, Subject, Timestamp};
 use althing_app::import::{ImportPlan, KnownOwner};
 use althing_views::SettledState;
-use althing_views::model::switch_off::StoppedUse;
+use althing_views::model::switch_off::{StoppedUse, is_in_use};
 use althing_views::model::system_uses::{Use, UseIndex};
 use althing_views::wording::names::Names;
 use althing_views::wording::owners::Ownership;
@@ -93,6 +93,16 @@ impl Content {
                     has_changed |= matches!(owner.key, Key::Proposal(_));
                     owner.key = Key::Grant(vote.id);
                     !has_new_owner(state, &index, vote)
+                }
+                // The use may be running without an approval, and its owner must hear when it gets one.
+                Some(vote) if is_in_use(&vote.content.parameters) => {
+                    let found = index.use_of_vote(vote);
+                    let first = found.and_then(|found| state.proposals.get(found.id));
+                    if let Some(approved) = first.filter(|first| first.entry > vote.entry) {
+                        owner.key = Key::Grant(approved.id);
+                        has_changed = true;
+                    }
+                    true
                 }
                 Some(vote) if vote.ended.is_none() => true,
                 _ => now < owner.since.saturating_add(KEPT_FOR),
@@ -320,7 +330,8 @@ impl<'a> Drafts<'a> {
 
         let addressed = BTreeSet::from_iter(contacts.iter().map(|contact| contact.vote.id));
         for stop in stops {
-            stop.is_owner_untold = !stop.stopped.grants.iter().any(|id| addressed.contains(id));
+            let has_address = stop.votes().any(|id| addressed.contains(&id));
+            stop.is_owner_untold = !has_address;
         }
         Ok(())
     }

@@ -5,14 +5,15 @@ use maud::{Markup, html};
 use crate::model::conditions::has_conditions;
 use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System};
-use crate::model::standing::end_of;
+use crate::model::standing::{end_of, ending};
 use crate::pages::icons::Icon;
 use crate::pages::parts::said;
 use crate::pages::{LinkStyle, effect, links, table};
 use crate::wording::effect::Label;
 use crate::wording::names::Names;
 use crate::wording::words::{self, capitalized, shortened};
-use althing::{State, Subject};
+use althing::authorization::Standings;
+use althing::{State, Subject, Timestamp};
 
 /// The value of `sort`, if a column has one, and its heading.
 pub(super) const COLUMNS: [(Option<&str>, &str); 7] = [
@@ -75,7 +76,9 @@ pub(super) fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Mark
             td.extra.soft.ends { @if !system.grants.is_empty() { (said(&words::stated_day(&system.approved.review_date))) } }
             td.extra {
                 @if system.status.can_be_stopped() {
-                    a.link.stop href=(links::query("/stop", [("subject", system.id)])) { (Icon::Stop) "Stop" }
+                    a.link.stop href=(links::query("/stop", [("subject", system.id)])) {
+                        (Icon::Stop) "Stop" @if system.is_one_of_several { " all" span.unseen { " uses" } }
+                    }
                 }
             }
         }
@@ -121,17 +124,19 @@ fn end(state: &State, system: &System<'_>) -> String {
         return "No end date".to_owned();
     }
     let past = || {
-        let grant = state.grants.get(system.decision?.id)?;
-        let revoked_at = grant.ended.map(|(_, at)| at);
-        revoked_at.into_iter().chain(end_of(state, grant)).min()
+        let standing = Standings::of(state).grant(system.decision?.id, Timestamp::MAX)?;
+        ending(&standing)?.since
     };
     let end = ends.into_iter().flatten().max().or_else(past);
     end.map(words::day).unwrap_or_default()
 }
 
-fn link(system: &System<'_>) -> String {
+pub(super) fn link(system: &System<'_>) -> String {
     match system.decision {
         Some(decision) if system.is_one_of_several => LinkStyle::Paths.grant(decision.id),
+        None if system.is_one_of_several => {
+            LinkStyle::unapproved_use(system.kind, system.id, system.name())
+        }
         _ => LinkStyle::Paths.uses(system.kind, system.id),
     }
 }

@@ -3,17 +3,26 @@
 use maud::{Markup, html};
 
 use crate::model::inventory::MAY_BE_RUNNING;
-use crate::model::switch_off::{Ending, StoppedUse};
+use crate::model::switch_off::StoppedUse;
 use crate::pages::icons::Icon;
 use crate::pages::{LinkStyle, links, parts};
 use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
-use crate::wording::owners;
+use crate::wording::{endings, owners};
 use althing::values::order::OrderBy as _;
 
 /// A freeze of everything can leave a thousand uses to switch off. The next appear as these are recorded.
 const SHOWN: usize = 10;
 pub const MAX_NOTE_CHARS: usize = 500;
+
+/// The page of the use that has ended.
+pub fn link(stop: &StoppedUse) -> String {
+    let found = &stop.stopped;
+    if found.grants.is_empty() {
+        return LinkStyle::unapproved_use(stop.kind(), found.subject.as_str(), found.name());
+    }
+    LinkStyle::Paths.grant(found.id)
+}
 
 pub fn notices(names: &Names<'_>, stops: &[StoppedUse], may_record: bool) -> Markup {
     let mut stops = Vec::from_iter(stops);
@@ -40,15 +49,13 @@ pub(super) fn notice(
     if !stop.needs_attention() {
         return html! { p.notice { (escaped(&owners::unenforced(names, stop))) } };
     }
-    let ended = match stop.cause {
-        Ending::Freeze => "Frozen",
-        Ending::Revocation => "Revoked",
-        Ending::Expiry => "Expired",
-    };
     let owner = shortened(&stop.stopped.facts.owner, 120);
     let text = html! {
         @if let Some(name) = name { b { (parts::said(name)) } br; }
-        (ended) " on " (parts::utc(stop.decided_at)) ", but no software is known to enforce that." br;
+        (endings::label(stop.why())) " on " (parts::utc(stop.decided_at))
+        @if stop.stopped.grants.is_empty() { ". It was already in use, and has no approval." }
+        @else { ", but no software is known to enforce that." }
+        br;
         @if owner.is_empty() { "No owner is on record. Ask the people who run it to switch it off." }
         @else { "Ask its owner, " b { (parts::said(&owner)) } ", to switch it off." }
         @if stop.is_owner_untold { (owners::OWNER_UNTOLD) }

@@ -8,9 +8,9 @@ use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::model::inventory::{Status, System, short_name};
 use crate::model::switch_off::{StoppedUse, lacks_confirmation};
-use crate::model::system_uses::Use;
+use crate::model::system_uses::{Use, is_same_name};
 use crate::model::timeline::Timeline;
-use crate::pages::story::Story;
+use crate::pages::story::{Story, is_proposal_for};
 use crate::pages::{LinkStyle, agenda, parts, table};
 use crate::stops::StopReport;
 use crate::text::escaped;
@@ -21,6 +21,7 @@ use althing::receipts::confirmation::{GroupOutcome, Outcome};
 use althing::records::UseCounts;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
+use althing::rules::state::ProposalState;
 use althing::{Context, GrantKind, Subject, Timestamp};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -35,7 +36,7 @@ pub struct SystemPage<'a> {
     pub system: Option<&'a System<'a>>,
     /// One row for each of its uses.
     pub rows: &'a [System<'a>],
-    /// The approved use that the page is about.
+    /// The use that the page is about. It has no grants if it was only proposed.
     pub chosen: Option<&'a Use>,
     pub uses: Option<&'a UseCounts>,
     /// The context of the reader's question.
@@ -68,10 +69,17 @@ impl<'a> SystemPage<'a> {
         if let [only] = self.rows {
             return Some(only);
         }
-        let grants = &self.chosen?.grants;
-        self.rows
-            .iter()
-            .find(|row| row.decision.is_some_and(|vote| grants.contains(&vote.id)))
+        let chosen = self.chosen?;
+        self.rows.iter().find(|row| match row.decision {
+            Some(vote) => chosen.grants.contains(&vote.id),
+            None => chosen.grants.is_empty() && is_same_name(row.name(), chosen.name()),
+        })
+    }
+
+    /// Whether the page is about one of several uses, and that one has no approval. Stopping the system, or letting it
+    /// run again, then affects only the others.
+    pub(super) fn is_bystander(&self) -> bool {
+        self.is_shared() && self.row().is_some_and(|row| row.grants.is_empty())
     }
 
     pub(super) fn status(&self) -> Status {
@@ -157,12 +165,14 @@ fn warnings(
             (switch_off::notices(names, page.unenforced, page.is_preparer))
         }
         @for notice in &alarms { (agenda::alarm(state, names, notice)) }
-        @if let Some(report) = report.filter(|report| report.is_current(page.authorizer)) {
+        @if let Some(report) = report.filter(|report| report.is_current(page.authorizer) && !page.is_bystander()) {
             p.notice #stopped { "On this server: " (report.worded(words::moment)) "." }
         }
-        (page.stops)
-        @if page.is_blocked { (stop::block_notice()) }
-        @if page.is_blocked && page.is_operator { (stop::unblock_button(page.subject)) }
+        @if !page.is_bystander() {
+            (page.stops)
+            @if page.is_blocked { (stop::block_notice()) }
+            @if page.is_blocked && page.is_operator { (stop::unblock_button(page.subject)) }
+        }
         (page.enforcement)
     }
 }
@@ -179,8 +189,11 @@ fn next_proposal(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<
             .grants()
             .is_some_and(|(_, terms)| terms.subject == *page.subject)
     });
-    let own = page.chosen.map(|own| own.id);
-    if let Some(vote) = open.find(|vote| names.use_of_vote(vote).map(|found| found.id) == own) {
+    let is_own = |vote: &&ProposalState| match page.chosen {
+        Some(own) => is_proposal_for(names, vote, own),
+        None => names.use_of_vote(vote).is_none(),
+    };
+    if let Some(vote) = open.find(is_own) {
         return html! { a.link href=(LINKS.proposal(vote.id)) { "Go to the open vote" } };
     }
     if row.is_some_and(|row| !row.grants.is_empty()) {

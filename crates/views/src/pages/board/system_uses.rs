@@ -2,8 +2,8 @@
 
 use maud::{Markup, html};
 
-use super::stop;
 use super::system::SystemPage;
+use super::{inventory_rows, stop};
 use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::forms::review::revocation_of_use;
@@ -11,7 +11,7 @@ use crate::model::facts::SystemFacts;
 use crate::model::inventory::{Status, System, short_name, system_kind};
 use crate::model::review;
 use crate::model::standing::end_of;
-use crate::pages::{LinkStyle, links, parts, table};
+use crate::pages::{links, parts, table};
 use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
 use crate::wording::words;
@@ -178,10 +178,7 @@ fn other_use(state: &SettledState<'_>, row: &System<'_>) -> Markup {
     html! {
         div {
             p.spread {
-                @match row.decision {
-                    Some(vote) => a.name.whole href=(LinkStyle::Paths.grant(vote.id)) { (name) },
-                    None => span.name { (name) },
-                }
+                a.name.whole href=(inventory_rows::link(row)) { (name) }
                 span { (table::statuses(row)) }
             }
             small { (parts::said(&details.join(", "))) }
@@ -217,6 +214,9 @@ pub(super) fn stops(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPa
     let Some(system) = page.system.filter(|system| !system.grants.is_empty()) else {
         return Markup::default();
     };
+    if page.is_bystander() {
+        return Markup::default();
+    }
     let own = match page.row().map(|row| &row.grants[..]) {
         Some([(only, _)]) if page.is_shared() => revocation_of_use(state, names, *only),
         _ => None,

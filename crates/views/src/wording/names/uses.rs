@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 use super::{Names, shows_identifier};
 use crate::model::facts::system_name;
 use crate::model::inventory::short_name;
-use crate::model::system_uses::UseIndex;
+use crate::model::system_uses::{Use, UseIndex};
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantKind, Subject};
 
@@ -29,6 +29,16 @@ impl Names<'_> {
             .described_about(subject.as_str())
             .nth(1);
         second_description.is_none() && uses.all().iter().all(|known| known.facts.name.is_empty())
+    }
+
+    /// Whether a grant belongs to a use, or will once its vote has passed.
+    pub(crate) fn is_grant_of(&self, own: &Use, id: GrantId) -> bool {
+        if self.state.grants.get(id).is_some() {
+            return own.grants.contains(&id);
+        }
+        let vote = self.state.proposals.get(id);
+        let joined = vote.and_then(|vote| self.use_of_vote(vote));
+        joined.is_some_and(|joined| joined.id == own.id)
     }
 
     /// The name of the use that a grant or any other proposal is about, such as "Clinical scribe (gpt-4o)".

@@ -1,0 +1,225 @@
+//! Uses that were already running when they were proposed, and got no approval.
+//!
+//! A board starts by importing what it has. For such a use, a vote that does not pass is an ending like any other.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Map, Value};
+
+use super::{Cause, StoppedUse};
+use crate::SettledState;
+use crate::model::facts::SystemFacts;
+use crate::model::outcome::Outcome;
+use crate::model::standing::KINDS;
+use crate::model::subjects::{slug, system_kind};
+use crate::model::system_uses::{Use, UseIndex, Uses, is_same_name};
+use althing::guards::is_defeated;
+use althing::rules::state::ProposalState;
+use althing::{GrantKind, ProposalStatus, Subject, Timestamp};
+
+const IN_USE: &str = "in_use";
+
+/// Adds to a proposal's parameters that its use is running already.
+pub fn sign_in_use(parameters: &mut Map<String, Value>) {
+    parameters.insert(IN_USE.to_owned(), true.into());
+}
+
+/// Whether a proposal says that its use is running already.
+pub fn is_in_use(parameters: &Map<String, Value>) -> bool {
+    parameters.get(IN_USE) == Some(&Value::Bool(true))
+}
+
+/// A vote that gives its use no approval.
+struct Failure<'a> {
+    vote: &'a ProposalState,
+    cause: Cause,
+    at: Timestamp,
+}
+
+impl<'a> Failure<'a> {
+    fn of(state: &SettledState<'_>, vote: &'a ProposalState) -> Option<Self> {
+        let cause = match Outcome::of(vote) {
+            // The rules keep a lost vote open until its deadline, and meanwhile nobody is asked to vote on it.
+            Outcome::Open if is_defeated(state, vote) => Cause::Rejection,
+            Outcome::Open | Outcome::Passed => return None,
+            Outcome::Rejected => Cause::Rejection,
+            Outcome::Withdrawn => Cause::Withdrawal,
+            Outcome::Lapsed | Outcome::Failed | Outcome::Superseded => Cause::Lapse,
+        };
+        let at = match &vote.ended {
+            Some(end) => end.at,
+            None => last_ballot(vote)?.min(state.at),
+        };
+        Some(Self { vote, cause, at })
+    }
+}
+
+fn last_ballot(vote: &ProposalState) -> Option<Timestamp> {
+    let ballots = vote.electorate.values().flat_map(|seat| &seat.vote);
+    ballots.map(|cast| cast.ballot.content().cast_at).max()
+}
+
+/// The proposals to approve one use, the oldest first. Without an approval, only its name and owner identify it.
+struct Attempts<'a> {
+    owner: String,
+    votes: Vec<&'a ProposalState>,
+}
+
+impl<'a> Attempts<'a> {
+    fn all(state: &'a SettledState<'_>, kind: GrantKind, subject: &Subject) -> Vec<Self> {
+        let mut by_name = BTreeMap::<String, Vec<Self>>::new();
+        for vote in state.proposals.described_about(subject.as_str()) {
+            let granted = vote.content.action.grants();
+            if granted.is_none_or(|(own, _)| system_kind(own) != kind) {
+                continue;
+            }
+
+            // A name gets its owner appended once another department has the same system.
+            let SystemFacts { name, owner, .. } = SystemFacts::of(&vote.content.parameters);
+            let plain = name.strip_suffix(&format!(" ({owner})")).unwrap_or(&name);
+            let namesakes = by_name.entry(slug(plain)).or_default();
+
+            let is_same = |other: &&mut Self| {
+                owner.is_empty() || other.owner.is_empty() || is_same_name(&other.owner, &owner)
+            };
+            match namesakes.iter_mut().rfind(is_same) {
+                Some(known) => known.votes.push(vote),
+                None => namesakes.push(Self {
+                    owner,
+                    votes: vec![vote],
+                }),
+            }
+        }
+        by_name.into_values().flatten().collect()
+    }
+
+    /// When the use got its first approval. From then on, only a freeze, revocation or expiry ends it.
+    fn approved_at(
+        &self,
+        state: &SettledState<'_>,
+        uses: &Uses,
+        first: &ProposalState,
+    ) -> Option<Timestamp> {
+        let granted_at = |id| Some(state.grants.get(id)?.granted_at);
+        let own = self.votes.iter().filter_map(|vote| granted_at(vote.id));
+
+        let (_, terms) = first.content.action.grants()?;
+        let joined = uses.joined_by(state, terms, &first.content.parameters, Some(first));
+
+        // A later approval that names no use is about the whole system.
+        let undescribed = uses.all().iter();
+        let undescribed = undescribed
+            .filter(|found| found.facts.name.is_empty() && found.facts.owner.is_empty())
+            .flat_map(|found| &found.grants)
+            .filter_map(|id| granted_at(*id))
+            .filter(|at| *at >= first.opened_at);
+
+        own.chain(joined.and_then(|found| granted_at(found.id)))
+            .chain(undescribed)
+            .min()
+    }
+
+    /// The failure that leaves the use without an approval now. A proposal is often withdrawn to be corrected, so that
+    /// counts only if nothing else has become of the use.
+    fn in_force(&self, failures: &[Failure<'_>]) -> Option<usize> {
+        let decided = failures
+            .iter()
+            .rposition(|failure| failure.cause != Cause::Withdrawal);
+        let is_open = |vote: &&ProposalState| vote.status == ProposalStatus::Open;
+        if decided.is_some() || self.votes.iter().any(is_open) {
+            return decided;
+        }
+        failures.len().checked_sub(1)
+    }
+
+    fn endings(
+        &self,
+        state: &SettledState<'_>,
+        index: &UseIndex<'_>,
+        kind: GrantKind,
+        subject: &Subject,
+    ) -> Vec<StoppedUse> {
+        let says_in_use = |vote: &ProposalState| is_in_use(&vote.content.parameters);
+        let since_in_use = self.votes.iter().skip_while(|vote| !says_in_use(vote));
+        let Some(first) = since_in_use.clone().next() else {
+            return Vec::new();
+        };
+        let mut failures = Vec::from_iter(since_in_use.filter_map(|vote| Failure::of(state, vote)));
+        if failures.is_empty() {
+            return Vec::new();
+        }
+
+        let approved_at = self.approved_at(state, &index.uses(kind, subject), first);
+        failures.retain(|failure| approved_at.is_none_or(|approved| failure.at < approved));
+        let in_force = match approved_at {
+            Some(_) => None,
+            None => self.in_force(&failures),
+        };
+
+        let mut facts = SystemFacts::default();
+        let mut last_said_in_use = 0;
+        let mut endings = Vec::new();
+        for (position, failure) in failures.iter().enumerate() {
+            facts.update(SystemFacts::of(&failure.vote.content.parameters));
+            if says_in_use(failure.vote) {
+                last_said_in_use = position;
+            }
+            let is_in_force = in_force == Some(position);
+            if failure.cause == Cause::Withdrawal && !is_in_force {
+                continue;
+            }
+
+            let stopped = Use {
+                id: first.id,
+                subject: subject.clone(),
+                grants: Vec::new(),
+                facts: facts.clone(),
+            };
+            // What was switched off stays off, until a proposal says again that it is running.
+            let related = failures.iter().skip(last_said_in_use);
+            endings.push(StoppedUse {
+                is_in_force,
+                follows: related.map(|other| other.vote.id).collect(),
+                proposals: self.votes.iter().map(|vote| vote.id).collect(),
+                ..StoppedUse::new(failure.cause, failure.vote.id, failure.at, kind, stopped)
+            });
+        }
+        endings
+    }
+}
+
+impl StoppedUse {
+    /// Every vote that left a running use without its first approval, or `only` those of one subject. At most one for
+    /// each use is in force.
+    pub fn unapproved(
+        state: &SettledState<'_>,
+        index: &UseIndex<'_>,
+        only: Option<&Subject>,
+    ) -> Vec<Self> {
+        let subjects: BTreeSet<_> = match only {
+            Some(subject) => KINDS.map(|kind| (kind, subject)).into(),
+            None => {
+                let votes = state.proposals.with_parameter(IN_USE);
+                votes
+                    .filter(|vote| Failure::of(state, vote).is_some())
+                    .filter_map(|vote| vote.content.action.grants())
+                    .map(|(kind, terms)| (system_kind(kind), &terms.subject))
+                    .collect()
+            }
+        };
+
+        let mut found = Vec::new();
+        for (kind, subject) in subjects {
+            let all = Attempts::all(state, kind, subject);
+            for attempts in &all {
+                for mut ending in attempts.endings(state, index, kind, subject) {
+                    // While another use is approved, software is told yes and keeps nothing from running.
+                    ending.shares_subject =
+                        all.len() > 1 || !index.uses(kind, subject).all().is_empty();
+                    found.push(ending);
+                }
+            }
+        }
+        found
+    }
+}

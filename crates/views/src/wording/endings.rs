@@ -1,0 +1,61 @@
+//! How a use has ended, in the words that pages, mail and the report share.
+
+use super::names::Names;
+use super::owners::OWNER_UNTOLD;
+use super::words::shortened;
+use crate::model::switch_off::{Cause, StoppedUse};
+
+/// The words before the date of an ending.
+pub(crate) const fn label(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Freeze => "Frozen",
+        Cause::Revocation => "Revoked",
+        Cause::Expiry => "Expired",
+        Cause::Parent => "Its delegation ended",
+        Cause::Rejection => "Rejected",
+        Cause::Lapse => "Its vote lapsed",
+        Cause::Withdrawal => "Its proposal was withdrawn",
+    }
+}
+
+/// Why a use may have gone on after its ending.
+const fn doubt(cause: Cause) -> &'static str {
+    match cause {
+        Cause::Freeze => "no software is known to enforce its freeze",
+        Cause::Revocation => "no software is known to enforce its revocation",
+        Cause::Expiry => "no software is known to enforce its expiry",
+        Cause::Parent => "no software is known to enforce the end of its delegation",
+        Cause::Rejection => "it was already in use when the board rejected it",
+        Cause::Lapse => "it was already in use, and too few members voted to approve it",
+        Cause::Withdrawal => "it was already in use, and the proposal to approve it was withdrawn",
+    }
+}
+
+/// For the board: that nothing is known to enforce an ending, and whom to ask.
+pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
+    let name = names.grant(stop.stopped.id);
+    let doubt = doubt(stop.why());
+    let untold = if stop.is_owner_untold {
+        OWNER_UNTOLD
+    } else {
+        ""
+    };
+    let owner = match stop.stopped.facts.owner.as_str() {
+        "" => "the people who run it (no owner is on record)".to_owned(),
+        owner => format!("its owner, {},", shortened(owner, 120)),
+    };
+
+    match &stop.switched_off {
+        Some(record) => format!(
+            "{name} was recorded as switched off on {} ({}). That is a person's word: no software has confirmed it.",
+            names.moment(record.at()),
+            record.detail().unwrap_or_default()
+        ),
+        None if stop.is_in_force => {
+            format!("{name} may still be running: {doubt}. Ask {owner} to switch it off.{untold}")
+        }
+        None => format!(
+            "{name} may have kept running: {doubt}. There is no record that {owner} switched it off."
+        ),
+    }
+}
