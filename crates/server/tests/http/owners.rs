@@ -9,14 +9,18 @@ use std::time::{Duration, Instant};
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::action::RevocationTerms;
 use althing::testing::{TestGroup, actions};
-use althing::{Action, Command, Decision, Digest, GrantKind, Proposal, ProposalId, ProposalKind};
+use althing::{
+    Action, Command, Decision, Digest, GrantKind, GrantTerms, Proposal, ProposalId, ProposalKind,
+    Seconds,
+};
 use althing_app::import::columns::{Mapping, Register};
 use althing_app::import::{ImportPlan, ImportTerms};
-use althing_server::{Addressee, TokenScope, keep_owner_addresses};
+use althing_server::{Addressee, TokenScope, keep_imported_addresses, keep_owner_addresses};
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::forms::request::RequestForm;
 use althing_views::model::system_uses::{Use, UseIndex, Uses};
+use althing_views::uses::date;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::json;
@@ -418,4 +422,215 @@ fn an_abstention_s_reason_reaches_the_owner_only_if_the_member_sends_it() {
         let plans = chair.post("/plan", &body.to_string()).is(200).json();
         assert_eq!(plans["plans"][0]["drafts"][0]["rationale"], expected);
     }
+}
+
+/// Proposes the rows of a spreadsheet as an import does, and keeps their owners' addresses.
+fn import(group: &mut Group, rows: &[[&str; 5]]) -> Vec<ProposalId> {
+    let header = ["Name", "Subject", "Owner", "Owner email", "Review date"];
+    let rows = [&header].into_iter().chain(rows);
+    let rows = rows.map(|row| row.map(str::to_owned).to_vec());
+    let sheet = (String::new(), (1..).zip(rows).collect());
+    let register = Register::find(vec![sheet], &Mapping::default()).unwrap();
+
+    let (view, now) = (group.ledger.view().unwrap(), group.ledger.now());
+    let plan = ImportPlan::new(&view.state, None, now, &register, &ImportTerms::usual(now));
+    let state = SettledState::new(&view.state, now);
+    keep_imported_addresses(&group.dir.join("ledger"), &state, &plan).unwrap();
+    let drafts = plan.today.into_iter().map(|row| row.draft);
+    drafts.map(|draft| open(group, draft)).collect()
+}
+
+fn open(group: &Group, draft: ProposalDraft) -> ProposalId {
+    let view = group.ledger.view().unwrap();
+    let signed = group.keys[1].propose(draft, &view.state, group.ledger.now());
+    group
+        .ledger
+        .submit(Command::Propose(signed.unwrap()))
+        .unwrap();
+    let view = group.ledger.view().unwrap();
+    view.state.proposals.iter().next_back().unwrap().id
+}
+
+fn decide(group: &mut Group, id: ProposalId, decision: Decision) {
+    for member in [0, 1] {
+        let ballot = group.ballot(member, id, decision);
+        group.ledger.submit(ballot).unwrap();
+    }
+}
+
+#[test]
+fn a_rejected_use_that_is_in_use_may_be_running_until_someone_records_that_it_is_off() {
+    let mut group = Group::new();
+    let rows = [
+        ["Copilot", "gpt", "Police", "police@city.example", ""],
+        ["Copilot", "gpt", "Parks", "parks@city.example", ""],
+    ];
+    let [police, parks] = import(&mut group, &rows)[..] else {
+        panic!("expected two proposals")
+    };
+    decide(&mut group, police, Decision::Reject);
+    decide(&mut group, parks, Decision::Approve);
+    let (server, sent) = mailing(&group);
+    let chair = member(&server, &group, 0);
+
+    let text = |path: &str| chair.get(path).is(200).text();
+    let endings = || chair.get("/v1/status").json()["not_switched_off"].clone();
+    let flagged = || {
+        let rows = text("/inventory.csv?by=use");
+        let rows = rows
+            .lines()
+            .filter(|row| row.contains("may still be running"));
+        Vec::from_iter(rows.map(|row| row.split(',').next().unwrap().to_owned()))
+    };
+    let own_page = "/authorizations?subject=urn:model:gpt&kind=model&use=Copilot+(Police)";
+    let report = "/report?since=2020-01-01";
+    let request = "its owner, Police, to switch it off";
+    assert_eq!(endings().as_array().unwrap().len(), 1);
+    assert_eq!(endings()[0]["cause"], "rejection");
+    assert_eq!(endings()[0]["decision"], police.to_string());
+    assert_eq!(flagged(), ["Copilot (Police)"]);
+    assert!(text("/").contains(request) && !text("/").contains("was not told"));
+    assert!(text(report).contains(request));
+    assert!(text(own_page).contains("Record that it is off"));
+    assert!(!text(own_page).contains("every use"));
+    assert!(!page_of(&chair, parks).contains("Record that it is off"));
+
+    await_mail(&sent, "board@clinic.example", request);
+    await_mail(
+        &sent,
+        "police@city.example",
+        "URGENT: Copilot (Police) must stop",
+    );
+    let to_parks = await_mail(&sent, "parks@city.example", "is approved");
+    assert!(!to_parks.concat().contains("must stop"));
+
+    let path = format!("/proposals/{police}/switched-off");
+    chair.post(&path, &format!("use={parks}&note=No")).is(400);
+    chair
+        .post(&path, &format!("use={police}&note=IT+did"))
+        .is(303);
+    assert!(endings()[0].is_null() && flagged().is_empty());
+    assert!(text(own_page).contains("IT did") && text(report).contains("IT did"));
+
+    // It stays off through a second rejection, and its owner hears when it may run.
+    for (title, decision) in [("Again", Decision::Reject), ("At last", Decision::Approve)] {
+        let form = use_form("Copilot (Police)", "Police").and("title", title);
+        let draft = form.draft_in(&group.ledger.view().unwrap().state).unwrap();
+        let id = open(&group, draft);
+        decide(&mut group, id, decision);
+        assert!(endings()[0].is_null() && flagged().is_empty());
+    }
+    await_mail(&sent, "police@city.example", "Copilot (Police) is approved");
+    assert!(text(own_page).contains("Its approval") && text(report).contains("IT did"));
+}
+
+#[test]
+fn an_owner_gets_one_mail_for_the_reviews_that_fall_due_together() {
+    let mut group = Group::new();
+    let soon = date(group.ledger.now().saturating_add(Seconds::days(20)));
+    let rows = [
+        [
+            "Plate Reader",
+            "plates",
+            "Police",
+            "police@city.example",
+            &soon,
+        ],
+        [
+            "Gunfire Locator",
+            "shots",
+            "Police",
+            "Police@city.example",
+            &soon,
+        ],
+        [
+            "Translator",
+            "words",
+            "Police",
+            "police@city.example",
+            &soon,
+        ],
+        [
+            "Tree Counter",
+            "trees",
+            "Parks",
+            "parks@city.example",
+            &soon,
+        ],
+    ];
+    let unaddressed = rows.map(|[name, id, owner, _, review]| [name, id, owner, "", review]);
+    let ids = import(&mut group, &unaddressed);
+    for id in &ids {
+        decide(&mut group, *id, Decision::Approve);
+    }
+
+    // An address that is entered for an approved use is not told of the approval.
+    let view = group.ledger.view().unwrap();
+    let addresses = ids.iter().zip(rows);
+    let addresses = addresses.map(|(id, row)| (Addressee::Use(*id), row[3].parse().unwrap()));
+    let state = SettledState::new(&view.state, group.ledger.now());
+    keep_owner_addresses(
+        &group.dir.join("ledger"),
+        &state,
+        &Vec::from_iter(addresses),
+    )
+    .unwrap();
+    let (_server, sent) = mailing(&group);
+
+    let mails = await_mail(&sent, "police@city.example", ": 3 reviews are due\n");
+    assert_eq!(mails[0].matches("The board's review of").count(), 3);
+    assert!(!mails[0].contains("Tree Counter"));
+    await_mail(
+        &sent,
+        "parks@city.example",
+        "Tree Counter is due for review",
+    );
+
+    // The next round has only what is new.
+    group.pass(actions::freeze("plates", 3));
+    let mails = await_mail(&sent, "police@city.example", "Plate Reader must stop");
+    assert_eq!(mails.len(), 2);
+    assert!(!mails[1].contains("review"));
+}
+
+#[test]
+fn a_revoked_use_s_page_says_nothing_of_the_freeze_that_it_shared() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let [adverts, invoices] = [("Adverts", "People"), ("Invoices", "Finance")]
+        .map(|(name, owner)| pass(&mut group, &server, &use_form(name, owner)));
+    group.pass(actions::freeze("gpt", 3));
+    group.pass(Action::RevokeModel(RevocationTerms {
+        grant_id: Some(adverts),
+        subject: actions::model("gpt"),
+    }));
+
+    let revoked = page_of(&chair, adverts);
+    for words in ["may run again", "Propose to revoke", "Stop every use"] {
+        assert!(!revoked.contains(words), "{words}");
+    }
+    assert!(page_of(&chair, invoices).contains("this use may run again"));
+}
+
+#[test]
+fn the_inventory_knows_that_a_delegation_ends_with_its_parent() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let parent = group.pass(actions::authorize_agent("planner"));
+    let terms = GrantTerms::unlimited(actions::agent("booker"));
+    let child = group.pass(Action::Delegation { parent, terms });
+    group.pass(Action::RevokeAgent(RevocationTerms {
+        grant_id: None,
+        subject: actions::agent("planner"),
+    }));
+
+    let rows = chair.get("/inventory.csv?by=use").text();
+    let row = rows.lines().find(|row| row.starts_with("booker")).unwrap();
+    assert!(row.contains(",revoked,") && !row.contains("never"), "{row}");
+    let page = page_of(&chair, child);
+    assert!(page.contains("Its delegation ended") && !page.contains("Review it"));
+    let report = chair.get("/report?since=2020-01-01").text();
+    assert!(report.contains("its delegation ended") && !report.contains("suspended"));
 }

@@ -10,8 +10,9 @@ use althing_app::status::Alert;
 use althing_views::SettledState;
 use althing_views::feeds;
 use althing_views::model::notices::{NEWS, Notice, Topic, known, unsent};
-use althing_views::model::switch_off::{Ending, StoppedUse};
+use althing_views::model::switch_off::{Cause, Ending, StoppedUse};
 use althing_views::pages::LinkStyle;
+use althing_views::pages::board::switch_off;
 use althing_views::pages::card::Card;
 use althing_views::status::StatusSection;
 use althing_views::text::{escaped, escaped_lines};
@@ -58,8 +59,10 @@ pub(super) struct Letter {
     sent: BTreeSet<String>,
     pub(super) is_for_owner: bool,
     sections: Vec<(&'static str, Vec<String>)>,
-    /// Each item's system and news.
+    /// Each item's system and news, except for reviews.
     headlines: Vec<String>,
+    /// The same for reviews. An import makes many fall due on one day, so the subject line only counts them.
+    reviews: Vec<String>,
     /// The headlines that can't wait, which then have the subject line to themselves.
     alarms: Vec<String>,
 }
@@ -76,37 +79,48 @@ fn summary(headlines: &[String]) -> String {
 }
 
 impl Letter {
-    /// What the owner of a use has not been sent yet.
-    pub(super) fn to_owner(news: Vec<OwnerNews>, sent: &BTreeSet<String>) -> Self {
-        let mut letter = Self {
+    pub(super) fn to_owner() -> Self {
+        Self {
             is_for_owner: true,
-            sent: sent.clone(),
             ..Self::default()
-        };
-        for item in news {
-            if !sent.contains(&item.key) {
-                if item.is_stop {
-                    letter.alarms.push(item.headline.clone());
-                }
-                // Indenting keeps anyone's line breaks from passing for lines of the letter.
-                letter.add(
-                    item.heading,
-                    item.headline,
-                    escaped_lines(&item.text).join("\n    ") + "\n",
-                );
-            }
-            letter.keys.insert(item.key);
         }
-        letter
+    }
+
+    /// Adds what the owner has not been sent yet about one use, and returns the keys that are then known of it.
+    pub(super) fn add_use(
+        &mut self,
+        contact: &str,
+        news: Vec<OwnerNews>,
+        sent: &BTreeSet<String>,
+    ) -> BTreeSet<String> {
+        let keys = BTreeSet::from_iter(news.iter().map(|item| item.key.clone()));
+        for item in news.into_iter().filter(|item| !sent.contains(&item.key)) {
+            // One freeze has the same key for all of the uses that it stops.
+            self.keys.insert(format!("{contact} {}", item.key));
+            if item.is_stop {
+                self.alarms.push(item.headline.clone());
+            }
+            // Indenting keeps anyone's line breaks from passing for lines of the letter.
+            let text = escaped_lines(&item.text).join("\n    ") + "\n";
+            self.add(item.heading, item.headline, text);
+        }
+        keys
     }
 
     fn add(&mut self, heading: &'static str, headline: String, text: String) {
-        self.headlines.push(headline);
+        if heading == Topic::ReviewDue.heading() {
+            self.reviews.push(headline);
+        } else {
+            self.headlines.push(headline);
+        }
+        let is_for_owner = self.is_for_owner;
         match self
             .sections
             .iter_mut()
             .find(|(known, _)| *known == heading)
         {
+            // An owner can be on record for two proposals of one use.
+            Some((_, items)) if is_for_owner && items.contains(&text) => {}
             Some((_, items)) => items.push(text),
             None => self.sections.push((heading, vec![text])),
         }
@@ -122,10 +136,15 @@ impl Letter {
 
     pub(super) fn subject(&self, group: &str) -> String {
         if self.is_urgent() {
-            format!("URGENT: {} ({group})", summary(&self.alarms))
-        } else {
-            format!("{group}: {}", summary(&self.headlines))
+            return format!("URGENT: {} ({group})", summary(&self.alarms));
         }
+        let mut headlines = self.headlines.clone();
+        match &self.reviews[..] {
+            [] => {}
+            [one] => headlines.push(one.clone()),
+            all => headlines.push(format!("{} reviews are due", all.len())),
+        }
+        format!("{group}: {}", summary(&headlines))
     }
 
     /// The same for a retry, also after a restart. It changes once the letter has more to say, because mailboxes drop
@@ -136,16 +155,18 @@ impl Letter {
     }
 
     pub(super) fn text(&self) -> String {
+        // An owner has no page on which to find the rest.
+        let most = if self.is_for_owner { usize::MAX } else { MOST };
         let mut text = String::new();
         for (heading, items) in &self.sections {
             text += &format!("{heading}\n\n");
-            for item in items.iter().take(MOST) {
+            for item in items.iter().take(most) {
                 text += &format!("{item}\n");
             }
-            if items.len() > MOST {
+            if items.len() > most {
                 text += &format!(
                     "And {} more, which you find from Today.\n\n",
-                    items.len() - MOST
+                    items.len() - most
                 );
             }
         }
@@ -189,11 +210,11 @@ impl News<'_> {
         for stop in self.unenforced.iter().filter(|stop| stop.needs_attention()) {
             let key = format!("switch-off:{} {}", stop.decision, stop.stopped.id);
             // A board that upgrades may have years of expired uses. The pages list those.
-            let is_old = stop.cause == Ending::Expiry
+            let is_old = matches!(stop.why(), Cause::Expiry | Cause::Parent)
                 && stop.decided_at.saturating_add(NEWS) < self.state.at;
             if is_new(&key) && !is_old {
                 let page = match stop.cause {
-                    Ending::Expiry => LinkStyle::Paths.grant(stop.decision),
+                    Ending::Expiry => switch_off::link(stop),
                     _ => LinkStyle::Paths.proposal(stop.decision),
                 };
                 let link = self.link("When it is off, record that: ", &page);

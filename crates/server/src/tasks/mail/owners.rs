@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use super::letter::{Letter, News};
 use super::{MailAddress, MailSettings};
 use crate::board::drafts::Drafts;
+use crate::board::drafts::addresses::Contact;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing_views::wording::owners::Ownership;
 
 impl MailSettings {
-    /// One failure holds up no other owner, and is retried in the next round.
+    /// Sends each address one letter about all of its uses. One failure holds up no other owner, and is retried in the next round.
     pub(super) fn send_to_owners(
         &self,
         service: &Service,
@@ -20,18 +21,32 @@ impl MailSettings {
         let drafts = Drafts::new(&service.dir, state, state.at);
         drafts.drop_outdated_addresses()?;
 
+        let mut by_address = BTreeMap::<String, Vec<Contact<'_>>>::new();
+        for contact in drafts.contacts(names, |_| true)? {
+            let uses = by_address.entry(contact.address.to_lowercase());
+            uses.or_default().push(contact);
+        }
+
         let mut sent = BTreeMap::new();
         let mut outcome = Ok(());
-        for contact in drafts.contacts(names, |_| true)? {
-            let Ok(MailAddress(address)) = contact.address.parse() else {
+        for contacts in by_address.into_values() {
+            let Some(Ok(MailAddress(address))) = contacts.first().map(|it| it.address.parse())
+            else {
                 continue;
             };
-            let ownership = Ownership::of(state, names, contact.vote);
-            let letter = Letter::to_owner(ownership.news(&news.notices), &contact.sent);
+            let mut letter = Letter::to_owner();
+            let mut told = BTreeMap::new();
+            for contact in contacts {
+                let own = Ownership::of(state, names, contact.vote).news(&news.notices);
+                let keys = letter.add_use(&contact.id, own, &contact.sent);
+                if keys != contact.sent {
+                    told.insert(contact.id, keys);
+                }
+            }
 
             let delivered = self.deliver(service, &[&address], &letter, state.name.as_str());
-            if delivered.is_ok() && letter.keys != contact.sent {
-                sent.insert(contact.id, letter.keys);
+            if delivered.is_ok() {
+                sent.append(&mut told);
             }
             outcome = outcome.and(delivered);
         }
