@@ -1,22 +1,31 @@
 //! Looking for a name, a title, a reason, a subject, an id, a hash or a number.
 
+pub(crate) mod excerpt;
+
 use std::collections::BTreeMap;
 
-use unicode_normalization::UnicodeNormalization as _;
-use unicode_normalization::char::is_combining_mark;
+use unicode_normalization::char::{decompose_canonical, is_combining_mark};
 
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
-use althing::{Ballot, Digest, GrantKind, Member, NodeId, PublicKey};
+use althing::{Ballot, Digest, GrantKind};
 
 use super::SettledState;
 use crate::links::{self, LinkStyle, NavItem};
-use crate::model::facts::SystemFacts;
+use crate::model::facts::{SystemFacts, system_name};
+use crate::model::outcome::Outcome;
+use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::words;
 
 /// The number of things of one sort that are found at most.
 const MOST: usize = 50;
+
+/// The most passages that one result shows.
+const PASSAGES: usize = 3;
+
+/// A text that is searched, with its label, such as "Owner".
+type Field = (&'static str, String);
 
 /// Something that was found.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +38,64 @@ pub struct FoundItem {
     pub text: String,
     /// The words that somebody gave it, which promise nothing.
     pub title: String,
+}
+
+/// A result with the texts that it was found in.
+#[doc(hidden)]
+#[derive(Debug, Clone)]
+pub struct Hit {
+    pub(crate) item: FoundItem,
+    pub(crate) decision: Option<(Effect, Outcome)>,
+    /// What people wrote comes before identifiers.
+    fields: Vec<Field>,
+}
+
+impl From<FoundItem> for Hit {
+    fn from(item: FoundItem) -> Self {
+        Self::of(item, Vec::new())
+    }
+}
+
+impl Hit {
+    const fn of(item: FoundItem, fields: Vec<Field>) -> Self {
+        Self {
+            item,
+            decision: None,
+            fields,
+        }
+    }
+
+    /// Where it leads.
+    pub fn link(&self) -> &str {
+        &self.item.link
+    }
+
+    /// Excerpts with those of the [folded] `words` that its name and title don't show.
+    pub(crate) fn passages(&self, words: &str) -> Vec<Field> {
+        let name = match &self.decision {
+            Some((Effect { label, .. }, _)) => format!(
+                "{} {}",
+                label.name,
+                label.tag.as_deref().unwrap_or_default()
+            ),
+            None => self.item.text.clone(),
+        };
+        let mut shown = format!("{name} {}", self.item.title);
+
+        let mut passages = Vec::new();
+        for word in words.split_whitespace() {
+            if passages.len() == PASSAGES || has_all(&shown, word) {
+                continue;
+            }
+            if let Some((label, text)) = self.fields.iter().find(|(_, text)| has_all(text, word))
+                && let Some(passage) = excerpt::around(text, word)
+            {
+                shown.extend([" ", &passage]);
+                passages.push((*label, passage));
+            }
+        }
+        passages
+    }
 }
 
 /// Everything that has all of the words, whatever their case; the newest decisions first.
@@ -47,63 +114,107 @@ pub fn search_with(
     text: &str,
     links: LinkStyle,
 ) -> Vec<FoundItem> {
+    let hits = hits(state, names, ballots, text, links);
+    hits.into_iter().map(|hit| hit.item).collect()
+}
+
+/// As [`search_with`], with what each result was found by.
+#[doc(hidden)]
+#[must_use]
+pub fn hits(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    ballots: &[Ballot],
+    text: &str,
+    links: LinkStyle,
+) -> Vec<Hit> {
     let number = text.trim().parse().ok();
-    let text = folded(text);
-    let has_all = |found: &str| has_all(found, &text);
     let number = number.filter(|it| (1..=state.recorded.entries).contains(it));
-    let entry = number.map(|number| entry(number, links));
-    let words_of_member = |id: NodeId, member: &Member| {
-        let keys = [member.voting_key(), member.machine_key.as_ref()];
-        let keys = keys.into_iter().flatten().map(PublicKey::fingerprint);
-        let keys: String = keys.map(|it| format!(" {it}")).collect();
-        format!("{} {} {id}{keys}", member.name, names.person(id))
-    };
-    let members = state.members.ever();
-    let members = members.filter(|(id, member)| has_all(&words_of_member(*id, member)));
-    let members = members.map(|(id, _)| found("member", links.node(id), names.person(id)));
-    // A system is found by everything that was ever said about it, such as an earlier owner.
-    let mut subjects = BTreeMap::<(GrantKind, &str), String>::new();
-    for proposal in state.proposals.iter() {
+    let mut hits = Vec::from_iter(number.map(|number| Hit::from(entry(number, links))));
+
+    let words = folded(text);
+    hits.extend(members(state, names, &words, links));
+    hits.extend(systems(state, names, &words, links));
+    hits.extend(decisions(state, names, ballots, &words, links));
+    hits
+}
+
+fn members(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: LinkStyle) -> Vec<Hit> {
+    let members = state.members.ever().filter_map(|(id, member)| {
+        let mut fields = vec![
+            ("Name", names.person(id)),
+            ("Short name", member.name.to_string()),
+            ("Id", id.to_string()),
+        ];
+        let keys = member.voting_key().into_iter().chain(&member.machine_key);
+        fields.extend(keys.map(|key| ("Key", key.fingerprint().to_string())));
+        have_all(&fields, words)
+            .then(|| Hit::of(found("member", links.node(id), names.person(id)), fields))
+    });
+    members.take(MOST).collect()
+}
+
+/// A system is found by everything that was ever said about it, such as an earlier owner.
+fn systems(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: LinkStyle) -> Vec<Hit> {
+    let mut subjects = BTreeMap::<(GrantKind, &str), Vec<Field>>::new();
+    for proposal in state.proposals.iter().rev() {
         if let Some((kind, terms)) = proposal.content.action.grants() {
-            let id = terms.subject.as_str();
-            let said = subjects.entry((kind, id)).or_insert_with(|| id.to_owned());
-            said.extend(
-                SystemFacts::of(&proposal.content.parameters)
-                    .stated()
-                    .flat_map(|(_, fact)| [" ", fact]),
-            );
+            let facts = SystemFacts::of(&proposal.content.parameters);
+            let fields = subjects.entry((kind, terms.subject.as_str())).or_default();
+            fields.extend(facts.stated().map(|(label, fact)| (label, fact.clone())));
         }
     }
-    let subjects = subjects.into_iter().filter(|(_, said)| has_all(said));
-    let subjects = subjects.map(|((kind, subject), _)| {
-        let question = [("subject", subject.to_owned()), ("kind", kind.to_string())];
-        let link = links::query(&links.place(NavItem::Authorizations), question);
-        found(kind.name(), link, names.system(subject))
-    });
-    let mut reasons = BTreeMap::<Digest, String>::new();
-    for ballot in ballots {
-        reasons
-            .entry(ballot.proposal)
-            .or_default()
-            .extend([" ", ballot.rationale.as_str()]);
-    }
-    let decisions =
-        state.proposals.iter().rev().filter(|it| {
-            has_all(&(words_of(it) + reasons.get(&it.hash).map_or("", String::as_str)))
-        });
-    let decisions = decisions.map(|it| FoundItem {
-        title: words::title_of(names, &it.content),
-        ..found(
-            "decision",
-            links.proposal(it.id),
-            words::effect(state, names, it),
-        )
-    });
-    let all = entry
+
+    let systems = subjects
         .into_iter()
-        .chain(members.take(MOST))
-        .chain(subjects.take(MOST));
-    all.chain(decisions.take(MOST)).collect()
+        .filter_map(|((kind, subject), mut fields)| {
+            fields.push(("Identifier", subject.to_owned()));
+            if !have_all(&fields, words) {
+                return None;
+            }
+            let question = [("subject", subject), ("kind", kind.name())];
+            let link = links::query(&links.place(NavItem::Authorizations), question);
+            Some(Hit::of(
+                found(kind.name(), link, names.system(subject)),
+                fields,
+            ))
+        });
+    systems.take(MOST).collect()
+}
+
+fn decisions(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    ballots: &[Ballot],
+    words: &str,
+    links: LinkStyle,
+) -> Vec<Hit> {
+    let mut reasons = BTreeMap::<Digest, Vec<&Ballot>>::new();
+    for ballot in ballots {
+        reasons.entry(ballot.proposal).or_default().push(ballot);
+    }
+
+    let decisions = state.proposals.iter().rev().filter_map(|vote| {
+        let fields = fields_of(vote, reasons.get(&vote.hash).map_or(&[], Vec::as_slice));
+        if !have_all(&fields, words) {
+            return None;
+        }
+        let item = FoundItem {
+            title: words::title_of(names, &vote.content),
+            ..found(
+                "decision",
+                links.proposal(vote.id),
+                words::effect(state, names, vote),
+            )
+        };
+        let decision = Some((Effect::of(state, names, vote), Outcome::of(vote)));
+        Some(Hit {
+            item,
+            decision,
+            fields,
+        })
+    });
+    decisions.take(MOST).collect()
 }
 
 /// The models and agents with all of the words that were used here, whether the group has heard of them or not.
@@ -127,16 +238,37 @@ pub(crate) fn has_all(text: &str, words: &str) -> bool {
     !words.trim().is_empty() && words.split_whitespace().all(|word| text.contains(word))
 }
 
+fn have_all(fields: &[Field], words: &str) -> bool {
+    let texts = Vec::from_iter(fields.iter().map(|(_, text)| text.as_str()));
+    has_all(&texts.join(" "), words)
+}
+
 /// In lower case, without accents, which not every keyboard has, and without hyphens, on which spellings differ.
 pub(crate) fn folded(text: &str) -> String {
     // Descriptions are long, and most need no normalizing.
     if text.is_ascii() {
         return text.to_ascii_lowercase().replace('-', "");
     }
-    let letters = text
-        .nfd()
-        .filter(|letter| !is_combining_mark(*letter) && !"-‐‑–".contains(*letter));
-    String::from_iter(letters).to_lowercase()
+    let mut folded = String::with_capacity(text.len());
+    for letter in text.chars() {
+        fold_into(&mut folded, letter);
+    }
+    folded
+}
+
+/// Appends one [folded] character. It must not depend on its neighbours, so that a match can be traced back to the text.
+fn fold_into(folded: &mut String, letter: char) {
+    decompose_canonical(letter, |part| {
+        for small in part.to_lowercase() {
+            match small {
+                '-' | '‐' | '‑' | '–' => {}
+                'ς' => folded.push('σ'),
+                'ß' => folded.push_str("ss"),
+                _ if is_combining_mark(small) => {}
+                _ => folded.push(small),
+            }
+        }
+    });
 }
 
 /// An entry that was found.
@@ -155,19 +287,30 @@ fn found(sort: &'static str, link: String, text: String) -> FoundItem {
 }
 
 /// What a decision is found by, including the case for it and the reasons that voters gave.
-fn words_of(proposal: &ProposalState) -> String {
+fn fields_of(proposal: &ProposalState, ballots: &[&Ballot]) -> Vec<Field> {
     let content = &proposal.content;
-    let subject = content.action.subject().unwrap_or_default();
-    let kind = content.action.kind();
-    let mut words = format!(
-        "{} {kind} {subject} {} {} {}",
-        content.title, proposal.id, proposal.hash, content.description
-    );
+    let name = system_name(&content.parameters).unwrap_or_default();
+    let mut fields = vec![
+        ("Name", name.to_owned()),
+        ("Description", content.description.to_string()),
+    ];
 
     let voters = proposal.electorate.values();
-    for vote in voters.flat_map(|voter| voter.vote.iter().chain(&voter.late_vote)) {
-        words.push(' ');
-        words.push_str(vote.ballot.content().rationale.as_str());
-    }
-    words
+    let votes = voters.flat_map(|voter| voter.vote.iter().chain(&voter.late_vote));
+    let ballots = votes
+        .map(|vote| vote.ballot.content())
+        .chain(ballots.iter().copied());
+    let reasons = ballots
+        .map(|ballot| ballot.rationale.as_str())
+        .filter(|reason| !reason.is_empty());
+    fields.extend(reasons.map(|reason| ("A member's reason", reason.to_owned())));
+
+    fields.extend([
+        ("Identifier", content.action.subject().unwrap_or_default()),
+        ("Title", content.title.to_string()),
+        ("Kind", content.action.kind().to_string()),
+        ("Id", proposal.id.to_string()),
+        ("Hash", proposal.hash.to_string()),
+    ]);
+    fields
 }

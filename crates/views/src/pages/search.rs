@@ -1,25 +1,85 @@
-//! Everything that was found.
+//! Everything that was found, with the matching words marked.
 
 use maud::{Markup, html};
 
-use super::parts;
-use crate::search::FoundItem;
-use crate::text::escaped;
+use super::icons::Icon;
+use super::{effect, parts};
+use crate::model::outcome::Outcome;
+use crate::search::{FoundItem, Hit, excerpt, folded};
+use crate::text::{escaped, plural};
+use crate::wording::effect::Effect;
+use crate::wording::words::capitalized;
 
 /// The page.
 #[must_use]
 pub fn page(text: &str, found: &[FoundItem]) -> Markup {
+    results(text, &Vec::from_iter(found.iter().cloned().map(Hit::from)))
+}
+
+/// As [`page`], with the passages that each result was found by.
+#[doc(hidden)]
+#[must_use]
+pub fn results(text: &str, hits: &[Hit]) -> Markup {
+    let words = folded(text);
     html! {
-        p role="status" {
+        p.soft role="status" {
             @if text.is_empty() { "Search for a system, its owner, a member, a title, a reason or an entry number." }
-            @else if found.is_empty() { "No results for “" (parts::said(text)) "”." }
-            @else { (crate::text::plural(found.len(), "result")) " for “" (parts::said(text)) "”." }
+            @else if hits.is_empty() { "No results for “" (parts::said(text)) "”. Try fewer words, or a part of a word." }
+            @else { (plural(hits.len(), "result")) " for “" (parts::said(text)) "”." }
         }
-        ul.due {
-            @for item in found {
-                li { a href=(item.link) { (escaped(&item.text)) }
-                    p { (item.sort) @if !item.title.is_empty() { ", called “" (parts::said(&item.title)) "”" } } }
+        @if !hits.is_empty() {
+            div.cards.wide { ol.events #results { @for hit in hits { (row(hit, &words)) } } }
+        }
+    }
+}
+
+fn row(hit: &Hit, words: &str) -> Markup {
+    let item = &hit.item;
+    let passages = html! {
+        @if !item.title.is_empty() { p.soft { q { (marked(&item.title, words)) } } }
+        @for (label, passage) in hit.passages(words) { p.soft { (label) ": " (marked(&passage, words)) } }
+    };
+    html! {
+        li {
+            @match &hit.decision {
+                Some((effect, outcome)) => (decision(&item.link, effect, *outcome, words, &passages)),
+                None => {
+                    span.verb { @if item.sort == "member" { (Icon::Person) } @else { (Icon::Document) } (capitalized(item.sort)) }
+                    div.lede { h3.effect { a.name.whole href=(item.link) { (marked(&item.text, words)) } } (passages) }
+                },
             }
         }
     }
+}
+
+fn decision(
+    link: &str,
+    shown: &Effect,
+    outcome: Outcome,
+    words: &str,
+    passages: &Markup,
+) -> Markup {
+    html! {
+        (effect::verb(shown.verb, outcome))
+        div.lede {
+            h3.effect {
+                a.name.whole href=(link) { (marked(&shown.label.name, words)) }
+                @if let Some(tag) = &shown.label.tag { " " span.id { (marked(tag, words)) } }
+                " " span.term { (escaped(&shown.term)) }
+            }
+            (passages)
+        }
+        p.when { (parts::outcome(outcome)) }
+    }
+}
+
+/// As [`parts::said`], with the matches of `words` marked. The text is split first, so a search can't match an escape.
+fn marked(text: &str, words: &str) -> Markup {
+    let mut pieces = Vec::new();
+    let mut position = 0;
+    for found in excerpt::matches(text, words) {
+        pieces.push(html! { (escaped(&text[position..found.start])) mark { (escaped(&text[found.clone()])) } });
+        position = found.end;
+    }
+    html! { bdi { (parts::join(pieces)) (escaped(&text[position..])) } }
 }

@@ -12,6 +12,7 @@ mod margins;
 mod mistakes;
 mod pages;
 mod proposals;
+mod search;
 mod shapes;
 mod status;
 mod system_uses;
