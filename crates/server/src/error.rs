@@ -24,6 +24,8 @@ pub(crate) struct HttpError {
     pub(crate) detail: String,
     /// Advice for the client.
     pub(crate) hint: Option<String>,
+    /// Whether the hint is only for programmers, so that pages leave it out.
+    pub(crate) is_hint_about_api: bool,
 }
 
 /// The most characters of a detail, which may quote the client.
@@ -36,6 +38,7 @@ impl HttpError {
             code,
             detail: detail.to_string().chars().take(MAX_DETAIL).collect(),
             hint: None,
+            is_hint_about_api: false,
         }
     }
 
@@ -66,7 +69,34 @@ impl HttpError {
 
     pub(crate) fn hint(mut self, hint: impl Display) -> Self {
         self.hint = Some(hint.to_string());
+        self.is_hint_about_api = false;
         self
+    }
+
+    /// A hint that names a route.
+    pub(crate) fn api_hint(self, hint: impl Display) -> Self {
+        Self {
+            is_hint_about_api: true,
+            ..self.hint(hint)
+        }
+    }
+
+    pub(crate) fn hint_for_people(&self) -> Option<&str> {
+        if self.is_hint_about_api {
+            return None;
+        }
+        self.hint.as_deref()
+    }
+
+    /// The error that a response reports. The framework's own refusals carry none, and get a general one.
+    pub(crate) fn of(response: &Response) -> Option<Self> {
+        if let Some(error) = response.extensions().get::<Self>() {
+            return Some(error.clone());
+        }
+        let status = response.status();
+        status
+            .is_client_error()
+            .then(|| Self::new(status, "request.malformed", "the request can't be read"))
     }
 
     fn document(&self) -> Value {
@@ -159,7 +189,8 @@ impl From<ReplayError> for HttpError {
 
 impl From<NoSuchPoint> for HttpError {
     fn from(error: NoSuchPoint) -> Self {
-        Self::not_found(error.code(), error).hint("GET /v1/ledger says how many entries there are")
+        Self::not_found(error.code(), error)
+            .api_hint("GET /v1/ledger says how many entries there are")
     }
 }
 

@@ -38,6 +38,15 @@ impl EvidenceSummary {
         Self::naming(state, found, &state.members.name_of(found.node))
     }
 
+    /// Calls the member by the name that pages use.
+    #[doc(hidden)]
+    pub fn use_display_name(&mut self, state: &SettledState<'_>, names: &Names<'_>) {
+        self.node.name = names.person(self.node.id);
+        if let Some(found) = state.evidence.iter().find(|found| found.entry == self.seq) {
+            self.sentence = Self::naming(state, found, &self.node.name).sentence;
+        }
+    }
+
     pub(crate) fn naming(state: &SettledState<'_>, found: &FoundEvidence, person: &str) -> Self {
         let node = NodeName::of(state, found.node);
         let proposal_id = match &found.place {

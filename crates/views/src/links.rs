@@ -66,8 +66,8 @@ impl NavItem {
             Self::Proposals => ("proposals", "Decisions"),
             Self::Authorizations => ("authorizations", "Inventory"),
             Self::Nodes => ("nodes", "Members"),
-            Self::Timeline => ("timeline", "Timeline"),
-            Self::Evidence => ("evidence", "Conflicts"),
+            Self::Timeline => ("timeline", "History"),
+            Self::Evidence => ("evidence", "Double signing"),
             Self::Verify => ("verify", "Verify"),
         }
     }

@@ -155,7 +155,7 @@ impl StatusSection {
     #[doc(hidden)]
     pub const OTHERS: &'static str = "Other open votes";
 
-    const CONFLICTS: &'static str = "Conflicting signatures";
+    const CONFLICTS: &'static str = "Double signing";
 
     /// The heading of votes that wait for the member itself.
     pub const YOURS: &'static str = "Waiting for your vote";

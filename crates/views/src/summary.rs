@@ -1,11 +1,12 @@
 //! Short summaries of events, with links to the members and proposals that they mention.
 
+mod board;
+
 use std::fmt;
 
-use super::text::{contradiction, escaped, failure, plural, time};
+use super::text::{contradiction, failure, plural, time};
 use crate::model::outcome::Outcome;
 use crate::wording::vocabulary::Vocabulary;
-use crate::wording::words;
 use althing::{Decision, Event, NodeId, ProposalId, ProposalStatus, State};
 
 /// A piece of a summary.
@@ -37,7 +38,6 @@ impl fmt::Display for EventSummary {
 /// A summary in the making, with the state that knows names and proposals.
 struct Draft<'a> {
     state: &'a State,
-    vocabulary: Vocabulary<'a>,
     parts: Vec<SummaryPart>,
 }
 
@@ -48,10 +48,7 @@ impl Draft<'_> {
     }
 
     fn node(mut self, node: NodeId) -> Self {
-        let name = match self.vocabulary {
-            Vocabulary::Ledger => self.state.members.name_of(node),
-            Vocabulary::Board(names) => names.person(node),
-        };
+        let name = self.state.members.name_of(node);
         self.parts.push(SummaryPart::Node(node, name));
         self
     }
@@ -60,10 +57,7 @@ impl Draft<'_> {
     fn proposal(mut self, event: &Event) -> Self {
         if let Some(id) = event.proposal() {
             let known = self.state.proposals.get(id);
-            let sentence = known.map(|vote| match self.vocabulary {
-                Vocabulary::Ledger => self.state.preview_of(vote).sentence,
-                Vocabulary::Board(names) => escaped(&words::effect(self.state, names, vote)),
-            });
+            let sentence = known.map(|vote| self.state.preview_of(vote).sentence);
             let sentence = sentence.unwrap_or_else(|| id.short());
             self.parts.push(SummaryPart::Proposal(id, sentence));
         }
@@ -78,11 +72,7 @@ impl Draft<'_> {
         };
         match event {
             Event::ProposalCreated(signed) => {
-                let title = match says.vocabulary {
-                    Vocabulary::Ledger => signed.content().title.to_string(),
-                    Vocabulary::Board(names) => words::title_of(names, signed.content()),
-                };
-                let title = format!(" Its title: \"{title}\"");
+                let title = format!(" Its title: \"{}\"", signed.content().title);
                 says.text(" proposes: ").proposal(event).text(title)
             }
             Event::VoteCast(signed) => {
@@ -165,13 +155,8 @@ impl EventSummary {
     /// Summarizes an event. `state` may be from a later point in the history.
     #[must_use]
     pub fn of(event: &Event, state: &State) -> Self {
-        Self::worded(event, state, Vocabulary::Ledger)
-    }
-
-    pub(crate) fn worded(event: &Event, state: &State, vocabulary: Vocabulary<'_>) -> Self {
         let says = Draft {
             state,
-            vocabulary,
             parts: Vec::new(),
         };
         let says = match event.is_cause() {
@@ -179,5 +164,12 @@ impl EventSummary {
             false => says.consequence(event),
         };
         Self(says.parts)
+    }
+
+    pub(crate) fn worded(event: &Event, state: &State, vocabulary: Vocabulary<'_>) -> Self {
+        match vocabulary {
+            Vocabulary::Ledger => Self::of(event, state),
+            Vocabulary::Board(names) => board::summary(event, state, names),
+        }
     }
 }

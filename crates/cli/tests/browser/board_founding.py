@@ -21,11 +21,11 @@ navigator.credentials.get = async (options) => {
 }; null"""
 
 
-def invite_founders(site, names, *options):
+def invite_founders(site, names, *options, board="Ethics board"):
     port = free_port()
     site.url = f"http://localhost:{port}{'/board' if site.is_phone else ''}"
     invited = [part for name in names for part in ("--invite", name)]
-    founders = site.run("init", "--name", "Ethics board", "--url", site.url, *invited)["founders"]
+    founders = site.run("init", "--name", board, "--url", site.url, *invited)["founders"]
     inner = site.serve(site.url, "--access", "tokens", *options)
     site.nginx(port, f"location / {{ proxy_pass http://127.0.0.1:{inner}; }}")
     return inner, [founder["link"] for founder in founders]
@@ -153,6 +153,7 @@ def lose_the_host(site, inner, people, subject):
 
     def propose_removal():
         chen.goto(site.url + "/nodes")
+        chen.click("#members summary:has-text('Åsa Lind')")
         chen.click("article:has-text('Åsa Lind') >> text=Propose removal")
         chen.fill("[name=title]", "Åsa has left")
         chen.click("button:has-text('Preview')")

@@ -62,6 +62,7 @@ def visitor_votes_in_the_demo(site):
 
 
 def join_and_vote(site, operator):
+    operator.click("#manage > summary")
     operator.fill("[name=name]", "Ethics")
     operator.click("text=Create invitation link")
     link = operator.get_attribute(".share a", "href")
@@ -104,6 +105,7 @@ def join_and_vote(site, operator):
     )
     member.goto(site.url.removesuffix("/board").replace("localhost", "127.0.0.1") + "/webmail")
     member.click("a")
+    member.click("#manage > summary")
     site.run("key", "import", "ethics", download(member, "#save-recovery", site.dir / "recovery.pem"))
     check(
         site.run("vote", first, "abstain", "--as", "ethics")["recorded"], "the recovery file signs on the command line"
@@ -277,7 +279,8 @@ def report_to_an_auditor(site, member):
         "signatures of members" in verified(member) and member.is_visible("#verify-result .notice.good"),
         "signatures are verified",
     )
-    member.click("nav.pages >> text=Report")
+    member.click(".crumbs >> text=Audit")
+    member.click("text=Make a report")
     member.click("text=Make the report")
     file = download(member, "text=Download as one file", site.dir / "report.html")
     site.inspect(member, "report-page")

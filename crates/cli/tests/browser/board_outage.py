@@ -47,6 +47,7 @@ def stop_without_the_host(site):
     host.kill()
 
     birch = site.person(urls["birch"] + "/authorizations")
+    birch.click("text=Log in with a token")
     birch.fill("#token", token)
     birch.click("form.login button")
     birch.click("tr:has-text('triage') th a")

@@ -107,6 +107,7 @@ class Board:
     def invite(self, inviter, name, option):
         """Returns the invitee's new phone, once the inviter has typed its fingerprint."""
         page = self.open(inviter, "/nodes")
+        page.click("#manage > summary")
         page.fill("[action$='/invitations'] [name=name]", name)
         page.check(f"[name={option}]")
         page.click("text=Create invitation link")

@@ -142,7 +142,7 @@ def a_thousand_systems(site):
         "/authorizations?words=secretary&sort=-review": "1080 uses",
         "/review": "Mark the rest as approved",
         "/proposals": "50 of 1080 decisions",
-        "/search?q=secretary": "model",
+        "/search?q=secretary": "Owner: Office of the Secretary",
         "/stop": "Freeze everything instead",
         "/timeline": "chair",
     }.items():

@@ -211,6 +211,7 @@ class Site(ExitStack):
 
     def with_token(self, name, path, *options):
         page = self.person(self.url + path)
+        page.click("text=Log in with a token")
         page.fill("#token", self.run("token", "create", name, "--scope", "read", *options)["secret"])
         page.click("form.login button")
         page.wait_for_selector(f".reader:has-text('{name}')")

@@ -63,7 +63,7 @@ def leads_from_question_to_answer(server, ledger):
     check(page.locator("#timeline-rows > li").count() == 2, "a proposal: its entries")
     page.fill("[name=q]", "sepsis")
     page.keyboard.press("Enter")
-    page.click("main a:text-is('did:example:sepsis-warning')")
+    page.click("#results li:has(.verb:text-is('Model')) a")
     check("revoked" in page.inner_text("#standing").lower(), "a search: its answer")
     page.click("nav.sections >> text=Inventory")
     page.click("th a:has-text('sepsis-warning')")
@@ -231,6 +231,7 @@ def a_members_own_server_signs(ledger, browser):
         page = server.open("/")
         page.click(".label:has-text('for your vote') + .cards a")
         page.click("main >> text=Log in")
+        page.click("text=Log in with a token")
         page.fill("#token", ledger.token("sign"))
         page.keyboard.press("Enter")
         page.wait_for_selector("text=This server signs for coast")
@@ -298,6 +299,7 @@ def a_token_opens_the_pages(ledger, browser):
         server.url += "/council"
         page = server.open("/evidence")
         looks_right(page, "login")
+        page.click("text=Log in with a token")
         page.fill("#token", token)
         page.click("button:has-text('Log in')")
         page.wait_for_url(server.url + "/evidence")
@@ -307,7 +309,7 @@ def a_token_opens_the_pages(ledger, browser):
         page.goto(server.url + "/verify")
         check("verified all" in verified(page), "login: it verifies")
         page.click("text=Log out")
-        page.wait_for_selector("form.login")
+        page.wait_for_selector("#login-passkey")
         check(page.context.cookies() == [], "logout: no cookie")
         # Browsers put down that they were refused.
         page.errors = [error for error in page.errors if "401" not in error]

@@ -497,7 +497,7 @@ fn keys_get_lost_and_stolen(year: &Year) {
     assert!(
         year.ok("clinic", "status")
             .stdout
-            .contains("Conflicting signatures")
+            .contains("Double signing")
     );
     year.accused("clinic", &["eir"]);
     // Its owner changes it; the thief has nothing left.

@@ -245,7 +245,7 @@ fn member(state: &State, wanted: &str) -> Result<NodeId, HttpError> {
     let found = wanted.parse().ok().filter(has_id);
     found.or_else(|| named().map(|(id, _)| id)).ok_or_else(|| {
         HttpError::not_found("member.unknown", "there is no such member")
-            .hint("GET /v1/nodes lists them")
+            .api_hint("GET /v1/nodes lists them")
     })
 }
 

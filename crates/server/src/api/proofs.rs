@@ -161,7 +161,7 @@ pub(crate) async fn kept_checkpoints(asker: Asker) -> Result<Json<Value>, HttpEr
 
 fn not_selected(error: SelectError) -> HttpError {
     HttpError::conflict(error.code(), error)
-        .hint("POST /v1/state-records returns a checkpoint that members can sign for receipts")
+        .api_hint("POST /v1/state-records returns a checkpoint that members can sign for receipts")
 }
 
 fn not_completed(error: CompletionError) -> HttpError {

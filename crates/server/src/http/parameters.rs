@@ -110,7 +110,10 @@ impl Parameters {
     pub(crate) fn end(self) -> Result<(), HttpError> {
         match self.0.first() {
             None => Ok(()),
-            Some((name, _)) => Err(bad(name, "unknown parameter: see GET /openapi.json")),
+            Some((name, _)) => {
+                Err(bad(name, "unknown parameter")
+                    .api_hint("GET /openapi.json lists the parameters"))
+            }
         }
     }
 }

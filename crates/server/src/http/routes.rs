@@ -103,6 +103,13 @@ pub(crate) fn router(service: &Arc<Service>) -> Router {
         if path == traces::ROUTE {
             handler = handler.route_layer(from_fn(traces::with_status));
         }
+        if [".csv", ".ics", ".atom"]
+            .iter()
+            .any(|end| path.ends_with(end))
+        {
+            let board = pages::Board::Founded(Arc::clone(service));
+            handler = handler.route_layer(from_fn_with_state(board, pages::errors::of_downloads));
+        }
         router = router.route(path, handler);
     }
     // Not with `from_fn`, which copies all layers below it once more for each request.
@@ -170,14 +177,14 @@ impl AsRef<[u8]> for SentAnswer {
     }
 }
 
-async fn other_method() -> HttpError {
+pub(crate) async fn other_method() -> HttpError {
     let status = StatusCode::METHOD_NOT_ALLOWED;
     HttpError::new(
         status,
         "request.method",
         "this route does not support the method",
     )
-    .hint("GET /openapi.json lists the routes and methods")
+    .api_hint("GET /openapi.json lists the routes and methods")
 }
 
 /// Sees to it that no browser takes an answer for something else, or into a page of another origin, and that every
@@ -185,9 +192,8 @@ async fn other_method() -> HttpError {
 pub(crate) fn guarded(mut response: Response, asks_for_password: bool) -> Response {
     const RESOURCES: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
     let is_told = response.extensions().get::<HttpError>().is_some();
-    if response.status().is_client_error() && !is_told {
-        let (status, message) = (response.status(), "the request can't be read");
-        response = HttpError::new(status, "request.malformed", message).into_response();
+    if !is_told && let Some(error) = HttpError::of(&response) {
+        response = error.into_response();
     }
     let is_unknown = response.status() == StatusCode::UNAUTHORIZED;
     let headers = response.headers_mut();

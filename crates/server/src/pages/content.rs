@@ -4,7 +4,7 @@ use super::{Content, PageContent, PageSource};
 use crate::api::group::find_evidence;
 use crate::api::history::{HistoryCursor, HistoryQuery};
 use crate::error::HttpError;
-use crate::http::parameters::{Parameters, bad};
+use crate::http::parameters::Parameters;
 use althing::{Digest, ProposalStatus};
 use althing_views::evidence::EvidenceView;
 use althing_views::nodes::NodeName;
@@ -15,7 +15,7 @@ use althing_views::pages::parts;
 use althing_views::pages::timeline::TimelinePart;
 use althing_views::pages::verify::{LineSource, VerifyPage};
 use althing_views::pages::{self, LinkStyle, NavItem, links};
-use althing_views::search;
+use althing_views::search::{self, Hit};
 use althing_views::wording::vocabulary::Vocabulary;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -44,6 +44,7 @@ pub(super) fn part<'a, T>(
 }
 
 pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    let is_opening = parameters.names().next().is_none();
     let mut query = HistoryQuery::take(parameters, HistoryCursor::Before(u64::MAX))?;
     // The lines are a link away.
     (query.limit, query.longest_line) = (ROWS, 0);
@@ -59,7 +60,7 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let members = source.state.members.ever();
     let nodes: Vec<String> = members.map(|(_, member)| member.name.to_string()).collect();
     let (first, last) = part.looked_at.unwrap_or((1, source.view.head.seq));
-    let body = pages::timeline::part(
+    let history = pages::timeline::part_with(
         &TimelinePart {
             rows: &part.rows,
             filter: &query.filter,
@@ -68,11 +69,19 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
             older: (first > 1).then(|| link("before", first)),
             looked_at: part.looked_at,
         },
+        &|name| source.names.person_named(name),
         LINKS,
     );
     let place = [("after", (first - 1).to_string())];
     let twin = links::query("/v1/log", place.into_iter().chain(query.filter.parts()));
-    Ok(PageContent::of(NavItem::Timeline, twin, body))
+    if !is_opening {
+        return Ok(PageContent::of(NavItem::Timeline, twin, history));
+    }
+    let body = board::audit::page(&source.state, &history);
+    Ok(PageContent {
+        title: "Audit".to_owned(),
+        ..PageContent::of(NavItem::Timeline, twin, body).with_own_title()
+    })
 }
 
 pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
@@ -104,20 +113,21 @@ pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) ->
 pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let text: String = parameters.take("q")?.unwrap_or_default();
     if text.len() > LONGEST_SEARCH {
-        return Err(bad("q", format!("expected at most {LONGEST_SEARCH} bytes")));
+        let message = "the search is too long: use fewer words";
+        return Err(HttpError::bad_request("request.query", message));
     }
     let ballots = super::voting::ballots_with_reasons(source)?;
-    let mut found = search::search_with(&source.state, &source.names, &ballots, &text, LINKS);
+    let mut found = search::hits(&source.state, &source.names, &ballots, &text, LINKS);
     if let Ok(hash) = text.trim().parse() {
         let entry = entry_with(source, &hash)?;
-        found.extend(entry.map(|seq| search::entry(seq, LINKS)));
+        found.extend(entry.map(|seq| Hit::from(search::entry(seq, LINKS))));
     }
     if let Some(Ok(uses)) = source.asker.uses() {
         let mut used = search::used(&uses, &text, LINKS);
-        used.retain(|it| found.iter().all(|known| known.link != it.link));
-        found.extend(used);
+        used.retain(|it| found.iter().all(|known| known.link() != it.link));
+        found.extend(used.into_iter().map(Hit::from));
     }
-    let body = pages::search::page(&text, &found);
+    let body = pages::search::results(&text, &found);
     Ok(PageContent {
         title: "Search".to_owned(),
         ..PageContent::of(NavItem::Today, "/v1/proposals", body)
@@ -145,7 +155,10 @@ pub(super) fn evidence(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         .collect();
     let some = older.iter().take(DETAILS);
     let shown = some.map(|entry| find_evidence(&source.state, source.files, *entry));
-    let shown: Vec<EvidenceView> = shown.collect::<Result<_, _>>()?;
+    let mut shown: Vec<EvidenceView> = shown.collect::<Result<_, _>>()?;
+    for view in &mut shown {
+        view.summary.use_display_name(&source.state, &source.names);
+    }
     let link = |before: String| links::query("/evidence", [("before", before)]);
     let next = shown.last().filter(|_| shown.len() < older.len());
     let list = ListPage {
@@ -155,7 +168,7 @@ pub(super) fn evidence(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     };
     let body = parts::join([
         pages::evidence::page(&shown, LINKS),
-        list.steps("Other evidence"),
+        list.steps("Other cases"),
     ]);
     Ok(PageContent::of(NavItem::Evidence, "/v1/evidence", body))
 }
@@ -174,6 +187,6 @@ pub(super) fn verify(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         checkpoint: None,
         lines: LineSource::Server,
     };
-    let body = parts::join([pages::verify::page(&verify, LINKS), board::copy::offer()]);
+    let body = pages::verify::page(&verify, LINKS);
     Ok(PageContent::of(NavItem::Verify, "/v1/segments", body))
 }

@@ -38,7 +38,7 @@ fn archive(files: &LedgerFiles, checkpoint: &Checkpoint) -> Result<Vec<u8>, Http
     if segments.iter().map(|(_, bytes)| bytes).sum::<u64>() > MAX_BYTES {
         return Err(
             HttpError::conflict("ledger.too-large", "the ledger exceeds 128 MiB")
-                .hint("copy its files one by one, as the Audit page shows under \"By hand\""),
+                .hint("copy its files one by one, as the Verify page shows under \"By hand\""),
         );
     }
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));

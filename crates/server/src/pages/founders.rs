@@ -3,14 +3,13 @@
 use std::sync::Arc;
 
 use axum::extract::{DefaultBodyLimit, Path, State};
-use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::{Json, Router};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::task::block_in_place;
 
-use super::{bare, for_people, key_login, with_assets};
+use super::{Board, bare, for_people, key_login, with_assets};
 use crate::api::group::Answer;
 use crate::auth::passkeys::{Assertion, Credential, Passkeys};
 use crate::board::founding::{FoundingDesk, Seat};
@@ -35,9 +34,8 @@ pub(crate) fn router(desk: &Arc<FoundingDesk>) -> Router {
             HttpError::busy("founding.unsigned", "this group is still being founded")
                 .hint("founders: open your invitation link")
         })
-        .layer(DefaultBodyLimit::max(16 << 10))
-        .layer(from_fn(for_people));
-    with_assets(pages).with_state(Arc::clone(desk))
+        .layer(DefaultBodyLimit::max(16 << 10));
+    with_assets(for_people(pages, Board::BeingFounded)).with_state(Arc::clone(desk))
 }
 
 async fn page(State(desk): Desk, Path(secret): Path<String>) -> Result<Response, HttpError> {

@@ -14,8 +14,8 @@ use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 
-use super::bare;
 use super::key_login::UsedChallenges;
+use super::{Board, named};
 use crate::auth::access::{TokenScope, require, token_of};
 use crate::auth::tokens::ApiToken;
 use crate::error::HttpError;
@@ -123,8 +123,16 @@ pub(super) struct LoginForm {
 }
 
 /// Shows the login page.
-pub(super) async fn form(Query(aim): Query<LoginForm>) -> Response {
-    bare("Log in", &pages::login(None, path_of(&aim.to)))
+pub(super) async fn form(
+    State(service): State<Arc<Service>>,
+    Query(aim): Query<LoginForm>,
+) -> Response {
+    page(&Board::Founded(service), None, path_of(&aim.to))
+}
+
+pub(super) fn page(board: &Board, problem: Option<&str>, to: &str) -> Response {
+    let body = pages::login_to(board.name().as_deref(), problem, to);
+    named(board, "Log in", &body)
 }
 
 /// Takes a token, and gives a cookie for it.

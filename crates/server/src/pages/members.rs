@@ -45,13 +45,11 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
             member.is_host = false;
         }
     }
-    for member in members
-        .nodes
-        .iter_mut()
-        .chain(&mut members.former)
-        .map(|view| &mut view.node)
-    {
-        member.name = source.names.person(member.id);
+    for member in members.nodes.iter_mut().chain(&mut members.former) {
+        member.node.name = source.names.person(member.node.id);
+        for found in &mut member.evidence {
+            found.use_display_name(state, &source.names);
+        }
     }
     members.remarks = remarks(state, &source.names);
 
@@ -82,7 +80,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
         &visitor,
         &mail_form(source)?,
     );
-    Ok(PageContent::of(NavItem::Nodes, "/v1/nodes", body))
+    Ok(PageContent::of(NavItem::Nodes, "/v1/nodes", body).with_own_title())
 }
 
 fn shown(invitation: &Invitation) -> markup::Invitation<'_> {
@@ -184,7 +182,6 @@ fn mail_form(source: &PageSource<'_>) -> Result<Markup, HttpError> {
     ))
 }
 
-/// A pointer for a reader who gets no mail of their own yet.
 /// Whether the reader has given a mail address; `None` if this server sends them no mail.
 fn has_address(source: &PageSource<'_>) -> Option<bool> {
     let reader = subscriber(source)?;
@@ -192,6 +189,7 @@ fn has_address(source: &PageSource<'_>) -> Option<bool> {
     Some(all.contains_key(&reader))
 }
 
+/// A pointer for a reader who gets no mail of their own yet.
 pub(super) fn mail_offer(source: &PageSource<'_>) -> Markup {
     markup::mail_offer(has_address(source) == Some(false))
 }

@@ -6,6 +6,7 @@
 mod content;
 mod copy;
 pub(crate) mod drafts;
+pub(crate) mod errors;
 pub(crate) mod founders;
 mod hosting;
 mod import;
@@ -30,9 +31,9 @@ use std::ops::Deref;
 use std::sync::{Arc, LazyLock};
 
 use axum::Router;
-use axum::extract::{DefaultBodyLimit, Path, Request};
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
-use axum::middleware::{Next, from_fn};
+use axum::extract::{DefaultBodyLimit, Path};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
+use axum::middleware::{from_fn_with_state, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 
@@ -40,7 +41,7 @@ use crate::auth::access::TokenScope;
 use crate::error::HttpError;
 use crate::http::methods::{get, post};
 use crate::http::parameters::{Parameters, Posted};
-use crate::http::routes::gated;
+use crate::http::routes::{gated, other_method};
 use crate::service::{Asker, Service};
 use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
@@ -315,9 +316,34 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
                 .layer(DefaultBodyLimit::max(4 << 10)),
         )
         .route("/logout", post(login::leave))
-        .fallback(unknown)
-        .layer(from_fn(for_people));
-    with_assets(pages)
+        .fallback(unknown);
+    with_assets(for_people(pages, Board::Founded(Arc::clone(service))))
+}
+
+/// The board whose name heads the pages that anyone may see.
+#[derive(Clone)]
+pub(crate) enum Board {
+    Founded(Arc<Service>),
+    /// Only a founder's link tells the name of a board that does not exist yet.
+    BeingFounded,
+}
+
+impl Board {
+    /// It never waits for the ledger, because the error to be shown may be that the ledger can't be read.
+    fn name(&self) -> Option<String> {
+        match self {
+            Self::Founded(service) => Some(service.ledger.last_view()?.state.name.to_string()),
+            Self::BeingFounded => None,
+        }
+    }
+}
+
+/// Renders the errors of these routes as pages, and sets the browser's security headers.
+fn for_people<S: Clone + Send + Sync + 'static>(pages: Router<S>, board: Board) -> Router<S> {
+    pages
+        .method_not_allowed_fallback(other_method)
+        .layer(from_fn_with_state(board, errors::as_pages))
+        .layer(map_response(async |response| secured(response)))
 }
 
 fn with_assets<S: Clone + Send + Sync + 'static>(pages: Router<S>) -> Router<S> {
@@ -335,7 +361,7 @@ fn with_assets<S: Clone + Send + Sync + 'static>(pages: Router<S>) -> Router<S> 
 
 async fn unknown() -> HttpError {
     HttpError::not_found("request.unknown-path", "no such page or route")
-        .hint("GET /openapi.json lists the routes")
+        .api_hint("GET /openapi.json lists the routes")
 }
 
 fn asset<S: Clone + Send + Sync + 'static>(
@@ -413,15 +439,28 @@ fn html_of(html: String) -> Response {
 
 /// A page that tells nothing of the ledger.
 fn bare(title: &str, body: &Markup) -> Response {
-    let shell = PageShell {
+    html_of(pages::served(&public_shell(title), body))
+}
+
+/// As [`bare`], below the board's name and for a body that has its own title.
+fn named(board: &Board, title: &str, body: &Markup) -> Response {
+    let name = board.name();
+    html_of(pages::served_to_anyone(
+        name.as_deref(),
+        &public_shell(title),
+        body,
+    ))
+}
+
+fn public_shell(title: &str) -> PageShell<'_> {
+    PageShell {
         ledger: None,
         title,
         place: None,
         twin: None,
         can_leave: false,
         assets: assets(),
-    };
-    html_of(pages::served(&shell, body))
+    }
 }
 
 /// Returns whether the client is a browser that somebody looks at.
@@ -431,19 +470,8 @@ fn wants_html(headers: &HeaderMap) -> bool {
     accepted.any(|value| value.contains("text/html"))
 }
 
-/// Renders errors as pages for clients that accept HTML, and sets the browser's security headers.
-async fn for_people(request: Request, next: Next) -> Response {
-    let wants_html = wants_html(request.headers());
-
-    let to = request.uri().path_and_query().map(ToString::to_string);
-    let mut response = next.run(request).await;
-    let problem = response.extensions().get::<HttpError>().cloned();
-    if let Some(problem) = problem.filter(|_| wants_html) {
-        let mut page = problem_page(&problem, &to.unwrap_or_default());
-        *page.status_mut() = problem.status;
-        page.extensions_mut().insert(problem);
-        response = page;
-    }
+/// Sets the browser's security headers.
+fn secured(mut response: Response) -> Response {
     // Any page can turn into the login page, whose script talks to the server.
     let policy = pages::content_security_policy(true);
     let coop = HeaderName::from_static("cross-origin-opener-policy");
@@ -459,21 +487,4 @@ async fn for_people(request: Request, next: Next) -> Response {
             .insert(name, HeaderValue::from_static(value));
     }
     response
-}
-
-fn problem_page(problem: &HttpError, to: &str) -> Response {
-    if problem.status == StatusCode::UNAUTHORIZED || problem.code == "access.scope" {
-        let words = match problem.code {
-            "access.token-missing" => None,
-            "access.token-invalid" => Some("This token is unknown, revoked or expired."),
-            _ => Some(problem.detail.as_str()),
-        };
-        return bare("Log in", &pages::login(words, login::path_of(to)));
-    }
-    let title = problem.status.canonical_reason().unwrap_or("Problem");
-    let (status, hint) = (problem.status.as_u16(), problem.hint.as_deref());
-    bare(
-        title,
-        &pages::problem(status, problem.code, &problem.detail, hint),
-    )
 }

@@ -14,6 +14,7 @@ mod decisions;
 mod described;
 mod documents;
 mod due;
+mod error_pages;
 mod first_release;
 mod gate;
 mod harness;

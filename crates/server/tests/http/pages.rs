@@ -7,8 +7,32 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
 use super::harness::{Answer, Group, Server};
+use super::secretary::member;
 
-const HTML: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
+pub const HTML: (&str, &str) = ("accept", "text/html,application/xhtml+xml,*/*;q=0.8");
+
+/// The text of a page before anything is unfolded.
+pub fn visible_text(page: &str) -> String {
+    let mut text = String::new();
+    let mut closed_folds = 0;
+    let mut is_in_summary = false;
+    for (tag, after) in page.split('<').filter_map(|part| part.split_once('>')) {
+        match tag.split(' ').next() {
+            Some("details") => {
+                assert!(!tag.ends_with(" open"), "{tag}");
+                closed_folds += 1;
+            }
+            Some("/details") => closed_folds -= 1,
+            Some("summary") => is_in_summary = true,
+            Some("/summary") => is_in_summary = false,
+            _ => {}
+        }
+        if closed_folds == 0 || (closed_folds == 1 && is_in_summary) {
+            text += after;
+        }
+    }
+    text
+}
 
 /// The values of an attribute.
 fn values<'a>(page: &'a str, attribute: &str) -> Vec<&'a str> {
@@ -137,7 +161,7 @@ fn an_entry_is_found_by_its_hash() {
     for (hash, expected) in [(head.hash.to_string(), true), ("0".repeat(64), false)] {
         let path = format!("/search?q={hash}");
         let page = server.ask("GET", &path, &[HTML], "").is(200).text();
-        let link = format!("Entry {}</a>", head.seq);
+        let link = format!("href=\"/timeline?before={}\"", head.seq + 1);
         assert_eq!(page.contains(&link), expected, "{page}");
     }
 }
@@ -247,4 +271,57 @@ fn a_vote_in_a_browser_comes_from_the_services_own_pages_alone() {
         (&"reject".into(), &"One\ntwo".into())
     );
     assert!(text(&voter).contains("has voted: <strong>Reject"));
+}
+
+#[test]
+fn members_opens_with_the_members_and_folds_its_forms() {
+    let group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let page = member(&server, &group, 0).get("/nodes").is(200).text();
+    let shown = visible_text(&page);
+    assert!(
+        shown.contains("member-2") && shown.contains("Invite and settings"),
+        "{shown}"
+    );
+    for folded in [
+        "Create invitation link",
+        "Save recovery key file",
+        "Propose removal",
+        "did:",
+    ] {
+        assert!(page.contains(folded) && !shown.contains(folded), "{folded}");
+    }
+}
+
+#[test]
+fn audit_opens_with_the_report_and_the_verification_above_a_plain_history() {
+    let mut group = Group::new();
+    group.pass(actions::authorize("triage"));
+    let revocation = group.pass(actions::revoke("triage"));
+    let server = Server::start(&group, "");
+    let page = server.ask("GET", "/timeline", &[HTML], "").is(200).text();
+    let shown = visible_text(&page);
+
+    let mut rest = shown.as_str();
+    for words in [
+        "Make a report",
+        "Verify the history",
+        "Double signing",
+        "Took effect: Revoke triage",
+        "Passed, with 2 for and 0 against: Revoke triage",
+        "member-1 voted for: Revoke triage – “Because.”",
+        "member-1 proposed: Approve triage, no end date – “A title”",
+        "was founded by 3 members",
+    ] {
+        (_, rest) = rest
+            .split_once(words)
+            .unwrap_or_else(|| panic!("{words} in {rest}"));
+    }
+    let head = group.ledger.view().unwrap().head.hash.to_string();
+    for folded in ["vote_cast", &head, &revocation.short()] {
+        assert!(page.contains(folded) && !shown.contains(folded), "{folded}");
+    }
+    for jargon in ["vote cast", "authorization", "consensus", "urn:", "onflict"] {
+        assert!(!shown.contains(jargon), "{jargon} in {shown}");
+    }
 }

@@ -164,7 +164,7 @@ impl Today<'_> {
             @for notice in alarms.iter().take(ALARMS) { (alarm_row(self.state, self.names, notice)) }
             @if alarms.len() > ALARMS { p { a href="/authorizations" { (alarms.len() - ALARMS) " more" } } }
             @for found in self.conflicts {
-                (parts::alert(&html! { p { (escaped(&found.sentence)) } }, &button(&LINKS.evidence(found.seq), "See the conflict")))
+                (parts::alert(&html! { p { (escaped(&found.sentence)) } }, &button(&LINKS.evidence(found.seq), "See both signatures")))
             }
         })
     }

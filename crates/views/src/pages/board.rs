@@ -4,6 +4,7 @@
 //! into markup, so they know nothing of HTTP, tokens or files.
 
 pub mod account;
+pub mod audit;
 pub mod copy;
 pub mod decisions;
 pub mod drafts;

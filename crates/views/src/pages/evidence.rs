@@ -10,7 +10,11 @@ use crate::evidence::{ComparedValue, EvidenceView};
 #[must_use]
 pub fn page(evidence: &[EvidenceView], links: LinkStyle) -> Markup {
     html! {
-        @if evidence.is_empty() { p { "No member has signed two conflicting statements." } }
+        p.soft {
+            "A key that signs two things that contradict each other may have been copied or misused. "
+            "The history keeps both signatures as proof."
+        }
+        @if evidence.is_empty() { p.card { "No case is on record." } }
         @for evidence in evidence { (detail(evidence, links)) }
     }
 }
@@ -19,26 +23,29 @@ fn detail(evidence: &EvidenceView, links: LinkStyle) -> Markup {
     let summary = &evidence.summary;
     html! {
         article.evidence id=(evidence_anchor(summary.seq)) {
-            h3 { (summary.sentence) }
+            h3 { (parts::said(&summary.sentence)) }
             p {
                 "Recorded as " (parts::entry(summary.seq, links)) ", " (parts::utc(summary.at)) ", about "
                 (parts::node(&summary.node, links))
                 @if let Some(proposal) = summary.proposal_id {
-                    ", on " a href=(links.proposal(proposal)) { "proposal " (proposal.short()) }
+                    ", on " a href=(links.proposal(proposal)) { "this proposal" }
                 }
                 ". "
                 @if summary.is_judged { "The group has since decided about this member, or the member has left." }
                 @else { "Nobody has acted on this yet. You can propose to remove the member or to replace their key." }
             }
-            div.scroll tabindex="0" role="group" aria-label={ "Evidence of entry " (summary.seq) } {
-                table.compared {
-                    thead { tr {
-                        th scope="col" { "Value" } th scope="col" { "One statement" } th scope="col" { "The other" }
-                    } }
-                    tbody { @for pair in &evidence.compared() { (row(pair)) } }
+            details.more {
+                summary { "Compare the two statements" }
+                div.scroll tabindex="0" role="group" aria-label={ "Evidence of entry " (summary.seq) } {
+                    table.compared {
+                        thead { tr {
+                            th scope="col" { "Value" } th scope="col" { "One statement" } th scope="col" { "The other" }
+                        } }
+                        tbody { @for pair in &evidence.compared() { (row(pair)) } }
+                    }
                 }
+                p.quiet { "Both signatures were checked when this was recorded." }
             }
-            p.quiet { "Both signatures were checked when this was recorded." }
         }
     }
 }

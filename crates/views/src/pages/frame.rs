@@ -65,7 +65,7 @@ pub fn file(document: &LedgerDocument) -> String {
         @for place in NavItem::ALL {
             section id=(place.name()) aria-labelledby={ (place.name()) "-title" } {
                 div.title { h2 id={ (place.name()) "-title" } { (place.title()) } }
-                @if place == NavItem::Timeline { (links::audit_pages(None, links)) }
+                @if place == NavItem::Timeline { (links::audit_pages(links)) }
                 (page(place, document, links))
             }
         }

@@ -22,14 +22,11 @@ pub(super) fn places(here: Option<NavItem>, links: LinkStyle) -> Markup {
     }
 }
 
-/// The pages of the audit.
-pub(super) fn audit_pages(here: Option<NavItem>, links: LinkStyle) -> Markup {
+/// The sections of the audit, in a single file.
+pub(super) fn audit_pages(links: LinkStyle) -> Markup {
     html! {
-        nav.pages.tabs aria-label="Audit" {
-            @for place in NavItem::ALL.into_iter().filter(|it| it.is_audit()) {
-                a href=(links.place(place)) aria-current=[(here == Some(place)).then_some("page")] { (place.title()) }
-            }
-            @if links == LinkStyle::Paths { a href="/report" { "Report" } }
+        nav.tabs aria-label="Audit" {
+            @for place in NavItem::ALL.into_iter().filter(|it| it.is_audit()) { a href=(links.place(place)) { (place.title()) } }
         }
     }
 }

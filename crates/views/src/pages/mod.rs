@@ -33,11 +33,13 @@ pub mod icons;
 mod inputs;
 pub mod links;
 pub mod lists;
+mod login;
 pub(crate) mod markdown;
 mod model_files;
 pub mod nodes;
 #[doc(hidden)]
 pub mod parts;
+mod problem;
 pub mod proposals;
 pub mod propose;
 #[doc(hidden)]
@@ -61,8 +63,14 @@ mod votes;
 pub use document::LedgerDocument;
 pub use frame::{ICON, SCRIPT, SERVED_SCRIPT, STYLE, csp, file};
 pub use links::{LinkStyle, NavItem};
+pub use login::login;
+#[doc(hidden)]
+pub use login::login_to;
 #[doc(hidden)]
 pub use maud::Markup;
-pub use served::{LedgerHeading, PageShell, content_security_policy, login, problem, served};
 #[doc(hidden)]
-pub use served::{Reader, served_to, titled};
+pub use problem::ProblemPage;
+pub use problem::problem;
+pub use served::{LedgerHeading, PageShell, content_security_policy, served};
+#[doc(hidden)]
+pub use served::{Reader, served_to, served_to_anyone, titled};

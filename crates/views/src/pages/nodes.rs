@@ -2,7 +2,8 @@
 
 use maud::{Markup, html};
 
-use super::links::{LinkStyle, node_anchor};
+use super::icons::Icon;
+use super::links::{LinkStyle, NavItem, node_anchor};
 use super::parts;
 use crate::forms::ProposalForm;
 use crate::nodes::{NodeList, NodeView};
@@ -14,51 +15,70 @@ use althing::{Digest, ProposalKind};
 pub fn page(members: &NodeList, links: LinkStyle) -> Markup {
     let have_equal_votes = members.nodes.iter().all(|member| member.weight == 1);
     html! {
-        h3.label { "Who votes" }
         p.soft { @if have_equal_votes { "Each member has one vote." } @else { "Together the members have " (members.total_weight) " votes." } }
+        div.cards #members { @for node in &members.nodes { (row(node, have_equal_votes, links)) } }
         @if !members.remarks.is_empty() {
-            ul.plain { @for remark in &members.remarks { li { (remark) } } }
+            h3.label { "Good to know" }
+            ul.cards { @for remark in &members.remarks { li { (parts::said(remark)) } } }
         }
-        @if links == LinkStyle::Paths { p.propose { a href="/propose?kind=add-node" { "Propose a member" } } }
-        div.people { @for node in members.nodes.iter().chain(&members.former) { (detail(node, have_equal_votes, links)) } }
+        @if !members.former.is_empty() {
+            h3.label { "Former members" }
+            div.cards { @for node in &members.former { (row(node, have_equal_votes, links)) } }
+        }
     }
 }
 
-fn detail(view: &NodeView, have_equal_votes: bool, links: LinkStyle) -> Markup {
+/// A member in one row, which opens to show the rest. A warning stays outside the fold.
+fn row(view: &NodeView, have_equal_votes: bool, links: LinkStyle) -> Markup {
     let roles: Vec<&str> = view.roles.iter().map(Slug::as_str).collect();
-    let key = |key: &Option<Digest>| html! { @match key { Some(key) => (parts::hash(key)), None => "none" } };
     html! {
         article.node id=(node_anchor(view.node.id)) {
-            h3 { (parts::said(&view.node.name)) " "
-                @if view.is_host { (parts::badge("plain", "hosts the history")) }
-                @if view.left_at.is_some() { (parts::badge("over", "left")) } }
-            dl.facts {
-                @if !have_equal_votes { dt { "Votes" } dd { (view.weight) ", " (view.share) " of all" } }
-                dt { "Voted on" } dd { (view.participation) }
-                @if !roles.is_empty() { dt { "Roles" } dd { (roles.join(", ")) } }
-                @if let Some(domain) = &view.domain { dt { "Domain" } dd { (domain) } }
-                dt { "Joined" } dd { (parts::day(view.joined_at)) }
-                @if let Some(left) = view.left_at { dt { "Left" } dd { (parts::day(left)) } }
-                @for found in &view.evidence {
-                    dt { "Conflict" }
-                    dd { a href=(links.evidence(found.seq)) { (found.sentence) } }
+            details {
+                summary.row {
+                    span.symbol { (Icon::Person) }
+                    span {
+                        span.name { (parts::said(&view.node.name)) }
+                        @for role in roles { " " span.id { (role) } }
+                        small { (standing(view, have_equal_votes)) }
+                    }
+                    (Icon::Chevron)
                 }
+                div { (facts(view, links)) }
             }
-            details.more {
-                summary { "Id and keys" }
-                dl.facts {
-                    dt { "Id" } dd { code.hash { (view.node.id) } }
-                    dt { "Voting key" } dd { (key(&view.voting_key)) }
-                    dt { "Machine key" } dd { (key(&view.machine_key)) }
-                }
+            @for found in &view.evidence {
+                p.notice.bad { (NavItem::Evidence.title()) ": " a href=(links.evidence(found.seq)) { (parts::said(&found.sentence)) } }
             }
-            @if view.left_at.is_none() {
-                @let form = |kind| ProposalForm::change(kind, view.node.id);
-                (parts::proposable(&[
-                    ("Propose a change", form(ProposalKind::ChangeNode)),
-                    ("Propose removal", form(ProposalKind::RemoveNode)),
-                ], links))
-            }
+        }
+    }
+}
+
+fn standing(view: &NodeView, have_equal_votes: bool) -> Markup {
+    if let Some(left) = view.left_at {
+        return html! { "Left on " (parts::day(left)) };
+    }
+    html! {
+        @if !have_equal_votes { (view.weight) @if view.weight == 1 { " vote, " } @else { " votes, " } (view.share) " of all · " }
+        @if view.participation.decisions == 0 { "No decision yet" } @else { "Voted on " (view.participation) }
+        @if view.is_host { " · hosts the history" }
+    }
+}
+
+fn facts(view: &NodeView, links: LinkStyle) -> Markup {
+    let key = |key: &Option<Digest>| html! { @match key { Some(key) => (parts::hash(key)), None => "none" } };
+    let form = |kind| ProposalForm::change(kind, view.node.id);
+    html! {
+        dl.facts {
+            dt { "Joined" } dd { (parts::day(view.joined_at)) }
+            @if let Some(domain) = &view.domain { dt { "Domain" } dd { (domain) } }
+            dt { "Id" } dd { code.hash { (view.node.id) } }
+            dt { "Voting key" } dd { (key(&view.voting_key)) }
+            dt { "Machine key" } dd { (key(&view.machine_key)) }
+        }
+        @if view.left_at.is_none() {
+            (parts::proposable(&[
+                ("Propose a change", form(ProposalKind::ChangeNode)),
+                ("Propose removal", form(ProposalKind::RemoveNode)),
+            ], links))
         }
     }
 }

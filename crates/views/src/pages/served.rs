@@ -66,10 +66,11 @@ pub fn served(shell: &PageShell<'_>, body: &Markup) -> String {
 /// A body below the shell's title, for a page that does not lay out its own [title](parts::title).
 #[doc(hidden)]
 pub fn titled(shell: &PageShell<'_>, body: &Markup) -> Markup {
-    let here = shell.place.filter(|place| place.title() == shell.title);
     html! {
+        @if shell.place.is_some_and(NavItem::is_audit) {
+            p.crumbs { a href=(LinkStyle::Paths.place(NavItem::Timeline)) { "Audit" } " /" }
+        }
         (parts::title(shell.title, &html! {}))
-        @if shell.place.is_some_and(NavItem::is_audit) { (links::audit_pages(here, LinkStyle::Paths)) }
         (body)
     }
 }
@@ -86,35 +87,61 @@ pub struct Reader {
 
 #[doc(hidden)]
 pub fn served_to(reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> String {
+    document(shell.ledger.map(|ledger| ledger.name), reader, shell, body)
+}
+
+/// A page that anyone may see. Its frame has the board's name, and its body has its own title.
+#[doc(hidden)]
+pub fn served_to_anyone(board: Option<&str>, shell: &PageShell<'_>, body: &Markup) -> String {
+    document(board, &Reader::default(), shell, body)
+}
+
+fn document(board: Option<&str>, reader: &Reader, shell: &PageShell<'_>, body: &Markup) -> String {
+    let name = board.unwrap_or("Althing");
     let markup = html! {
         (DOCTYPE)
         html lang="en" {
-            (head(shell))
+            (head(name, shell))
             body {
                 a.skip href="#main" { "Skip to the content" }
-                (header(shell, reader))
+                (header(name, shell, reader))
                 main #main tabindex="-1" {
                     @if let Some(warning) = &reader.warning { p.notice.bad #health role="alert" { (escaped(warning)) } }
                     section id=[shell.place.map(NavItem::name)] aria-labelledby="title" { (body) }
                 }
-                footer { p { @if let Some(ledger) = &shell.ledger { (ledger.entries) (if ledger.entries == 1 { " entry" } else { " entries" }) ", as of " (parts::utc(ledger.at)) ". " }
-                        "Served by althing " (env!("CARGO_PKG_VERSION")) ". All times are UTC. "
-                    a href="/feed.atom" { "Feed" } ", " a href="/calendar.ics" { "calendar" } "." }
-                    details.more {
-                        summary { "For programs" }
-                        @if let Some(twin) = &shell.twin { a href=(twin) type="application/json" { "This page as JSON" } " · " }
-                        a href="/openapi.json" { "API" }
-                    }
-                }
+                (footer(shell))
             }
         }
     };
     markup.into_string()
 }
 
-fn head(shell: &PageShell<'_>) -> Markup {
+fn footer(shell: &PageShell<'_>) -> Markup {
+    let served_by = concat!(
+        "Served by althing ",
+        env!("CARGO_PKG_VERSION"),
+        ". All times are UTC."
+    );
+    let Some(ledger) = &shell.ledger else {
+        return html! { footer { p { (served_by) } } };
+    };
+    html! {
+        footer {
+            p {
+                (ledger.entries) (if ledger.entries == 1 { " entry" } else { " entries" }) ", as of " (parts::utc(ledger.at)) ". "
+                (served_by) " " a href="/feed.atom" { "Feed" } ", " a href="/calendar.ics" { "calendar" } "."
+            }
+            details.more {
+                summary { "For programs" }
+                @if let Some(twin) = &shell.twin { a href=(twin) type="application/json" { "This page as JSON" } " · " }
+                a href="/openapi.json" { "API" }
+            }
+        }
+    }
+}
+
+fn head(name: &str, shell: &PageShell<'_>) -> Markup {
     let [style, script, icon] = shell.assets;
-    let name = shell.ledger.map_or("Althing", |ledger| ledger.name);
     html! {
         head {
             meta charset="utf-8";
@@ -133,10 +160,10 @@ fn head(shell: &PageShell<'_>) -> Markup {
     }
 }
 
-fn header(shell: &PageShell<'_>, reader: &Reader) -> Markup {
+fn header(name: &str, shell: &PageShell<'_>, reader: &Reader) -> Markup {
     html! {
         header.top {
-            h1 { (icons::logo()) (parts::said(shell.ledger.map_or("Althing", |ledger| ledger.name))) }
+            h1 { (icons::logo()) (parts::said(name)) }
             @if shell.ledger.is_some() {
                 nav.sections aria-label="Sections" { ol { (links::places(shell.place, LinkStyle::Paths)) } }
                 form.search role="search" method="get" action="/search" {
@@ -154,46 +181,5 @@ fn header(shell: &PageShell<'_>, reader: &Reader) -> Markup {
                 }
             }
         }
-    }
-}
-
-/// The body of the login page; `to` is where its reader wants to go.
-#[must_use]
-pub fn login(problem: Option<&str>, to: &str) -> Markup {
-    html! {
-        @if let Some(problem) = problem { p.notice.bad role="alert" #wrong { (escaped(problem)) } }
-        div.card.slim.account.needs-script hidden data-to=(to) {
-            h3 { "Members and secretaries" }
-            p { button #login-passkey type="button" { "Use my passkey" } }
-            details.more {
-                summary { "Use a key file instead" }
-                label.field { "Your key file (it stays on your device)" input #login-file type="file"; }
-            }
-            div role="alert" {}
-        }
-        form.login.card.slim method="post" action="/login" {
-            h3 { "With a token" }
-            p {
-                "The operator of this server creates one with " code { "althing token create NAME --scope read" } ". Add "
-                code { "--scope submit" } " to vote with your own key, or " code { "--scope sign" } " to have this server sign for its member."
-            }
-            input type="hidden" name="to" value=(to);
-            p { label for="token" { "Token" } br;
-                input #token type="password" name="token" required autocomplete="current-password" spellcheck="false"
-                    aria-describedby=[problem.map(|_| "wrong")]; }
-            p { button type="submit" { "Log in" } }
-        }
-        p.quiet { "A login lasts for at most a day. Your browser keeps a cookie, not the key or token." }
-    }
-}
-
-/// The body of a page that says what is wrong.
-#[must_use]
-pub fn problem(status: u16, code: &str, detail: &str, hint: Option<&str>) -> Markup {
-    html! {
-        p.notice.bad { (parts::prose(detail)) }
-        @if let Some(hint) = hint { p { (parts::prose(hint)) } }
-        p.quiet { "Status " (status) ", code " code { (code) } "." }
-        p { a href="/" { "Go to Today" } }
     }
 }

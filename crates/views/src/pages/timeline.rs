@@ -18,7 +18,7 @@ pub const GROUPS: [(&str, &str); 6] = [
     ("ballots", "Votes"),
     ("grants", "Approvals and freezes"),
     ("nodes", "Members, keys and the policy"),
-    ("byzantine", "Conflicts"),
+    ("byzantine", NavItem::Evidence.title()),
     ("records", "Records"),
 ];
 
@@ -35,6 +35,34 @@ pub fn group(operation: &str) -> &'static str {
         "byzantine_detected" => "byzantine",
         "records_anchored" | "state_recorded" => "records",
         _ => "proposals",
+    }
+}
+
+/// What an entry of an operation is called.
+fn label(operation: &str) -> &str {
+    match operation {
+        "ledger_created" => "Founding",
+        "proposal_created" => "Proposal",
+        "vote_cast" => "Vote",
+        "proposal_withdrawn" => "Withdrawal",
+        "byzantine_detected" => NavItem::Evidence.title(),
+        "key_rotated" => "New key",
+        "records_anchored" => "Records",
+        "host_changed" => "New host",
+        "state_recorded" => "Snapshot",
+        "consensus_reached" => "Decision",
+        "proposal_superseded" => "Superseded",
+        "proposal_failed" => "Failure",
+        "authorization_granted" => "Approval",
+        "authorization_revoked" => "Revocation",
+        "freeze_imposed" => "Freeze",
+        "freeze_lifted" => "End of freeze",
+        "node_added" => "New member",
+        "node_changed" => "Member change",
+        "node_removed" => "Removal",
+        "key_replaced" => "Replaced key",
+        "policy_updated" => "New policy",
+        other => other,
     }
 }
 
@@ -79,12 +107,26 @@ pub struct TimelinePart<'a> {
 /// The page of a server.
 #[must_use]
 pub fn part(part: &TimelinePart<'_>, links: LinkStyle) -> Markup {
+    part_with(part, &str::to_owned, links)
+}
+
+/// As [`part`], with the display name of each of its `nodes`.
+#[doc(hidden)]
+#[must_use]
+pub fn part_with(
+    part: &TimelinePart<'_>,
+    shown_name: &dyn Fn(&str) -> String,
+    links: LinkStyle,
+) -> Markup {
     let (newer, older) = (("← Newer", &part.newer), ("Older →", &part.older));
     html! {
-        (form(part, links))
-        p.quiet role="status" { (looked_at(part)) }
+        p.soft role="status" {
+            (looked_at(part))
+            @if *part.filter != EntryFilter::default() { " " a href=(links.place(NavItem::Timeline)) { "Show everything" } }
+        }
+        details.more { summary { "Filter the history" } (form(part, shown_name, links)) }
         ol.timeline #timeline-rows { @for row in part.rows { (full(row, links)) } }
-        (steps("Other parts of the timeline", newer, older))
+        (steps("Other parts of the history", newer, older))
     }
 }
 
@@ -103,28 +145,35 @@ fn looked_at(part: &TimelinePart<'_>) -> Markup {
     }
 }
 
-fn form(part: &TimelinePart<'_>, links: LinkStyle) -> Markup {
+fn form(part: &TimelinePart<'_>, shown_name: &dyn Fn(&str) -> String, links: LinkStyle) -> Markup {
     let filter = part.filter;
     let minute = |at: Option<Timestamp>| at.map(|at| time(at).replace(' ', "T"));
+    // A link may name a member by an id, which the form must keep.
+    let linked = filter
+        .actor
+        .iter()
+        .filter(|actor| !part.nodes.contains(actor));
     html! {
         form.filters method="get" action=(links.place(NavItem::Timeline)) aria-label="Filters" autocapitalize="none" {
-            label { "Operation " select name="operation" {
-                option value="" { "any" }
+            label { "Kind of entry " select name="operation" {
+                option value="" { "Any" }
                 @for operation in OPERATIONS {
                     option value=(operation) selected[filter.operations.iter().any(|it| it == operation)] {
-                        (operation.replace('_', " "))
+                        (label(operation))
                     }
                 }
             } }
-            label { "Member " input type="text" name="actor" list="nodes" autocomplete="off" spellcheck="false"
-                placeholder="name or DID" value=[filter.actor.as_deref()]; }
+            label { "Member " select name="actor" {
+                option value="" { "Anyone" }
+                @for name in part.nodes.iter().chain(linked) {
+                    option value=(name) selected[filter.actor.as_ref() == Some(name)] { (escaped(&shown_name(name))) }
+                }
+            } }
             label { "Proposal " input type="text" name="proposal" autocomplete="off" spellcheck="false"
                 placeholder="id, or its start" value=[filter.proposal.as_deref()]; }
             label { "From (UTC) " input type="datetime-local" step="1" name="since" value=[minute(filter.since)]; }
             label { "Before (UTC) " input type="datetime-local" step="1" name="until" value=[minute(filter.until)]; }
-            span.do { button type="submit" { "Show" } " "
-                @if *filter != EntryFilter::default() { a href=(links.place(NavItem::Timeline)) { "Everything" } } }
-            datalist #nodes { @for name in part.nodes { option value=(name) {} } }
+            span.do { button type="submit" { "Show" } }
         }
     }
 }
@@ -160,12 +209,9 @@ fn damaged(damaged: &DamagedLine) -> Markup {
 
 fn words(entry: &HistoryEntry, links: LinkStyle) -> Markup {
     html! {
-        a.seq href=(links.entry(entry.seq)) aria-label={ "entry " (entry.seq) } { (entry.seq) }
+        span.verb.allows[entry.operation == "consensus_reached"].bad[entry.evidence.is_some()] { (label(entry.operation)) }
+        p.what { (summary(&entry.summary, links)) }
         span.when { (parts::time(entry.at)) }
-        p.what {
-            span.operation { (entry.operation.replace('_', " ")) } " "
-            (summary(&entry.summary, links))
-        }
     }
 }
 
@@ -182,20 +228,22 @@ fn summary(summary: &EventSummary, links: LinkStyle) -> Markup {
     }
 }
 
+/// What only an auditor needs, folded.
 fn bytes(entry: &HistoryEntry, links: LinkStyle) -> Markup {
     html! {
-        @match &entry.line {
-            None if links == LinkStyle::Anchors => {},
-            None => a.bytes href={ "/v1/log/" (entry.seq) } { "line" span.unseen { " of entry " (entry.seq) } },
-            Some(line) => details.bytes {
-                summary { "line" span.unseen { " of entry " (entry.seq) } }
-                dl.facts {
-                    dt { "Hash" } dd { (parts::hash(&entry.hash)) }
-                    dt { "Follows" } dd { (parts::hash(&entry.prev_hash)) }
-                    dt { "Batch" } dd { (entry.batch.index) " of " (entry.batch.count) }
-                }
-                pre.lines { "\n" (parts::raw(line)) }
-            },
+        details.bytes {
+            summary { "Entry " (entry.seq) }
+            dl.facts {
+                dt { "Operation" } dd { code { (entry.operation) } }
+                dt { "Hash" } dd { (parts::hash(&entry.hash)) }
+                dt { "Follows" } dd { (parts::hash(&entry.prev_hash)) }
+                dt { "Batch" } dd { (entry.batch.index) " of " (entry.batch.count) }
+            }
+            @match &entry.line {
+                Some(line) => pre.lines { "\n" (parts::raw(line)) },
+                None if links == LinkStyle::Paths => a.link href={ "/v1/log/" (entry.seq) } { "The stored line" },
+                None => {},
+            }
         }
     }
 }

@@ -53,12 +53,12 @@ pub struct VerifyPage<'a> {
 pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
     let is_served = verify.lines == LineSource::Server;
     html! {
-        p { "Your browser computes every hash, every link and the root hash of this history itself, and checks the "
-            "signatures of all members, from the lines as they were written" @if is_served { ", which it fetches from this server" } ". " }
-        p.notice { "This shows that the history is consistent, but a rewritten history can be consistent too. Add a checkpoint "
-            "from a member or from your last audit to prove that nothing it covers was changed or removed." }
-        div #verifier data-entries=(verify.entries) data-head=(verify.head) data-root=(verify.root)
+        div.card.wide #verifier data-entries=(verify.entries) data-head=(verify.head) data-root=(verify.root)
             data-lines=(verify.lines.name()) {
+            p { "Your browser reads the whole history" @if is_served { " from this server" }
+                ", and checks every member's signature and that each entry follows from the one before." }
+            p { "That shows that the history is consistent, but a rewritten history can be consistent too. Add a checkpoint "
+                "from a member or from your last audit to prove that nothing it covers was changed or removed." }
             (form(verify.lines))
             p.notice.without-script { "This needs JavaScript, which is off. Without it, verify by hand: see below." }
             p #verify-progress hidden { progress #verify-bar max="1" value="0" aria-label="Verified so far" {} " "
@@ -66,7 +66,17 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
             div #verify-result role="status" {}
             @if is_served { ol.timeline #verify-place {} }
         }
-        h3 { "What it is compared with" }
+        @if let Some(checkpoint) = verify.checkpoint { div.card.wide { (note(checkpoint, links)) } }
+        @if is_served { (super::board::copy::offer()) }
+        div.cards.folded.wide {
+            (parts::folded("What it is compared with", &compared_with(verify, links)))
+            (parts::folded("By hand", &by_hand(is_served)))
+        }
+    }
+}
+
+fn compared_with(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
+    html! {
         dl.facts {
             dt { "Group" } dd { code.hash { (verify.ledger) } }
             dt { "Hosted by" } dd { (parts::node(verify.host, links)) }
@@ -75,8 +85,11 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
             dt { "Root hash" } dd { (parts::hash(&verify.root)) }
             dt { "Checked" } dd { "Every hash, link, signature and decision, by the program that made this page." }
         }
-        @if let Some(checkpoint) = verify.checkpoint { (note(checkpoint, links)) }
-        h3 { "By hand" }
+    }
+}
+
+fn by_hand(is_served: bool) -> Markup {
+    html! {
         p { "The browser does not recount the votes; " code { "althing verify" } " does. "
             "It trusts neither this page nor its script." }
         @if is_served { pre tabindex="0" { (COPY) } }
@@ -99,11 +112,9 @@ fn form(lines: LineSource) -> Markup {
                 p { a href="/v1/checkpoint" download="checkpoint.txt" { "Save today's checkpoint" }
                     " and compare the history with it next time." }
             }
-            p { label for="verify-note" { "Paste a checkpoint that you saved earlier:" } br;
-                textarea #verify-note rows="5" spellcheck="false" autocomplete="off" {} br;
-                label for="verify-note-file" { "or open it: " }
-                input #verify-note-file type="file" accept=".txt,text/plain"; }
-            details open[lines == LineSource::Files] {
+            label.field { "Paste a checkpoint that you saved earlier (optional)" textarea #verify-note rows="3" spellcheck="false" autocomplete="off" {} }
+            label.field { "Or choose its file" input #verify-note-file type="file" accept=".txt,text/plain"; }
+            details.more open[lines == LineSource::Files] {
                 summary { "Verify files of your own" }
                 @if lines == LineSource::Files {
                     p { "The history is too large to include in this page. Choose its files." }

@@ -9,6 +9,8 @@ use crate::audit::{AuditEntry, AuditLog};
 use crate::filter::EntryFilter;
 use crate::summary::EventSummary;
 use crate::timeline::{TimelineReader, TimelineRow};
+use crate::wording::names::Names;
+use crate::wording::vocabulary::Vocabulary;
 
 /// A group in which something of each sort has happened.
 pub(super) fn eventful() -> TestGroup {
@@ -26,6 +28,33 @@ pub(super) fn eventful() -> TestGroup {
     group.pass(&[0, 1, 3], removed);
     group.rotate(0).unwrap();
     group
+}
+
+#[test]
+fn a_board_reads_the_history_with_display_names() {
+    let group = eventful();
+    let people = group
+        .state
+        .members
+        .ever()
+        .map(|(node, member)| (node, member.name.as_str().replace("member-", "Person ")));
+    let names = Names::of(&group.state).with_people(people);
+    let summary = |entry: &Entry| {
+        EventSummary::worded(&entry.event, &group.state, Vocabulary::Board(&names)).to_string()
+    };
+    let history = Vec::from_iter(group.entries().iter().map(summary));
+    for expected in [
+        "Person 2 abstained on: Approve x",
+        "Took effect: Freeze x, until ",
+        "Person 2 signed two different ballots with the same timestamp: Approve y",
+        "Took effect: Remove Person 2",
+        "Person 0 changed to a new key",
+    ] {
+        assert!(
+            history.iter().any(|line| line.starts_with(expected)),
+            "{expected} in {history:#?}"
+        );
+    }
 }
 
 #[test]

@@ -315,7 +315,7 @@ fn every_front_says_the_same_of_the_same_things() {
     let titles: Vec<_> = sections.iter().map(|it| it.title).collect();
     let expected = [
         "Frozen",
-        "Conflicting signatures",
+        "Double signing",
         "Used without being allowed",
         "Waiting for your vote",
         "Expiring soon",

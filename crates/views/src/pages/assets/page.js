@@ -30,7 +30,7 @@ const home = document.currentScript.src.split("/assets/")[0];
   const words = byId("filter-words");
   if (words) {
     const rows = [...document.querySelectorAll("#timeline-rows > li")];
-    const texts = rows.map((row) => (row.querySelector(".when").textContent + " " + row.querySelector(".what").textContent).toLowerCase());
+    const texts = rows.map((row) => [".when", ".verb", ".what"].map((part) => row.querySelector(part)?.textContent).join(" ").toLowerCase());
     words.addEventListener("input", () => {
       const wanted = words.value.toLowerCase().split(/\s+/).filter(Boolean);
       let shown = 0;
@@ -325,7 +325,7 @@ const home = document.currentScript.src.split("/assets/")[0];
     row.id = `entry-${problem.line}`;
     const text = new TextDecoder().decode(problem.bytes.subarray(0, 1 << 16));
     const place = make("p", undefined, "what");
-    const link = make("a", "Its place in the timeline");
+    const link = make("a", "Its place in the history");
     link.href = `${home}/timeline?before=${problem.line + 1}`;
     place.append(link);
     // What can't be seen stands as its number.
@@ -333,8 +333,8 @@ const home = document.currentScript.src.split("/assets/")[0];
     const pre = make("pre", shown, "lines");
     pre.tabIndex = 0;
     const details = make("details", undefined, "bytes");
-    details.append(make("summary", "line"), pre);
-    row.append(make("span", String(problem.line), "seq"), place, details);
+    details.append(make("summary", `Entry ${problem.line}`), pre);
+    row.append(place, details);
     list.append(row);
     return row;
   };

@@ -1,11 +1,17 @@
 
-// Served pages: the reader's own time as a tooltip, a stop in progress, and the result of the last signature.
+// Served pages: the reader's own time as a tooltip, the way back from an error, a stop in progress, and the result of the last signature.
 (() => {
   const style = { weekday: "short", year: "numeric", month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", timeZoneName: "short" };
   const local = new Intl.DateTimeFormat("en-GB", style);
   // Sentences, dates and mail are in UTC, so a time in the reader's zone would seem to contradict them.
   for (const time of document.querySelectorAll("time.utc")) {
     time.title = local.format(new Date(time.dateTime));
+  }
+
+  const back = document.getElementById("go-back");
+  if (back && history.length > 1) {
+    back.hidden = false;
+    back.addEventListener("click", () => history.back());
   }
 
   if (document.querySelector("[data-stopping]")) {

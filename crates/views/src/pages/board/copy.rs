@@ -13,9 +13,11 @@ pub const DOES_NOT_PROVE: &str = "It does not prove that the host added every vo
 /// The offer on the Audit page.
 pub fn offer() -> Markup {
     html! {
-        h3 #copy { "A copy for an auditor" }
-        p { a href="/ledger.zip" { "Download the history with the host's checkpoint" } }
-        p { (PROVES) }
-        p { (DOES_NOT_PROVE) }
+        div.card.wide {
+            h3 #copy { "A copy for an auditor" }
+            p { (PROVES) }
+            p { (DOES_NOT_PROVE) }
+            p { a.link href="/ledger.zip" { "Download the history with the host's checkpoint" } }
+        }
     }
 }

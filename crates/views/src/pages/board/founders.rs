@@ -68,7 +68,7 @@ fn progress(group: &Founding<'_>, own: &Founder<'_>) -> Markup {
         ul.plain {
             @for seat in &group.seats {
                 li {
-                    (parts::said(shown(seat))) " "
+                    (parts::said(shown(seat))) ": "
                     @match (&seat.key, seat.has_signed) {
                         (None, _) => (parts::badge("open", "invited")),
                         (_, false) => (parts::badge("over", "ready")),
@@ -79,7 +79,7 @@ fn progress(group: &Founding<'_>, own: &Founder<'_>) -> Markup {
         }
         p {
             "Each has one vote, and nobody else has any. "
-            @if let Some(host) = group.seats.first() { "This server keeps the group's history on behalf of " (parts::said(shown(host))) ". It can't vote." }
+            @if let Some(host) = group.seats.first() { "This server keeps the group's history on behalf of " (parts::said(shown(host))) ", but it can't vote." }
         }
         @match &statement {
             None => p role="status" { "You can sign when everyone is ready. This page continues by itself, and you can come back to this link later." },

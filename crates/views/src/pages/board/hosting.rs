@@ -47,6 +47,9 @@ pub fn page(
             Some(node) if visitor.may_stand => {
                 (account::key_change(state, node, ("take-over", "Take over hosting"), &standing))
             },
+            Some(node) if node == state.host.node && round.is_none() => p.card.slim {
+                "To hand over, ask your successor to open this page and choose “Take over hosting”. The members then sign here."
+            },
             Some(_) => {},
         }
     }
@@ -73,7 +76,7 @@ fn support(state: &State, names: &Names<'_>, round: &Candidacy<'_>, visitor: &Vi
                     @if !is_held { details.more { summary { "Use a key file instead of a passkey" } label.field { "Your key file" input.current-key type="file"; } } }
                     p { button #support-host type="button" data-statement=(round.statement) data-held[is_held] { "Sign for " (parts::said(&candidate)) } }
                 } @else {
-                    p { "Your signature needs a machine key that this server does not hold. If you hosted here before, first make a new passkey under " a href="/nodes" { "Members" } "." }
+                    p { "Your signature needs a machine key that this server does not hold. If you hosted here before, first make a new passkey under " a href="/nodes#key-change" { "Members" } "." }
                 }
             }
             div role="alert" {}

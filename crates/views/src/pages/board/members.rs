@@ -4,6 +4,7 @@ use maud::{Markup, html};
 
 use super::account;
 use crate::nodes::NodeList;
+use crate::pages::icons::Icon;
 use crate::pages::{self, LinkStyle, parts};
 use crate::wording::progress::OUTGROWN;
 use althing::plan::outgrown::can_be_proposed_again;
@@ -29,6 +30,7 @@ pub struct Visitor {
     pub may_change_key: bool,
 }
 
+/// The page, with its own title.
 pub fn page(
     state: &State,
     members: &NodeList,
@@ -37,6 +39,37 @@ pub fn page(
     visitor: &Visitor,
     mail_form: &Markup,
 ) -> Markup {
+    let label = if visitor.may_invite {
+        "Invite and settings"
+    } else {
+        "Settings"
+    };
+    html! {
+        div.roster {
+            (parts::title("Members", &html! {}))
+            details #manage {
+                summary.button { (label) }
+                div.desk { (forms(state, visitor, mail_form)) }
+            }
+            (pages::nodes::page(members, LinkStyle::Paths))
+            @if !secretaries.is_empty() {
+                h3.label { "Without a vote" }
+                ul.cards { @for invitation in secretaries { (secretary(invitation, visitor.may_appoint)) } }
+            }
+            @if !invited.is_empty() {
+                h3.label #invited { "Invited" }
+                ul.cards {
+                    @for invitation in invited {
+                        (pending(state, invitation, if invitation.is_for_secretary { visitor.may_appoint } else { visitor.may_invite }))
+                    }
+                }
+            }
+        }
+    }
+}
+
+/// The forms for the group, beside those for the reader's own mail and keys.
+fn forms(state: &State, visitor: &Visitor, mail_form: &Markup) -> Markup {
     let reader = visitor
         .member
         .and_then(|node| Some((node, state.members.present(node)?)));
@@ -46,42 +79,57 @@ pub fn page(
     };
 
     html! {
-        @for invitation in invited {
-            (pending(state, invitation, if invitation.is_for_secretary { visitor.may_appoint } else { visitor.may_invite }))
-        }
-        (mail_form)
-        @if visitor.may_invite {
-            form.card.slim #invite method="post" action="/invitations" autocapitalize="none" {
-                h3 { "Invite someone" }
-                label.field {
-                    "Their name"
-                    input type="text" name="name" required autocomplete="off" maxlength="64" autocapitalize="words";
-                    small { "Such as Åsa Lind" }
-                }
-                p { label { input type="checkbox" name="replace"; " This member has lost their passkey or key" } }
-                @if visitor.may_appoint {
-                    p { label { input type="checkbox" name="secretary"; " As secretary: prepares proposals, sees everything, and has no vote" } }
-                }
-                p { button type="submit" { "Create invitation link" } }
+        div {
+            @if visitor.may_invite { (invitation_form(visitor.may_appoint)) } @else {
+                p.card.slim { "Members who joined by a link from this server, its secretary and its operators can invite people here. If you run this server, log in with an operator token." }
             }
-        } @else { p.quiet { "Members who joined by a link from this server, its secretary and its operators can invite people here. If you run this server, log in with an operator token." } }
-        @if visitor.may_hand_over { p { a href="/hosting" { "Hand hosting over to another member" } } }
-        (pages::nodes::page(members, LinkStyle::Paths))
-        @for secretary in secretaries {
-            article.node.secretary {
-                h3 { (parts::said(secretary.shown_name)) " " (parts::badge("plain", "secretary")) }
-                p { "Prepares proposals for the members to sign, and has no vote." }
-                @if visitor.may_appoint {
-                    form method="post" action="/secretaries/dismiss" {
-                        button.second name="name" value=(secretary.name) { "Remove as secretary" }
-                    }
+            p.foot {
+                a.link href="/propose?kind=add-node" { "Propose a member who has their own keys" }
+                @if visitor.may_hand_over { a.link href="/hosting" { "Hand hosting over to another member" } }
+            }
+        }
+        div {
+            (mail_form)
+            @if let Some((node, member)) = reader {
+                @if let Some(key) = member.voting_key() { (account::recovery(member.name.as_str(), key.fingerprint())) }
+                @if visitor.may_change_key {
+                    (account::key_change(state, node, ("new-passkey", "Make a new passkey"), &upgrade))
                 }
             }
         }
-        @if let Some((node, member)) = reader {
-            @if let Some(key) = member.voting_key() { (account::recovery(member.name.as_str(), key.fingerprint())) }
-            @if visitor.may_change_key {
-                (account::key_change(state, node, ("new-passkey", "Make a new passkey"), &upgrade))
+    }
+}
+
+fn invitation_form(may_appoint: bool) -> Markup {
+    html! {
+        form.card.slim #invite method="post" action="/invitations" autocapitalize="none" {
+            h3 { "Invite someone" }
+            label.field {
+                "Their name"
+                input type="text" name="name" required autocomplete="off" maxlength="64" autocapitalize="words";
+                small { "Such as Åsa Lind" }
+            }
+            div { label { input type="checkbox" name="replace"; " This member has lost their passkey or key" } }
+            @if may_appoint {
+                div { label { input type="checkbox" name="secretary"; " As secretary: prepares proposals, sees everything, and has no vote" } }
+            }
+            p { button type="submit" { "Create invitation link" } }
+        }
+    }
+}
+
+fn secretary(invitation: &Invitation<'_>, may_dismiss: bool) -> Markup {
+    html! {
+        li.row.secretary {
+            span.symbol { (Icon::Document) }
+            div {
+                p.name { (parts::said(invitation.shown_name)) }
+                small { "Secretary: prepares proposals for the members to sign" }
+            }
+            @if may_dismiss {
+                form.remedies method="post" action="/secretaries/dismiss" {
+                    button.second name="name" value=(invitation.name) { "Remove as secretary" }
+                }
             }
         }
     }
@@ -99,18 +147,21 @@ fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Mark
             _ => false,
         });
     html! {
-        div.card.slim {
-            h3 { "Invited" @if invitation.is_for_secretary { " as secretary" } ": " (parts::said(invitation.shown_name)) }
-            @if let Some(vote) = vote.filter(|vote| can_be_proposed_again(state, vote)) {
-                p { (OUTGROWN) " " a href=(LinkStyle::Paths.proposal(vote.id)) { "Propose the admission again" } "." }
-            } @else if let Some(vote) = vote {
-                p { a href=(LinkStyle::Paths.proposal(vote.id)) { "The vote is open." } }
-            } @else if invitation.keys.is_some() {
-                (fingerprint_form(invitation, ""))
-            } @else { p { "Not accepted yet. The link expires on " (parts::utc(invitation.expires_at)) "." } }
+        li.row {
+            span.symbol { (Icon::Mail) }
+            div {
+                p { span.name { (parts::said(invitation.shown_name)) } @if invitation.is_for_secretary { ", as secretary" } }
+                @if let Some(vote) = vote.filter(|vote| can_be_proposed_again(state, vote)) {
+                    p { (OUTGROWN) " " a href=(LinkStyle::Paths.proposal(vote.id)) { "Propose the admission again" } "." }
+                } @else if let Some(vote) = vote {
+                    p { a href=(LinkStyle::Paths.proposal(vote.id)) { "The vote is open." } }
+                } @else if invitation.keys.is_some() {
+                    (fingerprint_form(invitation, ""))
+                } @else { small { "Not accepted yet. The link expires on " (parts::utc(invitation.expires_at)) "." } }
+            }
             @if may_manage && vote.is_none() {
-                form method="post" action="/invitations/cancel" {
-                    p { button.second name="name" value=(invitation.name) { "Cancel invitation" } }
+                form.remedies method="post" action="/invitations/cancel" {
+                    button.second name="name" value=(invitation.name) { "Cancel invitation" }
                 }
             }
         }
@@ -120,7 +171,7 @@ fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Mark
 /// The fingerprint is typed and not shown, so that nobody can skip the comparison.
 fn fingerprint_form(invitation: &Invitation<'_>, typed: &str) -> Markup {
     html! {
-        form method="post" action="/invitations/confirm" autocapitalize="none" autocorrect="off" {
+        form.slim method="post" action="/invitations/confirm" autocapitalize="none" autocorrect="off" {
             input type="hidden" name="name" value=(invitation.name);
             label.field {
                 "Call or meet " (parts::said(invitation.shown_name)) ", and type the fingerprint that their screen shows"
@@ -149,13 +200,15 @@ pub fn invitation_link(
                     " is still open, but this server no longer accepts votes to approve it. Ask the members to reject it."
                 }
             }
-            p { "When they have accepted, check their fingerprint under " a href="/nodes" { "Members" } "." }
+            p { "When they have accepted, check their fingerprint under " a href="/nodes#invited" { "Members" } "." }
         }
     }
 }
 
 pub fn not_confirmed(invitation: &Invitation<'_>, typed: &str, error: &str) -> Markup {
-    html! { p.notice.bad role="alert" { "Not confirmed: " (error) "." } (fingerprint_form(invitation, typed)) }
+    html! {
+        div.card.slim { p.notice.bad role="alert" { "Not confirmed: " (error) "." } (fingerprint_form(invitation, typed)) }
+    }
 }
 
 pub fn after(done: &str, page: &Markup) -> Markup {
