@@ -35,6 +35,8 @@ pub struct NodeBuilder {
     verifies_all: bool,
     /// An open handle of the directory, to use instead of opening another.
     pub(crate) ledger: Option<Ledger>,
+    /// A verified view of the directory to continue from.
+    view: Option<LedgerView>,
 }
 
 pub(super) struct Options {
@@ -105,6 +107,7 @@ impl NodeBuilder {
             is_cache_current: false,
             verifies_all: false,
             ledger: None,
+            view: None,
         }
     }
 
@@ -225,6 +228,7 @@ impl NodeBuilder {
             .as_ref()
             .and_then(Ledger::last_view)
             .as_deref()
+            .or(self.view.as_ref())
             .cloned();
         if let Some(heads) = self.pinned_heads.as_ref().filter(|_| !self.verifies_all) {
             replica.copy.checked = heads
@@ -358,6 +362,12 @@ impl NodeBuilder {
     pub fn view_from_snapshot(&self) -> Option<LedgerView> {
         let checked = self.replica().ok()?.copy.checked;
         self.settings.loader.resume(checked)
+    }
+
+    /// Continues from a view of the directory that the caller has verified, instead of replaying the ledger again.
+    pub fn continue_from(mut self, view: LedgerView) -> Self {
+        self.view = Some(view);
+        self
     }
 
     /// Replays every entry and verifies every signature again, whatever was verified before.
