@@ -41,8 +41,17 @@ pub fn start(cluster: &ClusterArgs, global: &GlobalArgs, session: &CliSession) -
     let mut command = Command::new(program());
     command.envs(global.ledger.iter().map(|dir| ("ALTHING_LEDGER", dir)));
     command.env("ALTHING_KEYS", session.keys().dir());
+    set_state_dir(&mut command, session.memory().dir());
     let json = (global.json && !cluster.arguments.contains(&"--json".into())).then_some("--json");
     not_started(&command.args(json).args(&cluster.arguments).exec())
+}
+
+/// Lets a node start from what this user has verified before. It is not an option, which an earlier release would refuse.
+fn set_state_dir(command: &mut Command, state: Option<&Path>) {
+    match state {
+        Some(dir) => command.env("ALTHING_STATE", dir),
+        None => command.env_remove("ALTHING_STATE"),
+    };
 }
 
 fn not_started(error: &io::Error) -> CliError {
@@ -64,6 +73,7 @@ pub struct NodeLog {
 /// The cluster node that a server has started. It exits when its standard input closes, so it never outlives the server.
 pub struct AttachedNode {
     dir: PathBuf,
+    state: Option<PathBuf>,
     log: NodeLog,
     child: Child,
 }
@@ -80,9 +90,11 @@ impl AttachedNode {
         if !NODE_KEYS.exists(dir) && keys.exists() {
             link_node_keys(dir, keys).map_err(|error| CliError::file(dir, &error))?;
         }
+        let state = session.memory().dir();
         let mut node = Self {
             dir: dir.to_owned(),
-            child: spawn_node(dir, &log).map_err(|error| not_started(&error))?,
+            state: state.map(Path::to_owned),
+            child: spawn_node(dir, state, &log).map_err(|error| not_started(&error))?,
             log,
         };
         while !is_node_running(dir) {
@@ -131,7 +143,9 @@ impl AttachedNode {
             }
             if check_room(&self.dir).is_err() {
                 was_full = true;
-            } else if was_full && let Ok(child) = spawn_node(&self.dir, &self.log) {
+            } else if was_full
+                && let Ok(child) = spawn_node(&self.dir, self.state.as_deref(), &self.log)
+            {
                 (self.child, was_full) = (child, false);
             } else {
                 let _ = signal_hook::low_level::raise(signal_hook::consts::SIGTERM);
@@ -141,12 +155,13 @@ impl AttachedNode {
     }
 }
 
-fn spawn_node(dir: &Path, log: &NodeLog) -> io::Result<Child> {
+fn spawn_node(dir: &Path, state: Option<&Path>, log: &NodeLog) -> io::Result<Child> {
     let mut command = Command::new(program());
     command.args(["run", "--attached", "--"]).arg(dir);
     // Not as options, which a node of an earlier release would refuse.
     command.env("ALTHING_LOG", &log.level);
     command.env("ALTHING_LOG_FORMAT", log.format);
+    set_state_dir(&mut command, state);
     // A terminal's signals are for the server, which ignores SIGHUP and needs the node while it drains.
     command.process_group(0);
     command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()
