@@ -12,6 +12,7 @@
 //! | [`value`] | what is agreed on, and its canonical text |
 //! | `judge` | whether a value may be decided |
 //! | `replica` | ledger, decisions and candidates of one node |
+//! | `opening` | opens the ledger from the snapshot, or without the signatures that were verified before |
 //! | `mempool` | pending commands |
 //! | `mesh` | heartbeats, pending stops and kept statements |
 //! | `application` | connects the engine to the replica |
@@ -39,6 +40,7 @@ mod judge;
 mod logging;
 mod mempool;
 mod mesh;
+mod opening;
 pub mod outcome;
 pub mod program;
 mod replica;

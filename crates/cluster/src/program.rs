@@ -17,7 +17,7 @@ use crate::convert::{SetupArgs, convert};
 use crate::error::ClusterError;
 use crate::logging::LogArgs;
 use crate::outcome::CommandOutcome;
-use crate::run::{KEY_DIR, NodeExit, run};
+use crate::run::{KEY_DIR, NodeExit, run_with_state};
 use crate::setup;
 use althing::Command;
 use althing::ledger::cluster::{QuorumCount, RunningNodes};
@@ -46,6 +46,9 @@ struct Arguments {
     /// The key directory, for `setup`. [default: that of `althing`, or DIR/keys]
     #[arg(long, global = true, value_name = "DIR", env = "ALTHING_KEYS")]
     keys: Option<PathBuf>,
+    /// The state directory, with which `run` verifies only new signatures. [default: that of `althing`, or none]
+    #[arg(long, global = true, value_name = "DIR", env = "ALTHING_STATE")]
+    state: Option<PathBuf>,
     #[command(subcommand)]
     command: ClusterCommand,
 }
@@ -178,6 +181,7 @@ fn carry_out(
     Arguments {
         ledger,
         keys,
+        state,
         command,
         ..
     }: Arguments,
@@ -190,7 +194,7 @@ fn carry_out(
         ClusterCommand::Init { dir, nodes, port } => report(setup::init(&dir, nodes, port)?),
         ClusterCommand::Join { dir, like, listen } => report(setup::join(&dir, &like, &listen)?),
         ClusterCommand::Run { dir, attached, log } => {
-            run_node(&dir.unwrap_or(ledger), attached, &log)
+            run_node(&dir.unwrap_or(ledger), state.as_deref(), attached, &log)
         }
         ClusterCommand::Status { dir } => status(&dir.unwrap_or(ledger)),
         ClusterCommand::Submit { dir, file } => {
@@ -224,7 +228,7 @@ fn status(dir: &Path) -> CommandResult {
     Ok((exit, status))
 }
 
-fn run_node(dir: &Path, is_attached: bool, log: &LogArgs) -> CommandResult {
+fn run_node(dir: &Path, state: Option<&Path>, is_attached: bool, log: &LogArgs) -> CommandResult {
     if is_attached {
         std::thread::spawn(|| {
             let _ = io::copy(&mut io::stdin(), &mut io::sink());
@@ -234,7 +238,7 @@ fn run_node(dir: &Path, is_attached: bool, log: &LogArgs) -> CommandResult {
     }
 
     let drain = log.start();
-    let error = match run(dir) {
+    let error = match run_with_state(dir, state) {
         Ok(NodeExit::Asked) => return report(json!({})),
         Ok(NodeExit::CaughtUp) => {
             drop(drain);

@@ -11,19 +11,19 @@ use super::engine::{Height, ValidatorSet, ValueId};
 use super::error::ClusterError;
 use super::judge::judge;
 use super::mempool::{self, Mempool};
+use super::opening::LedgerOpener;
 use super::outcome::{CommandOutcome, RecordedEntry};
 use super::store::{DecisionStore, HeightDecision, UndecidedValues, put};
 use super::value::{ClusterValue, CommandBatch, MAX_COMMANDS, MAX_VALUE_BYTES, is_second};
 use althing::authorization::Installation;
 use althing::authorization::quorum::validators;
 use althing::chain::line::Line;
-use althing::keys::MlDsaVerifier;
 use althing::ledger::cluster::{
     Objection, RunningNodes, check_time, concerns_members, is_new, select,
 };
-use althing::ledger::{Decisions, LedgerWriter};
+use althing::ledger::{Decisions, LedgerView, LedgerWriter};
 use althing::rules::due;
-use althing::storage::{EntryStore, FileStore, LedgerFiles, LockTimeout, MemoryStore};
+use althing::storage::{EntryStore, FileStore, LedgerFiles, MemoryStore};
 use althing::values::digest::Digest;
 use althing::values::time::Timestamp;
 use althing::{Command, Head, State};
@@ -41,6 +41,8 @@ const HEADER_BYTES: usize = 1024;
 #[derive(Debug)]
 pub struct ClusterReplica {
     writer: LedgerWriter<FileStore>,
+    /// The last entry from before the first height.
+    pub genesis: Head,
     /// The decisions of all heights.
     pub decisions: DecisionStore,
     /// The candidate values of the next height.
@@ -57,13 +59,13 @@ pub struct ClusterReplica {
 impl ClusterReplica {
     /// Opens a node's directory. It creates the ledger if there is none, and applies any decisions that were stored
     /// before a crash but did not reach the ledger.
-    pub fn open(dir: &Path) -> Result<Self, ClusterError> {
+    pub fn open(dir: &Path, opener: &LedgerOpener) -> Result<Self, ClusterError> {
         begin_ledger(dir)?;
-        let store = FileStore::open(dir, LockTimeout::default())?;
-        let mut writer = LedgerWriter::open(store, Arc::new(MlDsaVerifier))?;
+        let mut writer = opener.open()?;
 
         let decisions = DecisionStore::open(dir)?;
-        let done = last_done(dir, *writer.head(), &decisions)?;
+        let genesis = *genesis(dir)?.head();
+        let done = last_done(genesis, *writer.head(), &decisions)?;
         for decision in decisions.range(done + 1..=decisions.height()) {
             carry_out(&mut writer, &decision?)?;
         }
@@ -80,6 +82,7 @@ impl ClusterReplica {
             local: Installation::at(dir),
             files: LedgerFiles::of_dir(dir),
             writer,
+            genesis,
             decisions,
             undecided,
             judged: None,
@@ -99,6 +102,11 @@ impl ClusterReplica {
     /// The state after the last decided height.
     pub fn state(&self) -> &State {
         self.writer.state()
+    }
+
+    /// The ledger after the last decided height.
+    pub fn view(&self) -> LedgerView {
+        LedgerView::of(&self.writer)
     }
 
     /// The last entry.
@@ -352,7 +360,7 @@ pub(super) fn carry_out<L: EntryStore>(
 }
 
 /// The last height whose entries are in the ledger that ends at `head`, or the height before the first if none are.
-fn last_done(dir: &Path, head: Head, decisions: &DecisionStore) -> Result<u64, ClusterError> {
+fn last_done(genesis: Head, head: Head, decisions: &DecisionStore) -> Result<u64, ClusterError> {
     for height in (decisions.first()..=decisions.height()).rev() {
         match decisions.get(height)?.map(|decision| decision.last()) {
             Some(last) if last == head => return Ok(height),
@@ -361,7 +369,7 @@ fn last_done(dir: &Path, head: Head, decisions: &DecisionStore) -> Result<u64, C
             _ => return Err(out_of_step(head)),
         }
     }
-    if head != *genesis(dir)?.head() {
+    if head != genesis {
         return Err(out_of_step(head));
     }
     Ok(decisions.first() - 1)

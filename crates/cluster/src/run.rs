@@ -3,6 +3,7 @@
 use std::fs;
 use std::net::{SocketAddr, TcpListener};
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::signal::unix::{SignalKind, signal};
@@ -16,10 +17,10 @@ use super::control::{ApplicationRequest, ControlSocket, NodeHealth, Quorum, SOCK
 use super::engine::{self, ConsensusSigner, FindKey, SharedSigner, ValidatorAddress};
 use super::error::ClusterError;
 use super::mesh::MeshLink;
-use super::replica::{ClusterReplica, genesis};
-use althing::keys::{ConsensusJournal, KeyStore};
+use super::opening::LedgerOpener;
+use super::replica::ClusterReplica;
+use althing::keys::{ConsensusJournal, KeyStore, MlDsaVerifier};
 use althing::side_files::{CLUSTER, NODE_KEYS};
-use althing::storage::EntryStore as _;
 use althing::{Member, PublicKey, State};
 use althing_hosting::internal::{ClusterRole, ClusterStart};
 use althing_hosting::{Node, known_checkpoint};
@@ -40,32 +41,38 @@ pub enum NodeExit {
     CaughtUp,
 }
 
-/// Runs the node in `dir` until SIGTERM or SIGINT, or until it has caught up.
+/// Runs the node in `dir` until SIGTERM or SIGINT, or until it has caught up. It first verifies every signature.
 pub fn run(dir: &Path) -> Result<NodeExit, ClusterError> {
+    run_with_state(dir, None)
+}
+
+/// As [`run`], but skips the signatures that the state directory records as verified.
+pub(crate) fn run_with_state(dir: &Path, state: Option<&Path>) -> Result<NodeExit, ClusterError> {
     let runtime = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build();
     let runtime = runtime.map_err(|error| ClusterError::new("cluster.runtime", error))?;
-    let ended = runtime.block_on(run_node(dir));
+    let ended = runtime.block_on(run_node(dir, state));
     // There is no need to wait for tasks, because all durable state is already on disk.
     runtime.shutdown_background();
     ended
 }
 
-async fn run_node(dir: &Path) -> Result<NodeExit, ClusterError> {
+async fn run_node(dir: &Path, state: Option<&Path>) -> Result<NodeExit, ClusterError> {
     let signals = |kind| signal(kind).map_err(|error| ClusterError::new("cluster.signals", error));
     let mut terminate = signals(SignalKind::terminate())?;
     let mut interrupt = signals(SignalKind::interrupt())?;
 
     let config = ClusterConfig::read(dir)?;
-    let replica = ClusterReplica::open(dir)?;
+    let opener = LedgerOpener::new(dir, state, Arc::new(MlDsaVerifier));
+    let replica = ClusterReplica::open(dir, &opener)?;
     check_port(&config.listen)?;
 
     let (report, quorum) = watch::channel(Quorum::default());
     let health = NodeHealth {
         quorum,
         start: ClusterStart {
-            entries: genesis(dir)?.head().seq,
+            entries: replica.genesis.seq,
             first_height: first_height(dir)?,
         },
         started_at: Instant::now(),
@@ -74,7 +81,7 @@ async fn run_node(dir: &Path) -> Result<NodeExit, ClusterError> {
     let (send, requests) = mpsc::channel(REQUESTS);
 
     tokio::select! {
-        ended = run_engine(dir, &config, replica, requests, report) => ended.map(|()| NodeExit::CaughtUp),
+        ended = run_engine(dir, &config, &opener, replica, requests, report) => ended.map(|()| NodeExit::CaughtUp),
         () = control.serve_with(send, Some(health)) => Err(engine_stopped()),
         () = has_left(dir) => Ok(NodeExit::Asked),
         _ = terminate.recv() => Ok(NodeExit::Asked),
@@ -114,14 +121,17 @@ async fn has_left(dir: &Path) {
 async fn run_engine(
     dir: &Path,
     config: &ClusterConfig,
+    opener: &LedgerOpener,
     replica: ClusterReplica,
     requests: mpsc::Receiver<ApplicationRequest>,
     quorum: watch::Sender<Quorum>,
 ) -> Result<(), ClusterError> {
     let node = Node::builder(dir)
         .keys(KeyStore::new(dir.join(KEY_DIR)))
+        .continue_from(replica.view())
         .open()?;
     ClusterRole::of(&node).check_cluster_term()?;
+    opener.keep_snapshot(&node)?;
 
     let signer = signer(dir, config, replica.state())?;
     let next = replica.next_height();

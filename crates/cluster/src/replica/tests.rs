@@ -1,5 +1,7 @@
 //! Tests of a node's replica, without the engine.
 
+mod starting;
+
 use std::time::Instant;
 
 use tempfile::TempDir;
@@ -7,6 +9,7 @@ use tempfile::TempDir;
 use super::*;
 use althing::Decision::Approve;
 use althing::Policy;
+use althing::keys::MlDsaVerifier;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::values::key::KeyAlgorithm;
 use althing::values::time::Seconds;
@@ -16,6 +19,10 @@ fn node(group: &TestGroup) -> TempDir {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join(GENESIS_FILE), group.bytes()).unwrap();
     dir
+}
+
+fn open(dir: &Path) -> Result<ClusterReplica, ClusterError> {
+    ClusterReplica::open(dir, &LedgerOpener::new(dir, None, Arc::new(MlDsaVerifier)))
 }
 
 fn group() -> TestGroup {
@@ -64,7 +71,7 @@ fn a_node_goes_on_from_a_history_and_rebuilds_its_ledger() {
     let proposal = group.propose(0, actions::authorize("triage"));
     let ballots = [0, 1, 2].map(|it| Command::Vote(group.ballot(it, proposal, Approve)));
     let dir = node(&group);
-    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    let mut replica = open(dir.path()).unwrap();
 
     assert_eq!(decide(&mut replica, &[], group.now), []);
     let outcomes = decide(&mut replica, &ballots, group.now);
@@ -80,7 +87,7 @@ fn a_node_goes_on_from_a_history_and_rebuilds_its_ledger() {
 
     let ledger = dir.path().join("ledger");
     fs::remove_dir_all(&ledger).unwrap();
-    assert_eq!(ClusterReplica::open(dir.path()).unwrap().head(), head);
+    assert_eq!(open(dir.path()).unwrap().head(), head);
 
     // A ledger with entries that no decision covers.
     let decisions = dir.path().join("decisions.jsonl");
@@ -88,20 +95,14 @@ fn a_node_goes_on_from_a_history_and_rebuilds_its_ledger() {
     let first = text.find('\n').unwrap() + 1;
     for kept in [first, 0] {
         fs::write(&decisions, &text[..kept]).unwrap();
-        assert_eq!(
-            ClusterReplica::open(dir.path()).unwrap_err().code,
-            "cluster.out-of-step"
-        );
+        assert_eq!(open(dir.path()).unwrap_err().code, "cluster.out-of-step");
     }
 
     // A decision whose stored head differs from the result of re-executing it.
     fs::remove_dir_all(&ledger).unwrap();
     let changed = text.replacen(&format!("\"seq\":{}", head.seq), "\"seq\":99", 1);
     fs::write(&decisions, changed).unwrap();
-    assert_eq!(
-        ClusterReplica::open(dir.path()).unwrap_err().code,
-        "cluster.diverged"
-    );
+    assert_eq!(open(dir.path()).unwrap_err().code, "cluster.diverged");
 }
 
 #[test]
@@ -112,7 +113,7 @@ fn a_vote_ends_without_a_statement() {
         group.vote(member, proposal, Approve).unwrap();
     }
     let dir = node(&group);
-    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    let mut replica = open(dir.path()).unwrap();
 
     let deadline = group.proposal(proposal).deadline;
     assert!(!replica.is_due(group.now));
@@ -130,7 +131,7 @@ fn a_vote_ends_without_a_statement() {
 fn a_statement_dated_slightly_in_the_future_is_accepted() {
     let mut group = group();
     let dir = node(&group);
-    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    let mut replica = open(dir.path()).unwrap();
     let now = group.now;
     let mut proposed_after = |seconds| {
         group.now = now.saturating_add(Seconds::new(seconds).unwrap());
@@ -170,7 +171,7 @@ fn changes_that_halt_the_cluster_together_are_neither_proposed_nor_voted_for() {
         Command::Vote(group.ballot(2, proposal, Approve))
     });
     let dir = node(&group);
-    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    let mut replica = open(dir.path()).unwrap();
     hear(&mut replica, &group, 4);
 
     let both = replica.value_of(deciding.to_vec(), group.now).unwrap();
@@ -186,7 +187,7 @@ fn changes_that_halt_the_cluster_together_are_neither_proposed_nor_voted_for() {
 fn the_second_protocol_begins_once_every_validator_runs_it_and_then_stays() {
     let group = group();
     let dir = node(&group);
-    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    let mut replica = open(dir.path()).unwrap();
     let foresee = |replica: &ClusterReplica| replica.foresee(&Command::RecordState, group.now);
     hear(&mut replica, &group, 3);
     let refused = foresee(&replica);
@@ -203,7 +204,7 @@ fn the_second_protocol_begins_once_every_validator_runs_it_and_then_stays() {
     );
     drop(replica);
 
-    let mut replica = ClusterReplica::open(dir.path()).unwrap();
+    let mut replica = open(dir.path()).unwrap();
     let second = replica.value_of(Vec::new(), group.now).unwrap();
     assert_eq!(
         ClusterValue::parse(second.text.get()).unwrap().id(),

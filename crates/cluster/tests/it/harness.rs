@@ -107,6 +107,11 @@ impl TestCluster {
         self.path(&format!("node{node}"))
     }
 
+    /// The state directory of all nodes, which share one as they do on a user's machine.
+    pub fn state_dir(&self) -> PathBuf {
+        self.path("state")
+    }
+
     /// The address at which a node listens.
     pub fn address(&self, node: usize) -> String {
         format!("127.0.0.1:{}", usize::from(self.port) + node - 1)
@@ -125,6 +130,7 @@ impl TestCluster {
         let output = Process::new(PROGRAM)
             .args(line)
             .arg("--json")
+            .env("ALTHING_STATE", self.state_dir())
             .current_dir(self.dir.path())
             .stdin(fs::File::open(self.path("input")).unwrap())
             .output()
@@ -153,6 +159,7 @@ impl TestCluster {
         let child = program
             .arg("run")
             .arg(self.node(node))
+            .env("ALTHING_STATE", self.state_dir())
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(log.unwrap())

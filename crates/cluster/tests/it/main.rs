@@ -21,4 +21,5 @@ mod members;
 mod network;
 mod restores;
 mod schedules;
+mod starts;
 mod time;
