@@ -381,3 +381,17 @@ class Product(GroupTest):
         with socket.create_server(("127.0.0.1", int(a.address.split(":")[1]))):
             self.assertEqual(a.run("cluster run", UNAVAILABLE)["error"]["code"], "cluster.listen")
             self.assertEqual(a.run(f"serve --listen 127.0.0.1:{a.port}", 1)["error"]["code"], "cluster.not-running")
+
+    def test_a_node_uses_the_state_directory_of_the_command_that_starts_it(self) -> None:
+        [a] = self.found("a")
+        for number in range(8):
+            propose([a], f"authorize-model model-{number}")
+        a.stop()
+        a.become_node([])
+
+        # The node opens the ledger and then exits, because its port is taken. So no server gets to write a snapshot.
+        with socket.create_server(("127.0.0.1", int(a.address.split(":")[1]))):
+            for name, line in [("run", "cluster run"), ("serve", f"serve --listen 127.0.0.1:{a.port}")]:
+                state = self.dir / name
+                a.run(f"--state {state} {line}", UNAVAILABLE)
+                self.assertEqual(len(list(state.glob("snapshots/*/manifest"))), 1, name)
