@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -64,7 +65,7 @@ impl ClusterReplica {
         let mut writer = opener.open()?;
 
         let decisions = DecisionStore::open(dir)?;
-        let genesis = *genesis(dir)?.head();
+        let genesis = genesis_head(dir, writer.store())?;
         let done = last_done(genesis, *writer.head(), &decisions)?;
         for decision in decisions.range(done + 1..=decisions.height()) {
             carry_out(&mut writer, &decision?)?;
@@ -387,6 +388,35 @@ pub(super) fn genesis(dir: &Path) -> Result<MemoryStore, ClusterError> {
     let path = dir.join(GENESIS_FILE);
     let lines = fs::read(&path).map_err(ClusterError::file(&path))?;
     MemoryStore::from_bytes(lines).map_err(|damage| ClusterError::malformed(&path, damage))
+}
+
+/// The last entry of the genesis. A group's history before its cluster can be long, so the lines are checked one by one
+/// only if they are not the start of the verified `ledger`.
+fn genesis_head(dir: &Path, ledger: &FileStore) -> Result<Head, ClusterError> {
+    let path = dir.join(GENESIS_FILE);
+    let lines = fs::read(&path).map_err(ClusterError::file(&path))?;
+    match end_of_last_batch(&lines) {
+        Some(head) if starts_with(ledger.reader_after(0), &lines) => Ok(head),
+        _ => Ok(*genesis(dir)?.head()),
+    }
+}
+
+/// The last of `lines`, if it is complete and ends a batch.
+fn end_of_last_batch(lines: &[u8]) -> Option<Head> {
+    let lines = lines.strip_suffix(b"\n")?;
+    let last = Line::decode(lines.rsplit(|byte| *byte == b'\n').next()?).ok()?;
+    last.batch.is_last().then_some(Head {
+        seq: last.seq,
+        hash: last.entry_hash,
+    })
+}
+
+fn starts_with(mut source: impl Read, prefix: &[u8]) -> bool {
+    let mut buffer = vec![0; 1 << 16];
+    prefix.chunks(buffer.len()).all(|expected| {
+        let found = &mut buffer[..expected.len()];
+        source.read_exact(found).is_ok() && found == expected
+    })
 }
 
 /// Creates the ledger from the genesis lines, unless the directory already has one.

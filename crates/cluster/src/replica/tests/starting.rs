@@ -232,7 +232,8 @@ fn a_node_verifies_only_the_signatures_that_this_machine_has_not_verified() {
         let mut machine = Machine::of(&group);
         prepare(&mut machine);
         assert_eq!(machine.verifications(), expected, "{state}");
-        // That start has left a snapshot, unless it discarded a damaged one.
+
+        // One of two starts leaves a snapshot: the first may only have discarded a damaged one.
         machine.verifications();
         assert!(machine.verifications() <= 1, "{state}");
     }
@@ -355,4 +356,29 @@ fn bit_rot_in_the_entries_of_the_snapshot_is_refused() {
     assert_eq!(found, expected.unwrap_err().into());
     // The snapshot is discarded, so that commands find the damage too.
     assert!(machine.loader().resume(None).is_none());
+}
+
+#[test]
+fn a_genesis_is_refused_unless_it_is_intact_and_ends_with_a_batch() {
+    let mut group = group();
+    let proposal = group.propose(0, actions::authorize("triage"));
+    let ballots = [0, 1, 2].map(|it| Command::Vote(group.ballot(it, proposal, Approve)));
+    let dir = node(&group);
+    let mut replica = open(dir.path()).unwrap();
+    assert_eq!(replica.genesis, *group.writer().head());
+    decide(&mut replica, &ballots, group.now);
+    drop(replica);
+
+    // The founding and the proposal are followed by one batch of five lines.
+    let damages: [fn(&Path); 3] = [
+        |genesis| keep_lines(genesis, 3),
+        |genesis| edit(genesis, |all| all[..all.len() - 1].to_vec()),
+        |genesis| edit(genesis, |all| ByteTampering::DeleteLine(0).apply(&all)),
+    ];
+    for damage in damages {
+        let genesis = dir.path().join(GENESIS_FILE);
+        fs::copy(dir.path().join("ledger").join(FIRST_SEGMENT), &genesis).unwrap();
+        damage(&genesis);
+        assert_eq!(open(dir.path()).unwrap_err().code, "cluster.file-malformed");
+    }
 }
