@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::crossing::{allows_again, restores};
 use crate::rules::State;
 use crate::rules::action::{Action, GrantTerms, Matter};
+use crate::rules::kind::GrantKind;
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{GrantId, ProposalId, Subject};
 use crate::values::time::Timestamp;
@@ -79,21 +80,27 @@ pub fn reversals(state: &State) -> Vec<(&ProposalState, &ProposalState)> {
     found
 }
 
-/// What such votes leave behind once both have passed: each grant that allows what a replacement was meant to end, with
-/// that replacement. It counts while the replacement, or a successor that does not go back to the old terms, is in force.
+/// What such votes leave behind once both have passed: each grant of a subject that allows what a replacement was meant
+/// to end, with that replacement. It counts while the replacement, or a successor that does not go back to the old
+/// terms, is in force.
 #[must_use]
-pub fn outlasting_grants(state: &State, now: Timestamp) -> BTreeMap<GrantId, ProposalId> {
+pub fn outlasting_grants(
+    state: &State,
+    kind: GrantKind,
+    subject: &Subject,
+    now: Timestamp,
+) -> BTreeMap<GrantId, ProposalId> {
     let mut found = BTreeMap::new();
-    for (id, current) in state.grants.ending_after(now) {
-        if !state.grants.stands(id) {
+    for id in state.grants.live(kind, subject, now) {
+        let Some(current) = state.grants.get(id).filter(|grant| grant.ended.is_none()) else {
             continue;
-        }
+        };
         for decision in with_predecessors(state, id) {
             let decided = &decision.content.action;
             if given_up(state, decided).next().is_none() {
                 continue;
             }
-            let others = state.grants.standing(current.kind, &current.terms.subject);
+            let others = state.grants.standing(kind, subject);
             for other in others.filter_map(|other| state.proposals.get(other)) {
                 let action = &other.content.action;
                 let is_wanted = action

@@ -12,7 +12,7 @@ use crate::invitations::Invitations;
 use althing::authorization::Authorizer;
 use althing::ledger::Moment;
 use althing::records::UseCounts;
-use althing::{State, Timestamp};
+use althing::{State, Subject, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::ledger_dir;
 use althing_views::SettledState;
@@ -26,6 +26,8 @@ pub struct Situation<'a> {
     /// The group, now or in the past.
     pub state: SettledState<'a>,
     pub names: Names<'a>,
+    /// The only system that the reader has asked about.
+    pub(crate) subject: Option<Subject>,
     cache: Option<&'a RecordCache>,
     /// Read when they are first needed, since most pages do without them.
     records: OnceCell<io::Result<Arc<UseCounts>>>,
@@ -53,6 +55,7 @@ impl<'a> Situation<'a> {
             authorizer,
             names: Invitations::new(ledger_dir(node), current, state.at).names(),
             state,
+            subject: None,
             cache: None,
             records: OnceCell::new(),
         }
@@ -62,6 +65,14 @@ impl<'a> Situation<'a> {
     #[must_use]
     pub fn for_terminal(mut self) -> Self {
         self.names = self.names.for_terminal();
+        self
+    }
+
+    /// Leaves out what concerns only other systems, so that the time to answer does not grow with their number.
+    #[must_use]
+    pub fn about(mut self, subject: &Subject) -> Self {
+        self.names = self.names.about(subject);
+        self.subject = Some(subject.clone());
         self
     }
 

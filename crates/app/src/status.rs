@@ -116,7 +116,10 @@ impl<'a> Status<'a> {
         let mut report = node.report()?;
         let pending_stops = PendingStop::all(node, &report);
 
-        let timeline = Timeline::for_notices(state);
+        let timeline = match &situation.subject {
+            Some(subject) => Timeline::for_system(state, subject),
+            None => Timeline::for_notices(state),
+        };
         let mut notices = timeline.notices(names);
         notices.retain(|notice| notice.is_shown_to(inquiry.member));
         // The ledger still shows the vote on a pending stop as open, but nobody has to vote on it any more.
@@ -128,10 +131,11 @@ impl<'a> Status<'a> {
         }
 
         let points = EnforcementPoints::of(node);
-        let confirmations = match points.receives_confirmations(authorizer.state()) {
-            true => points.recent_stops(authorizer),
+        let confirmations = match &situation.subject {
             // Every member would seem to be silent.
-            false => Vec::new(),
+            _ if !points.receives_confirmations(authorizer.state()) => Vec::new(),
+            Some(subject) => points.recent_stops_of(authorizer, subject),
+            None => points.recent_stops(authorizer),
         };
         let own = match inquiry.access {
             Access::Own => OwnFacts::of(situation, &inquiry, &confirmations),

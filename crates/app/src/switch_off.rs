@@ -29,7 +29,7 @@ impl Situation<'_> {
         if !keeps_inventory(&self.state) {
             return Vec::new();
         }
-        let mut stopped = self.unenforced(None);
+        let mut stopped = self.unenforced(self.subject.as_ref());
         stopped.retain(StoppedUse::needs_attention);
         stopped
     }

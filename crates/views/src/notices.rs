@@ -25,7 +25,6 @@ use crate::wording::names::Names;
 use crate::wording::words::{self};
 use althing::authorization::{GrantStanding, Standings};
 use althing::plan::dormant::is_dormant;
-use althing::plan::outlasting_grants;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::order::OrderBy as _;
@@ -57,7 +56,7 @@ impl Timeline<'_> {
             standings: self.standings(),
             successors: successors(self.state),
             reversals: reversals::by_open_vote(self.state),
-            outlasting: outlasting_grants(self.state, self.now),
+            outlasting: reversals::outlasting(self.state, events, self.now),
             names,
             only,
         };

@@ -258,6 +258,25 @@ impl Proposals {
         })
     }
 
+    /// The freezes and revocations that have passed, the last decided first, for as long as `is_recent` accepts the time
+    /// of the decision.
+    #[doc(hidden)]
+    pub fn recent_stops(
+        &self,
+        is_recent: impl Fn(Timestamp) -> bool,
+    ) -> impl Iterator<Item = &ProposalState> {
+        // Reading a vote from a snapshot is slow. Of the other votes, a sample is enough to see when the period is over.
+        const SAMPLE_ONE_IN: usize = 256;
+        let places = self.ended.iter().rev().map(|(_, place)| place).enumerate();
+        let read = places
+            .filter(|(count, place)| self.stops.contains(place) || count % SAMPLE_ONE_IN == 0)
+            .filter_map(|(_, place)| Some((place, self.at(*place)?)));
+
+        read.take_while(move |(_, vote)| vote.ended.as_ref().is_some_and(|end| is_recent(end.at)))
+            .filter(|(place, _)| self.stops.contains(place))
+            .map(|(_, vote)| vote)
+    }
+
     /// The freezes and revocations that have passed, the last proposed first.
     pub fn passed_stops(&self) -> impl Iterator<Item = ProposalId> {
         self.stops.iter().rev().map(|(_, id)| *id)

@@ -62,6 +62,13 @@ pub fn run(
         situation = situation.for_terminal();
     }
 
+    let mut asked = None;
+    if let Some(name) = &status.name {
+        let (kind, subject) = subject::resolve_here(name, &situation)?;
+        situation = situation.about(&subject);
+        asked = Some((kind, subject));
+    }
+
     let view = authorizer.view();
     let member = match (&status.name, &status.member) {
         (Some(_), _) => None,
@@ -83,10 +90,9 @@ pub fn run(
         state_directory: session.memory().dir(),
         is_out_of_touch: trouble.is_some() || session.is_offline(),
     };
-    let name = status.name.as_ref();
     let status = Status::of(&situation, inquiry)?;
-    if let Some(name) = name {
-        return subject::run(name, &status, session, output);
+    if let Some((kind, subject)) = asked {
+        return subject::run(kind, &subject, &status, session, output);
     }
 
     // After a failover, the same number may be another entry.

@@ -20,7 +20,7 @@ use althing::receipts::confirmation::{
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::values::order::OrderBy as _;
-use althing::{GrantId, NodeId, ProposalId, PublicKey, Signed, State, Timestamp};
+use althing::{GrantId, NodeId, ProposalId, PublicKey, Signed, State, Subject, Timestamp};
 
 /// Roughly how many confirmations peers compare in the background. Older ones are fetched when a report needs them.
 const COMPARED: usize = 2_000;
@@ -86,6 +86,17 @@ impl EnforcementPoints<'_> {
         self.node.outcomes(Stop::recent(authorizer), authorizer)
     }
 
+    /// Those of the [recent stops](Self::recent_stops) that name a subject, or freeze everything.
+    #[must_use]
+    pub fn recent_stops_of(
+        &self,
+        authorizer: &Authorizer,
+        subject: &Subject,
+    ) -> Vec<ConfirmedStop> {
+        self.node
+            .outcomes(Stop::recent_of(authorizer, subject), authorizer)
+    }
+
     /// The recorded stops that `is_wanted` accepts by id and time. A replica first fetches their missing confirmations.
     #[must_use]
     pub fn stops_where(
@@ -110,8 +121,8 @@ impl EnforcementPoints<'_> {
         authorizer: &Authorizer,
         ids: &BTreeSet<ProposalId>,
     ) -> Vec<ConfirmedStop> {
-        let stops = Stop::all(authorizer).filter(|stop| ids.contains(&stop.proposal));
-        self.node.outcomes(stops.collect(), authorizer)
+        self.node
+            .outcomes(Stop::with_ids(authorizer, ids), authorizer)
     }
 
     /// The valid statements that bear on a stop, for a receipt.

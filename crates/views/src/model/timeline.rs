@@ -75,12 +75,25 @@ const fn freeze_target(action: &Action) -> Option<&FreezeTarget> {
 
 impl<'a> Timeline<'a> {
     pub fn of(state: &'a SettledState<'a>) -> Self {
-        Self::of_proposals(state, state.proposals.iter(), None)
+        Self::of_proposals(state, state.proposals.iter())
     }
 
-    /// The timeline for [`of_system`](Self::of_system). It lacks the other systems' reviews, which take longest to find.
+    /// As much of the timeline as [`of_system`](Self::of_system) needs, which does not grow with the other systems: the
+    /// votes on this one, on the agents that delegate to it, and on freezing everything.
     pub fn for_system(state: &'a SettledState<'a>, subject: &Subject) -> Self {
-        Self::of_proposals(state, state.proposals.iter(), Some(subject))
+        let grants = &state.future().state().grants;
+        let delegations = grants.of(GrantKind::Delegation, subject).iter();
+        let lineages = delegations.flat_map(|id| grants.lineage(*id));
+        let holders =
+            BTreeSet::from_iter(lineages.map(|grant| &grant.terms.subject).chain([subject]));
+
+        let proposals = &state.proposals;
+        let chosen = holders
+            .into_iter()
+            .flat_map(|holder| proposals.about(holder.as_str()))
+            .chain(proposals.about_target(&FreezeTarget::Everything));
+        let in_order = BTreeMap::from_iter(chosen.map(|it| (it.entry, it)));
+        Self::of_proposals(state, in_order.into_values())
     }
 
     /// As much of the timeline as its [notices](Self::notices) follow from, which does not grow with the history: the
@@ -110,13 +123,12 @@ impl<'a> Timeline<'a> {
             chosen.extend(proposals.rejected_about(system.as_str()));
         }
         let in_order = BTreeMap::from_iter(chosen.into_iter().map(|it| (it.entry, it)));
-        Self::of_proposals(state, in_order.into_values(), None)
+        Self::of_proposals(state, in_order.into_values())
     }
 
     fn of_proposals(
         state: &'a SettledState<'a>,
         proposals: impl Iterator<Item = &'a ProposalState>,
-        only_reviews_of: Option<&Subject>,
     ) -> Self {
         let now = state.at;
         let standings = state.standings();
@@ -136,9 +148,7 @@ impl<'a> Timeline<'a> {
                 });
             }
 
-            let is_wanted = only_reviews_of
-                .is_none_or(|only| system_of(&proposal.content.action) == Some(only));
-            if is_wanted && let Some(at) = reviews.of(state, &standings, proposal.id) {
+            if let Some(at) = reviews.of(state, &standings, proposal.id) {
                 events.push(Event {
                     at,
                     kind: EventKind::ReviewDue,
@@ -151,7 +161,6 @@ impl<'a> Timeline<'a> {
         Self {
             state,
             now,
-
             future,
             events,
         }

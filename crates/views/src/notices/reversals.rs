@@ -1,6 +1,6 @@
 //! Notices of open votes that would undo a decision, and of the grants that they leave behind.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::Notifier;
 use crate::model::inventory::Status;
@@ -9,9 +9,9 @@ use crate::model::timeline::Event;
 use crate::wording::reversals::{allowed, changed, revoke_command};
 use crate::{SettledState, layout};
 use althing::plan::dormant::is_dormant;
-use althing::plan::{Prospect, reversals};
+use althing::plan::{Prospect, outlasting_grants, reversals};
 use althing::rules::state::ProposalState;
-use althing::{GrantId, ProposalId, ProposalStatus, Subject};
+use althing::{GrantId, ProposalId, ProposalStatus, Subject, Timestamp};
 
 #[derive(Clone, Copy)]
 pub(super) struct Reversal<'a> {
@@ -35,6 +35,22 @@ pub(super) fn by_open_vote<'a>(state: &'a SettledState<'_>) -> BTreeMap<Proposal
         }
     }
     found
+}
+
+/// The grants that have outlasted a replacement, each with that replacement, for the subjects of these events.
+pub(super) fn outlasting(
+    state: &SettledState<'_>,
+    events: &[Event<'_>],
+    now: Timestamp,
+) -> BTreeMap<GrantId, ProposalId> {
+    let granted = events
+        .iter()
+        .filter_map(|event| event.proposal.content.action.grants());
+    let subjects = BTreeSet::from_iter(granted.map(|(kind, terms)| (kind, &terms.subject)));
+    subjects
+        .into_iter()
+        .flat_map(|(kind, subject)| outlasting_grants(state, kind, subject, now))
+        .collect()
 }
 
 /// Whether a vote has passed, or will if nobody signs anything more.

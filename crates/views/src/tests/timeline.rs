@@ -661,6 +661,32 @@ proptest! {
     }
 
     #[test]
+    fn a_systems_timeline_has_what_the_whole_one_says_about_it(steps in steps(), pause in 0..25_u32) {
+        let mut group = TestGroup::of(&[1; 5]);
+        for step in &steps {
+            if let Some(id) = action(&group, step).and_then(|action| group.try_propose(0, action).ok()) {
+                approve(&mut group, &Vec::from_iter(0..step.approvals), id);
+            }
+            group.wait(step.hours * HOUR);
+        }
+        group.wait_days(pause);
+
+        let state = settled(&group);
+        let whole = Timeline::of(&state);
+        for (_, subject) in systems() {
+            let summary = |timeline: &Timeline<'_>, names: Names<'_>| {
+                let events = timeline.of_system(&subject);
+                let events = Vec::from_iter(events.iter().map(|it| (it.at, it.kind, it.proposal.id)));
+                let mut notices = timeline.notices(&names);
+                notices.retain(|notice| notice.subject.as_ref() == Some(&subject));
+                format!("{events:?} {notices:?}")
+            };
+            let own = summary(&Timeline::for_system(&state, &subject), Names::of(&state).about(&subject));
+            prop_assert_eq!(own, summary(&whole, Names::of(&state)));
+        }
+    }
+
+    #[test]
     fn no_permission_changes_with_time_alone_unless_the_timeline_announced_it(steps in steps()) {
         let mut group = TestGroup::of(&[1; 5]);
         for step in &steps {

@@ -127,6 +127,8 @@ pub struct Names<'a> {
     state: &'a State,
     /// Collected on first use, since many pages name no system.
     systems: OnceLock<Systems>,
+    /// The only system whose given name is needed. See [`Names::about`].
+    only: Option<Subject>,
     uses: UseIndex<'a>,
     people: BTreeMap<NodeId, String>,
     /// The display names that members had before they were renamed.
@@ -149,7 +151,13 @@ impl Systems {
             names: HashMap::new(),
             namesakes: HashMap::new(),
         };
-        for proposal in names.state.proposals.with_parameter(SYSTEM) {
+        let proposals = &names.state.proposals;
+        let described = match &names.only {
+            Some(subject) => Vec::from_iter(proposals.described_about(subject.as_str())),
+            None => Vec::from_iter(proposals.with_parameter(SYSTEM)),
+        };
+
+        for proposal in described {
             if let Some((_, terms)) = proposal.content.action.grants()
                 && !systems.names.contains_key(terms.subject.as_str())
             {
@@ -263,6 +271,7 @@ impl<'a> Names<'a> {
         Self {
             state,
             systems: OnceLock::new(),
+            only: None,
             uses: UseIndex::of(state),
             people,
             former,
@@ -273,6 +282,17 @@ impl<'a> Names<'a> {
 
     fn systems(&self) -> &Systems {
         self.systems.get_or_init(|| Systems::of(self))
+    }
+
+    /// For text about one system that the reader has asked for by its identifier. No namesake can be mistaken for it
+    /// there, so the other systems' names are not read, and those systems go by their identifiers.
+    #[must_use]
+    pub fn about(self, subject: &Subject) -> Self {
+        Self {
+            systems: OnceLock::new(),
+            only: Some(subject.clone()),
+            ..self
+        }
     }
 
     /// Adds names that only this installation knows, because the founding statement has no room for them.

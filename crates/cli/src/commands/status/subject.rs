@@ -16,10 +16,12 @@ use althing::authorization::{GrantOutlook, NextChange, Permission, VoteBrief};
 use althing::{Grant, GrantKind, State, Subject, SubjectName};
 use althing_app::situation::Situation;
 use althing_app::status::{Alert, Status, SubjectStatus};
+use althing_app::{Access, blocks};
 use althing_hosting::internal::{EnforcementPoints, OpenLease};
 use althing_views::layout::{self, Column, Table, Text, bold, dim, escaped, plural};
 use althing_views::model::inventory::system_kind;
 use althing_views::model::notices::Topic;
+use althing_views::model::refusals::Refusal;
 use althing_views::model::standing::end_of;
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
@@ -29,7 +31,8 @@ use althing_views::{SettledState, View};
 const SHOWN_ENDED: usize = 3;
 
 pub(super) fn run(
-    name: &SubjectName,
+    kind: GrantKind,
+    subject: &Subject,
     status: &Status<'_>,
     session: &CliSession,
     output: &CliOutput,
@@ -37,17 +40,15 @@ pub(super) fn run(
     let Situation {
         node, state, names, ..
     } = status.situation;
-    let (kind, subject) =
-        resolve(name, state).or_else(|error| known_here(name, status).ok_or(error))?;
 
     let mut leases = EnforcementPoints::of(node)
         .leases()
         .inspect_err(|error| session.warn(&escaped(&error.to_string())))
         .unwrap_or_default();
-    leases.retain(|lease| lease.subject == subject);
+    leases.retain(|lease| lease.subject == *subject);
     output.show(&SubjectReport {
         leases,
-        status: status.of_subject(kind, &subject),
+        status: status.of_subject(kind, subject),
         group: status,
         state,
         names,
@@ -55,15 +56,26 @@ pub(super) fn run(
     Ok(ExitReason::Ok)
 }
 
-/// The status also lists names that the ledger does not know, because they were refused or blocked here.
-fn known_here(name: &SubjectName, status: &Status<'_>) -> Option<(GrantKind, Subject)> {
-    let mut readings = [GrantKind::Model, GrantKind::Agent]
-        .into_iter()
-        .map(|kind| (kind, name.subject(kind)));
-    readings.find(|(_, subject)| {
-        let mut blocks = status.blocks.iter();
-        blocks.any(|block| block.subject.as_ref() == Some(subject))
-            || !status.refusals(Some(subject)).is_empty()
+/// As [`resolve`], but also for the names that the ledger does not know, and that were refused or blocked here.
+pub(super) fn resolve_here(
+    name: &SubjectName,
+    situation: &Situation<'_>,
+) -> Result<(GrantKind, Subject), CliError> {
+    let is_known_here = |subject: &Subject| {
+        let blocks = blocks::visible(situation.authorizer, Access::Own);
+        let is_blocked = blocks.iter().any(|it| it.subject.as_ref() == Some(subject));
+        let was_refused =
+            |records| !Refusal::all(situation.authorizer, records, Some(subject)).is_empty();
+        is_blocked || situation.records().is_ok_and(was_refused)
+    };
+
+    resolve(name, &situation.state).or_else(|error| {
+        let mut readings = [GrantKind::Model, GrantKind::Agent]
+            .into_iter()
+            .map(|kind| (kind, name.subject(kind)));
+        readings
+            .find(|(_, subject)| is_known_here(subject))
+            .ok_or(error)
     })
 }
 

@@ -13,7 +13,7 @@ use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::order::OrderBy as _;
-use althing::{Action, GrantKind, ProposalId, ProposalStatus, Seconds, State, Timestamp};
+use althing::{Action, GrantKind, ProposalId, ProposalStatus, Seconds, State, Subject, Timestamp};
 
 /// How long an installation keeps its confirmation of a stop up to date, and `status` shows it.
 const RECENT: Seconds = Seconds::days(30);
@@ -88,12 +88,39 @@ impl Stop {
     /// The pending stops, and those of the ledger's last 30 days.
     pub(crate) fn recent(authorizer: &Authorizer) -> Vec<Self> {
         let state = &authorizer.view().state;
-        let ended = state.proposals.last_ended();
-        let recent = ended.take_while(|(_, end)| Self::is_recent(end.at, state));
-        let mut votes: Vec<_> = recent.map(|(vote, _)| vote).collect();
-        votes.order_by(|vote| Reverse(vote.entry));
-        let recorded = votes.into_iter().filter_map(Self::recorded);
+        let recent = state
+            .proposals
+            .recent_stops(|at| Self::is_recent(at, state));
+        let recorded = Self::recorded_among(recent.collect());
         Self::pending(authorizer).chain(recorded).collect()
+    }
+
+    /// Those of the [recent](Self::recent) stops that name a subject, or freeze everything.
+    pub(crate) fn recent_of(authorizer: &Authorizer, subject: &Subject) -> Vec<Self> {
+        let state = &authorizer.view().state;
+        let own = state.proposals.about(subject.as_str());
+        let votes = own.chain(state.proposals.about_target(&FreezeTarget::Everything));
+        let recorded = Self::recorded_among(votes.collect());
+
+        let recent = recorded.filter(|stop| Self::is_recent(stop.at, state));
+        let stops = Self::pending(authorizer).chain(recent);
+        stops.filter(|stop| stop.target.covers(subject)).collect()
+    }
+
+    /// Those of [all](Self::all) stops that have one of these ids. No other vote is read.
+    pub(crate) fn with_ids(authorizer: &Authorizer, ids: &BTreeSet<ProposalId>) -> Vec<Self> {
+        let pending = Self::pending(authorizer).filter(|stop| ids.contains(&stop.proposal));
+        let proposals = &authorizer.view().state.proposals;
+        let votes = ids.iter().filter_map(|id| proposals.get(*id));
+        pending
+            .chain(Self::recorded_among(votes.collect()))
+            .collect()
+    }
+
+    /// The stops among these votes, the last proposed first.
+    fn recorded_among(mut votes: Vec<&ProposalState>) -> impl Iterator<Item = Self> {
+        votes.order_by(|vote| Reverse(vote.entry));
+        votes.into_iter().filter_map(Self::recorded)
     }
 
     /// Converts the time of the decision to this installation's clock. `offset` is an upper bound on how far the host's
