@@ -12,9 +12,10 @@ use super::switch_off::StoppedUse;
 use super::system_uses::UseIndex;
 use crate::settled::former_names::FormerNames;
 use crate::text::date;
-use althing::authorization::Authorizer;
+use althing::authorization::{Authorizer, GrantStanding};
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::{Decision, Grant, GrantId, GrantKind, NodeId, State, Timestamp};
 
 /// What is wrong with the review of a use that is still approved.
@@ -155,6 +156,21 @@ impl<'a> System<'a> {
     pub(crate) fn is_overdue(&self, at: Timestamp) -> bool {
         let review = &self.approved.review_date;
         !self.grants.is_empty() && !review.is_empty() && *review < date(at)
+    }
+
+    fn add_grant(&mut self, kind: GrantKind, vote: &'a ProposalState, standing: &GrantStanding) {
+        self.approved
+            .update(SystemFacts::of(&vote.content.parameters));
+        self.decision = Some(vote);
+        self.kind = kind;
+
+        // A row shows its best live grant, or else how the latest one ended.
+        let status = Status::from(standing);
+        if !standing.is_over() {
+            self.grants.push((vote.id, status));
+        }
+        let live = self.grants.iter().map(|(_, status)| *status);
+        self.status = live.min().unwrap_or(status);
     }
 
     fn add_proposal(&mut self, proposal: &ProposalState, at: Timestamp) {
@@ -310,6 +326,54 @@ pub fn systems<'a>(
     systems
 }
 
+/// A proposal to grant something.
+struct GrantVote<'a> {
+    proposal: &'a ProposalState,
+    kind: GrantKind,
+    subject: &'a str,
+    /// `None` if the grant had not been issued at the time in question.
+    standing: Option<GrantStanding>,
+}
+
+/// The proposals to grant something as of `at`: first those that had passed, in the order of their decisions, and then
+/// the others, the oldest first.
+///
+/// This reads the proposals in one pass, because looking up each grant's vote by its id takes much longer.
+fn grant_votes<'a>(
+    authorizer: &'a Authorizer,
+    at: Timestamp,
+    only: Option<&str>,
+) -> Vec<GrantVote<'a>> {
+    let state = authorizer.state();
+    let proposals = match only {
+        Some(subject) => Vec::from_iter(state.proposals.about(subject)),
+        None => Vec::from_iter(state.proposals.iter()),
+    };
+
+    let standings = authorizer.standings();
+    let mut votes = Vec::new();
+    for proposal in proposals {
+        let Some((kind, terms)) = proposal.content.action.grants() else {
+            continue;
+        };
+        let standing = standings.grant(proposal.id, at);
+        if standing.is_some() || proposal.opened_at <= at {
+            votes.push(GrantVote {
+                proposal,
+                kind,
+                subject: terms.subject.as_str(),
+                standing,
+            });
+        }
+    }
+
+    votes.order_by(|vote| match (&vote.standing, &vote.proposal.ended) {
+        (Some(_), Some(end)) => end.entry,
+        _ => u64::MAX,
+    });
+    votes
+}
+
 fn rows<'a>(
     authorizer: &'a Authorizer,
     uses: Option<&'a UseCounts>,
@@ -317,7 +381,6 @@ fn rows<'a>(
     only: Option<&str>,
     row_of: impl Fn(&ProposalState) -> Row,
 ) -> Vec<System<'a>> {
-    let state = authorizer.state();
     let mut systems = BTreeMap::<_, Vec<(Row, System<'a>)>>::new();
     // Without a vote, the change applies to every row of the subject.
     let mut edit =
@@ -338,48 +401,16 @@ fn rows<'a>(
             }
         };
 
-    let standings = authorizer.standings();
-    let mut granted = BTreeSet::new();
-    for (id, grant) in state.grants.iter() {
-        let subject = grant.terms.subject.as_str();
-        if only.is_some_and(|only| only != subject) {
-            continue;
-        }
-        let (Some(standing), Some(proposal)) = (standings.grant(id, at), state.proposals.get(id))
-        else {
-            continue;
-        };
-
-        granted.insert(id);
-        edit(subject, grant.kind, Some(proposal), &|system| {
-            system
-                .approved
-                .update(SystemFacts::of(&proposal.content.parameters));
-            system.decision = Some(proposal);
-            system.kind = grant.kind;
-
-            // A row shows its best live grant, or else how the latest one ended.
-            let status = Status::from(&standing);
-            if !standing.is_over() {
-                system.grants.push((id, status));
-            }
-            let live = system.grants.iter().map(|(_, status)| *status);
-            system.status = live.min().unwrap_or(status);
-        });
-    }
-
-    for proposal in state
-        .proposals
-        .iter()
-        .take_while(|proposal| proposal.opened_at <= at)
-    {
-        if let Some((kind, terms)) = proposal.content.action.grants()
-            && !granted.contains(&proposal.id)
-        {
-            edit(terms.subject.as_str(), kind, Some(proposal), &|system| {
-                system.add_proposal(proposal, at)
-            });
-        }
+    for vote in grant_votes(authorizer, at, only) {
+        edit(
+            vote.subject,
+            vote.kind,
+            Some(vote.proposal),
+            &|system| match &vote.standing {
+                Some(standing) => system.add_grant(vote.kind, vote.proposal, standing),
+                None => system.add_proposal(vote.proposal, at),
+            },
+        );
     }
     for (name, used) in uses.into_iter().flat_map(|uses| &uses.names) {
         if let Some((day, _)) = used.days.range(..=at).next_back() {

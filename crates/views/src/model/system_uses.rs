@@ -91,16 +91,11 @@ impl Uses {
         before: Option<GrantId>,
     ) -> Self {
         let described = state.proposals.described_about(subject.as_str());
-        let described =
-            BTreeMap::from_iter(described.map(|vote| (vote.id, &vote.content.parameters)));
-        let names = BTreeSet::from_iter(
-            described
-                .values()
-                .filter_map(|parameters| system_name(parameters)),
-        );
-
-        let is_chosen = |parameters| Choice::of(parameters).is_some();
-        let may_be_several = names.len() > 1 || described.values().copied().any(is_chosen);
+        let described = BTreeMap::from_iter(described.map(|vote| (vote.id, vote)));
+        let mut stated = described.values().map(|vote| &vote.content.parameters);
+        let names = BTreeSet::from_iter(stated.clone().filter_map(system_name));
+        let may_be_several =
+            names.len() > 1 || stated.any(|parameters| Choice::of(parameters).is_some());
 
         let no_parameters = Map::new();
         let mut uses = Self::default();
@@ -108,16 +103,17 @@ impl Uses {
             if Some(id) == before {
                 break;
             }
-            let parameters = described.get(&id).copied().unwrap_or(&no_parameters);
+            let vote = described.get(&id).copied();
+            let parameters = vote.map_or(&no_parameters, |vote| &vote.content.parameters);
 
             // Ended grants take time to read, and with a single name there is nothing to tell apart.
             let mut index = 0;
             if may_be_several
                 && !uses.all.is_empty()
-                && let Some(grant) = state.grants.get(id)
+                && let Some(vote) = vote.or_else(|| state.proposals.get(id))
+                && let Some((_, terms)) = vote.content.action.grants()
             {
-                let joined =
-                    uses.position(state, &grant.terms, parameters, state.proposals.get(id));
+                let joined = uses.position(state, terms, parameters, Some(vote));
                 index = joined.unwrap_or(uses.all.len());
             }
             uses.add(index, id, subject, SystemFacts::of(parameters));

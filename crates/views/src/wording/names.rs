@@ -21,6 +21,7 @@ use crate::model::system_uses::UseIndex;
 use crate::settled::former_names::FormerNames;
 use althing::plan::outgrown::offered_key;
 use althing::rules::action::FreezeTarget;
+use althing::rules::state::ProposalState;
 use althing::values::label::Name;
 use althing::values::order::OrderBy as _;
 use althing::values::slug::Slug;
@@ -157,16 +158,17 @@ impl Systems {
             None => Vec::from_iter(proposals.with_parameter(SYSTEM)),
         };
 
+        let mut by_subject = HashMap::<&Subject, Vec<&ProposalState>>::new();
         for proposal in described {
-            if let Some((_, terms)) = proposal.content.action.grants()
-                && !systems.names.contains_key(terms.subject.as_str())
-            {
-                let id = terms.subject.as_str();
-                systems.add(
-                    id,
-                    given_name(names, &terms.subject).unwrap_or(short_name(id)),
-                );
+            if let Some((_, terms)) = proposal.content.action.grants() {
+                by_subject.entry(&terms.subject).or_default().push(proposal);
             }
+        }
+
+        for (subject, described) in by_subject {
+            let id = subject.as_str();
+            let name = given_name(names, subject, &described);
+            systems.add(id, name.unwrap_or(short_name(id)));
         }
         systems
     }
@@ -183,25 +185,23 @@ impl Systems {
 /// A system's latest name. A mere proposal can't rename a system that the group has approved.
 ///
 /// A system with several uses has no name but its identifier, so that none of them passes for the whole.
-fn given_name<'a>(names: &Names<'a>, subject: &Subject) -> Option<&'a str> {
-    let state = names.state;
-    let mut kinds = GrantKind::ALL.iter();
-    let is_approved = kinds.any(|kind| !state.grants.of(*kind, subject).is_empty());
-    let described = state.proposals.described_about(subject.as_str());
-    let counting = described.filter(|proposal| {
-        proposal.content.action.grants().is_some()
-            && (proposal.status == ProposalStatus::Passed || !is_approved)
-    });
-    let stated = counting.map(|proposal| system_name(&proposal.content.parameters));
-    let stated = Vec::from_iter(stated);
-    if stated.len() > 1
-        && KINDS
-            .iter()
-            .any(|kind| names.uses(*kind, subject).are_several())
-    {
+fn given_name<'a>(
+    names: &Names<'_>,
+    subject: &Subject,
+    described: &[&'a ProposalState],
+) -> Option<&'a str> {
+    let grants = GrantKind::ALL.iter();
+    let grants = grants.map(|kind| names.state.grants.of(*kind, subject).len());
+    let grants: usize = grants.sum();
+    let has_several_uses = |kind: &GrantKind| names.uses(*kind, subject).are_several();
+    if grants > 1 && KINDS.iter().any(has_several_uses) {
         return None;
     }
-    stated.into_iter().flatten().next_back()
+
+    let latest_first = described.iter().rev();
+    latest_first
+        .filter(|proposal| grants == 0 || proposal.status == ProposalStatus::Passed)
+        .find_map(|proposal| system_name(&proposal.content.parameters))
 }
 
 /// Whether a name such as "DermaLens" or "Copilot (HR)" has the identifier in it, so that repeating that adds nothing.
