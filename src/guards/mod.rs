@@ -8,6 +8,7 @@ mod hosting;
 mod kinds;
 mod replacements;
 mod revocations;
+mod uses;
 
 use serde_json::{Map, Value};
 
@@ -25,6 +26,8 @@ pub(crate) use kinds::match_urn;
 pub(crate) use replacements::is_outgrown;
 pub use replacements::{is_defeated, same_again};
 pub use revocations::{is_leftover, overtaken_revocations};
+pub(crate) use uses::keep_rejection;
+pub use uses::{NEW_USE, USE};
 
 /// Why a proposal, or an approval of it, is refused.
 #[derive(Debug, thiserror::Error)]
@@ -51,7 +54,7 @@ impl Hazard {
     /// Applies the guards to a command.
     ///
     /// # Errors
-    /// If the command opens or approves a hazardous proposal.
+    /// If the command opens a hazardous proposal, or helps one to pass.
     pub fn check(state: &State, command: &Command) -> Result<(), Self> {
         match command {
             Command::Propose(signed) => {
@@ -62,11 +65,15 @@ impl Hazard {
                 revocations::spare_new_grant(state, proposal)?;
                 Self::check_draft(state, &proposal.action, &proposal.parameters)
             }
-            Command::Vote(signed) if signed.content().decision == Decision::Approve => {
+            Command::Vote(signed) => {
                 let ballot = signed.content();
-                match state.proposals.named(&ballot.proposal) {
-                    Some(vote) => Self::check_approval_at(state, vote, ballot.cast_at),
-                    None => Ok(()),
+                let Some(vote) = state.proposals.named(&ballot.proposal) else {
+                    return Ok(());
+                };
+                match ballot.decision {
+                    Decision::Approve => Self::check_approval_at(state, vote, ballot.cast_at),
+                    Decision::Abstain => keep_rejection(state, vote, ballot.voter),
+                    Decision::Reject => Ok(()),
                 }
             }
             _ => Ok(()),
@@ -94,7 +101,8 @@ impl Hazard {
         revocations::end_something(state, &proposal.action, signed_at)?;
         revocations::spare_new_grant(state, proposal)?;
         replacements::keep_replaced(state, &proposal.action, &proposal.parameters)?;
-        replacements::stay_defeated(state, vote)
+        replacements::stay_defeated(state, vote)?;
+        uses::stay_displaced(state, vote)
     }
 
     /// Applies the guards to a proposal that is not in the ledger yet.
@@ -108,7 +116,8 @@ impl Hazard {
     ) -> Result<(), Self> {
         hosting::keep_host(state, action)?;
         replacements::keep_replaced(state, action, parameters)?;
-        replacements::avoid_rival(state, action, parameters)
+        replacements::avoid_rival(state, action, parameters)?;
+        uses::avoid_second_vote(state, action, parameters)
     }
 
     /// A refusal by the rules, with advice that depends on more than the refusal itself.

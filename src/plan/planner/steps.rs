@@ -2,7 +2,7 @@
 
 use super::{PlanError, Planner, apply, imagined};
 use crate::authorization::{Authorizer, VoteBrief};
-use crate::guards::{Hazard, match_urn};
+use crate::guards::{Hazard, keep_rejection, match_urn};
 use crate::ledger::signing::ProposalDraft;
 use crate::plan::dormant::is_dormant;
 use crate::plan::prospect::check_approval;
@@ -125,6 +125,9 @@ impl Planner<'_> {
             // A pending revocation contests a grant as a recorded one does.
             check_approval(&self.signed, vote)?;
             self.check_crossing(id)?;
+        }
+        if decision == Decision::Abstain {
+            keep_rejection(state, vote, self.member)?;
         }
         Ok(())
     }

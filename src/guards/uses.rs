@@ -1,0 +1,146 @@
+//! Guards that keep a use at one approval, by letting only one vote on it pass at a time.
+//!
+//! A proposal replaces the approval that its use had when it was drafted. If two were open together and both passed,
+//! neither would replace the other. The guards apply to proposals that have the parameter `use`.
+
+use serde_json::{Map, Value};
+
+use super::{Hazard, is_defeated, is_outgrown};
+use crate::rules::State;
+use crate::rules::action::{Action, GrantTerms};
+use crate::rules::state::{Elector, ProposalState, ProposalStatus};
+use crate::values::id::NodeId;
+
+/// The parameter that says which use a proposal is for: the id of the use's first grant, or [`NEW_USE`].
+pub const USE: &str = "use";
+/// The value of [`USE`] for a use that has never been approved.
+pub const NEW_USE: &str = "new";
+
+/// Refuses a proposal while another vote on its use can still pass.
+pub(super) fn avoid_second_vote(
+    state: &State,
+    action: &Action,
+    parameters: &Map<String, Value>,
+) -> Result<(), Hazard> {
+    let Some(own) = UseProposal::of(action, parameters) else {
+        return Ok(());
+    };
+    let mut open = state.proposals.open_about(own.terms.subject.as_str());
+    match open.find(|vote| own.shares_use_with(vote) && !gives_way(state, vote)) {
+        Some(rival) => Err(Hazard::contested(
+            format!("vote {} on the same use is still open", rival.id.short()),
+            "approve or reject that vote first; a freeze or revocation need not wait",
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Refuses the approval of an open vote if another vote on its use has passed meanwhile, or has opened in its place.
+pub(super) fn stay_displaced(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
+    let Some(own) = UseProposal::of(&vote.content.action, &vote.content.parameters) else {
+        return Ok(());
+    };
+    let takes_its_place = |other: &&ProposalState| match &other.ended {
+        Some(end) => other.status == ProposalStatus::Passed && end.entry > vote.entry,
+        None => other.entry > vote.entry && gives_way(state, vote),
+    };
+    let others = state.proposals.about(own.terms.subject.as_str());
+    let mut rivals = others.filter(|other| own.shares_use_with(other));
+    match rivals.find(takes_its_place) {
+        Some(rival) => Err(Hazard::contested(
+            format!(
+                "vote {} on the same use has taken the place of this one",
+                rival.id.short()
+            ),
+            "go by that vote; if it fails, this can be proposed again",
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Refuses to turn a rejection of a displaced vote into an abstention, because that can make the vote pass too.
+pub(crate) fn keep_rejection(
+    state: &State,
+    vote: &ProposalState,
+    voter: NodeId,
+) -> Result<(), Hazard> {
+    if vote.ended.is_some() || !rejects(vote, voter) {
+        return Ok(());
+    }
+    stay_displaced(state, vote)
+}
+
+/// Whether another proposal may take an open vote's place.
+fn gives_way(state: &State, vote: &ProposalState) -> bool {
+    if is_defeated(state, vote) || is_outgrown(state, vote) {
+        return true;
+    }
+
+    // Members who approved a revocation can approve such a vote only once it is proposed again.
+    let subject = vote.content.action.subject().unwrap_or_default();
+    let has_met_revocation = state.proposals.revocations_of(&subject).any(|revocation| {
+        let end = revocation.ended.as_ref();
+        revocation.status == ProposalStatus::Passed && end.is_some_and(|end| end.entry > vote.entry)
+    });
+    let is_stuck = has_met_revocation || rejects(vote, vote.content.proposer);
+    is_stuck && !state.would_pass_with(vote, &[])
+}
+
+fn rejects(vote: &ProposalState, member: NodeId) -> bool {
+    vote.electorate.get(&member).is_some_and(Elector::rejects)
+}
+
+/// A proposed grant that says which use it is for.
+struct UseProposal<'a> {
+    terms: &'a GrantTerms,
+    parameters: &'a Map<String, Value>,
+    chosen: &'a str,
+}
+
+impl<'a> UseProposal<'a> {
+    fn of(action: &'a Action, parameters: &'a Map<String, Value>) -> Option<Self> {
+        Some(Self {
+            terms: action.grants()?.1,
+            parameters,
+            chosen: parameters.get(USE)?.as_str()?,
+        })
+    }
+
+    /// Whether a vote on the same subject replaces the same grant, names the same use, or has the same name and owner.
+    fn shares_use_with(&self, vote: &ProposalState) -> bool {
+        let Some((_, terms)) = vote.content.action.grants() else {
+            return false;
+        };
+        let parameters = &vote.content.parameters;
+        if !self.terms.replaces.is_disjoint(&terms.replaces) {
+            return true;
+        }
+        let chosen = parameters.get(USE).and_then(Value::as_str);
+        if self.chosen != NEW_USE && chosen == Some(self.chosen) {
+            return true;
+        }
+
+        let owner = fact(self.parameters, "owner");
+        if owner != fact(parameters, "owner") {
+            return false;
+        }
+        match (plain_name(self.parameters), plain_name(parameters)) {
+            (Some(name), Some(other)) => name == other,
+            _ => owner.is_some(),
+        }
+    }
+}
+
+/// The use's name, without the owner that is appended if another owner had the name when it was drafted.
+fn plain_name(parameters: &Map<String, Value>) -> Option<String> {
+    let name = fact(parameters, "name")?;
+    let suffix = format!("-({})", fact(parameters, "owner").unwrap_or_default());
+    Some(name.strip_suffix(&suffix).unwrap_or(&name).to_owned())
+}
+
+/// A stated fact, without the differences in capitals and spacing that don't make another name.
+fn fact(parameters: &Map<String, Value>, name: &str) -> Option<String> {
+    let text = parameters.get("system")?.get(name)?.as_str()?;
+    let words = Vec::from_iter(text.split_whitespace());
+    (!words.is_empty()).then(|| words.join("-").to_lowercase())
+}
