@@ -4,6 +4,7 @@
 
 pub mod columns;
 mod departments;
+mod differences;
 pub mod header;
 mod history;
 mod row;
@@ -14,20 +15,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use self::columns::{Field, Register};
 use self::departments::Departments;
+pub use self::differences::Difference;
+use self::differences::Listed;
 pub use self::history::KnownOwner;
 use self::history::{History, Outcome};
 use self::row::{MAX_CELL_CHARS, Row, one_line};
 use self::stage::Stage;
 pub use self::terms::{Change, ImportTerms};
+use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
-use althing::values::label::Prose;
 use althing::values::order::OrderBy as _;
 use althing::{Action, NodeId, State, Subject, Timestamp};
 use althing_views::input;
 use althing_views::model::facts::{FactChange, SystemFacts};
+use althing_views::model::review;
 use althing_views::model::subjects::slug;
+use althing_views::model::switch_off::sign_in_use;
 use althing_views::text::{escaped, plural};
-use althing_views::uses::date;
 use althing_views::wording::words::shortened;
 
 /// Daily statements that an import leaves unused, so that the member can still act in an incident.
@@ -66,35 +70,34 @@ pub struct PlannedRow {
 impl PlannedRow {
     fn new(
         history: &History<'_>,
-        mut row: Row,
+        row: &Row,
         terms: &ImportTerms,
         change: Change,
         action: Action,
-        changes: Vec<FactChange>,
+        changes: &[FactChange],
     ) -> Self {
-        let gets_default =
-            matches!(change, Change::New | Change::Again) && row.facts.review_date.is_empty();
-        if gets_default {
-            row.facts.review_date = date(terms.review_date);
+        let mut draft = history.draft(row, action);
+        let is_first = matches!(change, Change::New | Change::Again);
+        // Only rows that are in use are proposed.
+        if is_first {
+            sign_in_use(&mut draft.parameters);
         }
-        let notes = row.notes(change, gets_default.then_some(&row.facts.review_date));
-        let is_total = row.is_total(change);
+        let gets_default = is_first && history.known.facts_after(&draft).review_date.is_empty();
+        if gets_default {
+            review::schedule(&mut draft, terms.review_date);
+        }
 
-        let draft = ProposalDraft {
-            action,
-            parameters: history.parameters(&row, change),
-            title: row.title,
-            description: Prose::default(),
-        };
+        let mut facts = row.facts.clone();
+        facts.update(SystemFacts::of(&draft.parameters));
         Self {
             change,
-            subject: row.subject,
-            facts: row.facts,
-            changes,
+            subject: row.subject.clone(),
+            notes: row.notes(change, gets_default.then_some(&facts.review_date)),
+            facts,
+            changes: changes.to_vec(),
             draft,
-            address: row.address,
-            notes,
-            is_total,
+            address: row.address.clone(),
+            is_total: row.is_total(change),
         }
     }
 }
@@ -112,6 +115,10 @@ pub struct ImportPlan {
     pub known_addresses: Vec<(KnownOwner, String)>,
     /// Rows that are deliberately not proposed, each with its place and the reason.
     pub skipped: Vec<String>,
+    /// Rows that are in use according to the spreadsheet, but that the group has refused or no longer approves.
+    pub refused: Vec<Difference>,
+    /// Approved uses that the spreadsheet has no row for.
+    pub missing: Vec<Difference>,
     /// Rows that can't be read, each with its place and the cause.
     pub problems: Vec<String>,
     /// Values of the status column that are not understood.
@@ -179,6 +186,7 @@ impl ImportPlan {
                 .filter_map(|(((stage, _), ..), row)| Some((*stage, row.as_ref().ok()?))),
         );
 
+        let mut listed = Listed::default();
         for (((stage, said), place, cells), row) in rows.into_iter().zip(read) {
             let status = shortened(said, 40);
             let row =
@@ -186,6 +194,10 @@ impl ImportPlan {
             let names =
                 [Field::Name, Field::Subject].map(|field| slug(register.cell(cells, field)));
             let mut names = names.into_iter().filter(|name| !name.is_empty());
+            match &row {
+                Ok(row) => listed.add(&history, row),
+                Err(_) => listed.add_unread(names.clone()),
+            }
             if let Some(doubt) = register.doubt(cells) {
                 unreadable.extend(names.map(|name| (name, place.clone())));
                 let standing = row.as_ref().map_or("", |row| history.standing(row));
@@ -267,15 +279,46 @@ impl ImportPlan {
                     }
                 }
                 Outcome::Skip(reason) => plan.skipped.push(format!("{place}: {reason}")),
-                Outcome::Propose(..) if plan.today.len() >= allowance => plan.deferred += 1,
-                Outcome::Propose(change, action, changes) => {
-                    plan.today.push(PlannedRow::new(
-                        &history, row, terms, change, action, changes,
-                    ));
+                Outcome::Refused(status, proposal_id) => plan.refused.push(Difference {
+                    subject: row.subject,
+                    name: row.facts.name,
+                    owner: row.facts.owner,
+                    status,
+                    proposal_id,
+                    place: Some(place),
+                }),
+                // A use is revoked as a whole or not at all.
+                Outcome::Propose(_, actions, _) if plan.today.len() + actions.len() > allowance => {
+                    plan.deferred += 1;
+                }
+                Outcome::Propose(change, actions, changes) => {
+                    for action in actions {
+                        let planned =
+                            PlannedRow::new(&history, &row, terms, change, action, &changes);
+                        plan.add(state, &place, planned);
+                    }
                 }
             }
         }
+        plan.missing = listed.missing(state, &history, now);
         plan
+    }
+
+    fn add(&mut self, state: &State, place: &str, row: PlannedRow) {
+        match Hazard::check_draft(state, &row.draft.action, &row.draft.parameters) {
+            Ok(()) => self.today.push(row),
+            Err(hazard) => self
+                .skipped
+                .push(format!("{place}: {hazard}; import it again afterwards")),
+        }
+    }
+
+    /// The uses about which the spreadsheet and the group disagree, under their headings.
+    pub fn differences(&self) -> [(&'static str, &[Difference]); 2] {
+        [
+            ("In the file, but not approved", &self.refused),
+            ("Still approved, but not in the file", &self.missing),
+        ]
     }
 
     /// What to know before signing. Under an unknown heading such as "Type", agents would silently become models.
@@ -298,11 +341,12 @@ impl ImportPlan {
             plural(self.known, "row")
         );
         for (rows, what) in [
-            (&self.skipped, "left out"),
-            (&self.problems, "could not be read"),
+            (self.refused.len(), "not approved"),
+            (self.skipped.len(), "left out"),
+            (self.problems.len(), "could not be read"),
         ] {
-            if !rows.is_empty() {
-                text += &format!(" {} {what}.", plural(rows.len(), "row"));
+            if rows > 0 {
+                text += &format!(" {} {what}.", plural(rows, "row"));
             }
         }
         if self.deferred > 0 {

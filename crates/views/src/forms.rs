@@ -1,6 +1,7 @@
 //! Proposal forms, one for each kind.
 
 mod fields;
+mod known_use;
 mod limits;
 #[doc(hidden)]
 pub mod request;
@@ -182,9 +183,15 @@ impl ProposalForm {
     /// As [`draft_in`](Self::draft_in), at a time that may be long after the state's last entry.
     #[doc(hidden)]
     pub fn draft_at(&self, state: &State, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
-        let mut draft = self.draft()?;
-        UseIndex::of(state).assign(&mut draft);
-        if !self.value(EXTENDS).is_empty() {
+        let uses = UseIndex::of(state);
+        let form = self
+            .naming_its_use(&uses)?
+            .with_known_terms(state, &uses, now);
+        let mut draft = form.draft()?;
+        uses.start_from_use(&mut draft, now);
+        uses.check_up_to_date(&draft, now)
+            .map_err(|problem| self.problem("subject", problem))?;
+        if !form.value(EXTENDS).is_empty() {
             renewal::extend(state, &mut draft, now);
         }
 
@@ -466,35 +473,7 @@ impl ProposalForm {
     #[must_use]
     pub fn change_facts(state: &State, id: GrantId) -> Option<Self> {
         let grant = state.grants.get(id)?;
-        let action = same_again(id, grant);
-        let (_, terms) = action.grants()?;
-        let facts = approved_facts(state, id);
-        let text = |value: Option<String>| value.unwrap_or_default();
-        let values = [
-            ("subject", terms.subject.to_string()),
-            ("scope", lines(&terms.scope)),
-            (
-                "expires_at",
-                text(terms.expires_at.map(|end| end.to_string())),
-            ),
-            (
-                "not_before",
-                text(terms.not_before.map(|start| start.to_string())),
-            ),
-            ("fresh_within", text(terms.fresh_within.map(duration))),
-            (
-                "parent",
-                text(grant.parent.map(|parent| parent.to_string())),
-            ),
-            ("replaces", id.to_string()),
-            ("display_name", facts.name),
-            ("owner", facts.owner),
-            ("purpose", facts.purpose),
-            ("risk", facts.risk),
-            ("review_date", facts.review_date),
-            ("conditions", facts.conditions),
-        ];
-        Some(Self::with(action.kind(), values))
+        Self::of_grant(&same_again(id, grant), approved_facts(state, id))
     }
 
     /// The same form with one more field filled in.

@@ -2,25 +2,22 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
-
 use super::columns::{Field, Register};
 use super::row::Row;
 use super::terms::Change;
-use althing::guards::Hazard;
+use althing::guards::is_defeated;
 use althing::ledger::signing::ProposalDraft;
-use althing::rules::action::RevocationTerms;
 use althing::rules::state::ProposalState;
+use althing::values::label::Prose;
 use althing::{
-    Action, Grant, GrantId, GrantKind, GrantTerms, ProposalStatus, Scope, State, Subject, Timestamp,
+    Action, Grant, GrantId, GrantKind, GrantTerms, ProposalId, ProposalStatus, Scope, State,
+    Subject, Timestamp,
 };
-use althing_views::model::facts::{FactChange, SystemFacts, parameters, system_name};
+use althing_views::model::facts::{FactChange, SystemFacts, system_name};
 use althing_views::model::inventory::{short_name, system_kind};
 use althing_views::model::outcome::Outcome as VoteOutcome;
 use althing_views::model::register::same_again;
-use althing_views::model::review;
 use althing_views::model::subjects::slug;
-use althing_views::model::switch_off::sign_in_use;
 use althing_views::model::system_uses::{Identity, Use, is_same_name};
 use althing_views::wording::names::{Names, appearance};
 
@@ -34,8 +31,11 @@ pub enum KnownOwner {
 
 /// What becomes of a row.
 pub(super) enum Outcome {
-    Propose(Change, Action, Vec<FactChange>),
+    /// Only a retired use can take several proposals.
+    Propose(Change, Vec<Action>, Vec<FactChange>),
     Known,
+    /// The group has not approved it. This has the reason and the vote.
+    Refused(&'static str, ProposalId),
     Skip(String),
 }
 
@@ -161,35 +161,24 @@ impl<'a> History<'a> {
 
     /// The newest live grant of a row's own kind. A spreadsheet never changes a delegation.
     fn grant_to_change(&self, row: &Row) -> Option<(GrantId, &Grant)> {
-        let mut own = self.use_of(row)?;
-        own.grants.retain(|id| {
-            self.state
-                .grants
-                .get(*id)
-                .is_some_and(|grant| grant.kind == row.kind)
-        });
-        let id = review::newest_live(self.state, &own, self.now)?;
+        let own = self.use_of(row)?;
+        let id = own
+            .approvals_of_kind(self.state, row.kind, self.now)
+            .pop()?;
         Some((id, self.state.grants.get(id)?))
     }
 
     pub(super) fn retire(&self, row: &Row) -> Option<Outcome> {
-        let (grant, _) = self.grant_to_change(row)?;
+        self.grant_to_change(row)?;
         let latest = self.latest_about(row)?;
         if latest.content.action.revokes().is_some()
             && (latest.ended.is_none() || is_voted_down(latest))
         {
             return None;
         }
-        let terms = RevocationTerms {
-            grant_id: row.is_one_of_several.then_some(grant),
-            subject: row.subject.clone(),
-        };
-        let action = match row.kind {
-            GrantKind::Model => Action::RevokeModel(terms),
-            GrantKind::Agent => Action::RevokeAgent(terms),
-            GrantKind::Delegation => Action::RevokeDelegation(terms),
-        };
-        Some(Outcome::Propose(Change::Retired, action, Vec::new()))
+        let mut actions = self.known.revocations(&self.use_of(row)?, self.now);
+        actions.retain(|action| action.revokes().is_some_and(|(kind, _)| kind == row.kind));
+        Some(Outcome::Propose(Change::Retired, actions, Vec::new()))
     }
 
     pub(super) fn update(&self, row: &Row, scope: &Scope) -> Outcome {
@@ -202,10 +191,13 @@ impl<'a> History<'a> {
                 GrantKind::Model => Action::AuthorizeModel(terms),
                 _ => Action::AuthorizeAgent(terms),
             };
-            return Outcome::Propose(Change::New, action, Vec::new());
+            return Outcome::Propose(Change::New, vec![action], Vec::new());
         };
         let proposed = SystemFacts::of(&latest.content.parameters);
         if latest.ended.is_none() {
+            if self.use_of(row).is_none() && is_defeated(self.state, latest) {
+                return Outcome::Refused("rejected", latest.id);
+            }
             let mut expected = self.use_of(row).map(|own| own.facts).unwrap_or_default();
             expected.update(proposed);
             return match expected.replaced_by(&row.facts).first() {
@@ -227,31 +219,35 @@ impl<'a> History<'a> {
                 }
                 changes => {
                     let action = same_again(id, grant);
-                    match Hazard::check_draft(self.state, &action, &parameters(&row.facts, &[])) {
-                        Ok(()) if !self.outlasts_vote(&action) => Outcome::Skip(
+                    if self.outlasts_vote(&action) {
+                        Outcome::Propose(Change::Facts, vec![action], changes)
+                    } else {
+                        Outcome::Skip(
                             "it changed, but its approval ends before a vote would; renew it first"
                                 .to_owned(),
-                        ),
-                        Ok(()) => Outcome::Propose(Change::Facts, action, changes),
-                        Err(hazard) => {
-                            Outcome::Skip(format!("{hazard}; import it again afterwards"))
-                        }
+                        )
                     }
                 }
             };
         }
-        let action = &latest.content.action;
-        let was_approved = self.use_of(row).is_some();
-        if VoteOutcome::of(latest) == VoteOutcome::Lapsed
-            && self.outlasts_vote(action)
-            && !was_approved
-        {
-            return Outcome::Propose(Change::Again, action.clone(), Vec::new());
+        if let Some(last) = self.use_of(row).and_then(|own| own.grants.last().copied()) {
+            let is_revoked = self
+                .state
+                .grants
+                .get(last)
+                .is_some_and(|it| it.ended.is_some());
+            return Outcome::Refused(if is_revoked { "revoked" } else { "expired" }, last);
         }
-        Outcome::Skip(
-            "the group rejected it, or its approval has ended; propose it on its own page"
-                .to_owned(),
-        )
+
+        let action = &latest.content.action;
+        match VoteOutcome::of(latest) {
+            VoteOutcome::Lapsed if action.grants().is_some() && self.outlasts_vote(action) => {
+                Outcome::Propose(Change::Again, vec![action.clone()], Vec::new())
+            }
+            VoteOutcome::Rejected => Outcome::Refused("rejected", latest.id),
+            VoteOutcome::Passed | VoteOutcome::Superseded => Outcome::Refused("revoked", latest.id),
+            _ => Outcome::Refused("lapsed", latest.id),
+        }
     }
 
     pub(super) fn identity(&self, row: &Row) -> Identity {
@@ -270,28 +266,22 @@ impl<'a> History<'a> {
                 .cloned();
         }
         // A use with neither name nor owner would fit every one of the rows.
-        let is_described =
-            |found: &Use| !found.facts.name.is_empty() || !found.facts.owner.is_empty();
-        self.identity(row).existing.filter(is_described)
+        self.identity(row).existing.filter(Use::is_described)
     }
 
-    /// The parameters that a row's proposal signs.
-    pub(super) fn parameters(&self, row: &Row, change: Change) -> Map<String, Value> {
-        if change == Change::Retired {
-            return Map::new();
+    /// The proposal that a row signs.
+    pub(super) fn draft(&self, row: &Row, action: Action) -> ProposalDraft {
+        let mut draft = ProposalDraft {
+            action,
+            parameters: serde_json::Map::new(),
+            title: row.title.clone(),
+            description: Prose::default(),
+        };
+        if draft.action.grants().is_some() {
+            row.facts.sign(&mut draft.parameters);
+            self.known.start_from_use(&mut draft, self.now);
         }
-        let mut signed = parameters(&row.facts, &[]);
-        // A change of facts names its use by the approval that it replaces.
-        if change != Change::Facts {
-            let new_use = Identity {
-                existing: None,
-                name: row.facts.name.clone(),
-            };
-            new_use.sign(&mut signed);
-            // Only rows that are in use are proposed.
-            sign_in_use(&mut signed);
-        }
-        signed
+        draft
     }
 
     /// What the address of a row that the ledger has already belongs to.

@@ -15,7 +15,7 @@ use crate::session::CliSession;
 use althing::plan::Intent;
 use althing::{Subject, Timestamp};
 use althing_app::import::columns::{Field, Mapping, Register};
-use althing_app::import::{Change, ImportPlan, ImportTerms};
+use althing_app::import::{Change, Difference, ImportPlan, ImportTerms};
 use althing_logs::Workbook;
 use althing_server::keep_imported_addresses;
 use althing_views::SettledState;
@@ -96,7 +96,9 @@ struct ImportReport<'a> {
     proposed: Vec<ImportedRow<'a>>,
     known: usize,
     deferred: usize,
-    skipped: &'a [String],
+    skipped: Vec<String>,
+    refused: &'a [Difference],
+    missing: &'a [Difference],
     invalid: &'a [String],
     dry_run: bool,
     #[serde(skip)]
@@ -148,6 +150,14 @@ fn notes(plan: &ImportPlan) -> Text {
         if !notes.is_empty() {
             text.heading(heading)
                 .indented(Text::of(listed(notes).join("\n")));
+        }
+    }
+    // Each of these needs someone's attention, so none is left out.
+    for (heading, uses) in plan.differences() {
+        if !uses.is_empty() {
+            let lines = Vec::from_iter(uses.iter().map(|it| escaped(&it.to_string())));
+            text.heading(&format!("{heading}:"))
+                .indented(Text::of(lines.join("\n")));
         }
     }
     if !plan.unknown_statuses.is_empty() {
@@ -370,11 +380,18 @@ pub fn run(
         notes: &system.notes,
         facts: &system.facts,
     });
+    // In JSON, `skipped` has every row that is readable and not proposed.
+    let refused = plan.refused.iter().map(|row| {
+        let place = row.place.as_deref().unwrap_or_default();
+        format!("{place}: {} is not approved ({})", row.name, row.status)
+    });
     output.report(&ImportReport {
         proposed: rows.collect(),
         known: plan.known,
         deferred: plan.deferred,
-        skipped: &plan.skipped,
+        skipped: plan.skipped.iter().cloned().chain(refused).collect(),
+        refused: &plan.refused,
+        missing: &plan.missing,
         invalid: &plan.problems,
         dry_run: import.dry_run,
         plan: &plan,

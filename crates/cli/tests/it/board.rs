@@ -530,6 +530,43 @@ fn an_import_keeps_a_newer_review_date_and_says_what_stays_in_force() {
 }
 
 #[test]
+fn next_year_s_import_names_the_refused_rows_and_the_approved_uses_that_it_lacks() {
+    let place = Place::founded();
+    let header = "Name,Owner,Review date\n";
+    place.file(
+        "list.csv",
+        format!("{header}Copilot,Parks,\nCopilot,Housing,\nFace Match,Police,\nMaps,Roads,\n"),
+    );
+    place.ok("inventory import list.csv --as ada --approve");
+    let open = place.json("proposal list --status open");
+    for vote in open["proposals"].as_array().unwrap() {
+        let id = vote["proposal_id"].as_str().unwrap();
+        let is_refused = vote["title"] == "Face Match";
+        let decision = if is_refused { "reject" } else { "approve" };
+        place.ok(&format!("vote {id} {decision} --as dan"));
+    }
+    place.wait_days(8);
+
+    // A row that can't be read is not missing.
+    place.file(
+        "list.csv",
+        format!("{header}Copilot,Parks,\nFace Match,Police,\nMaps,Roads,2027-13-45\n"),
+    );
+    let import = "inventory import list.csv --as ada --dry-run --skip-invalid";
+    let report = place.json(import);
+    let listed = |field: &str| {
+        let uses = report[field].as_array().unwrap().iter();
+        json!(Vec::from_iter(uses.map(|it| [&it["name"], &it["status"]])))
+    };
+    assert_eq!(listed("refused"), json!([["Face Match", "rejected"]]));
+    assert_eq!(
+        listed("missing"),
+        json!([["Copilot (Housing)", "approved"]])
+    );
+    assert_eq!(report["proposed"], json!([]));
+}
+
+#[test]
 fn importing_again_proposes_what_changed_or_lapsed() {
     let place = Place::founded();
     for system in ["same", "moved", "gone"] {
@@ -549,7 +586,7 @@ fn importing_again_proposes_what_changed_or_lapsed() {
         imported(&place, "list.csv"),
         "changed moved, again lapsed, retired gone, skipped row 6"
     );
-    assert_eq!(imported(&place, "list.csv"), "skipped row 6, skipped row 4");
+    assert_eq!(imported(&place, "list.csv"), "skipped row 4, skipped row 6");
     let open = place.json("proposal list --status open")["proposals"].clone();
     let action = |index: usize| {
         place.json(&format!(

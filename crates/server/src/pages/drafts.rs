@@ -159,9 +159,9 @@ pub(super) async fn add(
 ) -> Result<Response, HttpError> {
     let form = ProposalForm::from_pairs(parameters.require("kind")?, parameters.rest());
     let authorizer = asker.service.authorizer().await?;
-    let draft = form.draft_at(authorizer.state(), authorizer.now());
-    let draft = draft.map_err(|problem| HttpError::bad_request("request.query", problem))?;
-    hand_over(&asker, draft.title.to_string(), vec![draft]).await
+    let drafts = form.drafts_at(authorizer.state(), authorizer.now());
+    let drafts = drafts.map_err(|problem| HttpError::bad_request("request.query", problem))?;
+    hand_over(&asker, form.value("title").to_owned(), drafts).await
 }
 
 pub(super) async fn discard(asker: Asker, Path(id): Path<String>) -> Result<Response, HttpError> {

@@ -19,7 +19,7 @@ use althing_views::SettledState;
 use althing_views::pages::Markup;
 use althing_views::pages::board::import::{self as markup, NO_COLUMN};
 use althing_views::pages::signing::Signing;
-use althing_views::pages::{NavItem, links, parts};
+use althing_views::pages::{LinkStyle, NavItem, links, parts};
 use althing_views::text::plural;
 use althing_views::uses::date;
 
@@ -179,9 +179,17 @@ fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Mar
         }
         Ok(_) => markup::ready(&plan.notice(&terms), &signing(source, choice, &preview)),
     };
+    let path = |vote| match source.state.grants.get(vote) {
+        Some(_) => LinkStyle::Paths.grant(vote),
+        None => LinkStyle::Paths.proposal(vote),
+    };
+    let [refused, missing] = plan.differences().map(|(heading, uses)| {
+        let uses = uses.iter().map(|it| (it.to_string(), path(it.proposal_id)));
+        markup::differences(heading, &Vec::from_iter(uses))
+    });
     parts::join([
         markup::columns(&answers, &plan.unknown_statuses),
-        markup::preview(&preview, &last_step),
+        markup::preview(&preview, &parts::join([refused, missing, last_step])),
     ])
 }
 

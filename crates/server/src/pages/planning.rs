@@ -16,11 +16,12 @@ use althing::plan::{Intent, Plan, PlanStep, StatementDraft, Wish};
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
 use althing::values::label::Prose;
-use althing::{Decision, Digest, NodeId, State, Subject};
+use althing::{Decision, Digest, NodeId, State, Subject, Timestamp};
 use althing_app::Access;
 use althing_app::invitations::Invitations;
 use althing_hosting::NodeError;
 use althing_hosting::internal::Plans;
+use althing_views::model::system_uses::UseIndex;
 use althing_views::pages::Markup;
 use althing_views::pages::board::plan as markup;
 use althing_views::wording::plan::WordedPlan;
@@ -60,13 +61,15 @@ enum PostedIntent {
 }
 
 impl PostedIntent {
-    fn read(self, state: &State) -> Result<Intent, HttpError> {
+    fn read(self, state: &State, uses: &UseIndex<'_>, now: Timestamp) -> Result<Intent, HttpError> {
         Ok(match self {
-            Self::Propose { draft, approval } => Intent::from(Wish::Propose {
-                draft: *draft,
-                approval,
-            })
-            .unless_repeated(),
+            Self::Propose { draft, approval } => {
+                // The page may have been open for days.
+                uses.check_up_to_date(&draft, now)
+                    .map_err(|problem| HttpError::conflict("draft.outdated", problem))?;
+                let draft = *draft;
+                Intent::from(Wish::Propose { draft, approval }).unless_repeated()
+            }
             Self::Vote {
                 proposal,
                 decision,
@@ -136,7 +139,8 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
         let node = &service.node;
         let now = service.ledger.now();
         let recorded = node.signing_state(now)?;
-        let intents = intents.into_iter().map(|intent| intent.read(&recorded));
+        let uses = UseIndex::of(&recorded);
+        let intents = intents.into_iter().map(|intent| intent.read(&recorded, &uses, now));
         let plans = plans_for(&reader).prepare_each(member, &intents.collect::<Result<Vec<_>, _>>()?)?;
 
         // Taken after planning, so that it has every vote which the plans name.

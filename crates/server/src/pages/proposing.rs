@@ -107,9 +107,17 @@ pub(super) async fn sign(
     let approves = parameters.flag("approve");
     let form = ProposalForm::from_pairs(parameters.require("kind")?, parameters.rest());
     let view = asker.service.view().await?;
-    let draft = form.draft_at(&view.state, asker.service.ledger.now());
-    let draft = draft.map_err(|problem| HttpError::bad_request("request.query", problem))?;
-    Ok(login::see(&open(&asker, draft, approves).await?))
+    let drafts = form.drafts_at(&view.state, asker.service.ledger.now());
+    let drafts = drafts.map_err(|problem| HttpError::bad_request("request.query", problem))?;
+
+    let mut paths = Vec::new();
+    for draft in drafts {
+        paths.push(open(&asker, draft, approves).await?);
+    }
+    Ok(login::see(match &paths[..] {
+        [only] => only,
+        _ => "/proposals",
+    }))
 }
 
 /// Has the server propose an outgrown vote again.

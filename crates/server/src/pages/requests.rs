@@ -192,7 +192,10 @@ pub(super) async fn submit(
     let form = RequestForm::from_pairs(form_urlencoded::parse(&bytes).into_owned());
 
     with_request(&service, &secret, |state, mut request| {
-        let problem = match (form.draft(state.at), form.address().parse::<MailAddress>()) {
+        let proposal = form
+            .draft(state.at)
+            .and_then(|_| form.draft_at(state, state.at));
+        let problem = match (proposal, form.address().parse::<MailAddress>()) {
             (Ok(proposal), Ok(_)) => {
                 Drafts::new(&service.dir, state, state.at).submit(&secret, form, proposal)?;
                 return Ok(login::see(&link(&secret)));

@@ -19,6 +19,7 @@ mod first_release;
 mod gate;
 mod harness;
 mod lifecycle;
+mod one_approval;
 mod outside;
 mod owners;
 mod pages;

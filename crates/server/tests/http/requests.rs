@@ -1,8 +1,11 @@
 //! A team's link, and its use from the request to the switch-off.
 
+use althing::guards::Hazard;
 use althing::testing::actions;
-use althing::{Decision, ProposalId, ProposalStatus};
+use althing::{Decision, ProposalId, ProposalStatus, Seconds};
 use althing_server::TokenScope;
+use althing_views::model::review::Conclusion;
+use althing_views::wording::names::Names;
 
 use super::harness::{Answer, Group, Server};
 use super::secretary::{Person, after, member};
@@ -309,4 +312,106 @@ fn a_condition_is_a_limit_for_the_applicant_and_in_the_inventory() {
             "{path}: {text}"
         );
     }
+}
+
+fn approvals(group: &Group) -> Vec<ProposalId> {
+    let view = group.ledger.view().unwrap();
+    let standing = view
+        .state
+        .grants
+        .iter()
+        .filter(|(_, it)| it.ended.is_none());
+    standing.map(|(id, _)| id).collect()
+}
+
+fn vote(group: &mut Group, id: ProposalId, member: usize, decision: Decision) {
+    let ballot = group.ballot(member, id, decision);
+    group.ledger.submit(ballot).unwrap();
+}
+
+#[test]
+fn an_owner_s_renewal_replaces_the_approval_and_keeps_what_it_leaves_empty() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let [first, renewal] = ["&duration=60+days&scope=app%3Dscribe", ""].map(|terms| {
+        submit(&server, &invite(&chair), "Scribe", terms).is(303);
+        let id = sign_first_draft(&group, &server, &chair);
+        vote(&mut group, id, 1, Decision::Approve);
+        id
+    });
+
+    assert_eq!(approvals(&group), [renewal]);
+    let view = group.ledger.view().unwrap();
+    let [old, new] = [first, renewal].map(|id| view.state.grants.get(id).unwrap());
+    assert_eq!(new.terms.scope, old.terms.scope);
+    let end = old.expires_at.unwrap().saturating_add(Seconds::days(60));
+    assert_eq!(new.expires_at, Some(end));
+}
+
+#[test]
+fn a_defeated_request_is_corrected_at_once_and_can_t_be_revived() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let link = invite(&chair);
+    submit(&server, &link, "Scribe", "").is(303);
+    let defeated = sign_first_draft(&group, &server, &chair);
+    let offers_changes = || {
+        let page = chair.get(&format!("/proposals/{defeated}")).text();
+        page.contains("Change it and propose it again")
+    };
+
+    vote(&mut group, defeated, 1, Decision::Reject);
+    submit(&server, &link, "Scribe", "&conditions=Adults+only").is(409);
+    assert!(!offers_changes());
+    vote(&mut group, defeated, 2, Decision::Reject);
+    assert!(offers_changes());
+    submit(&server, &link, "Scribe", "&conditions=Adults+only").is(303);
+    let corrected = sign_first_draft(&group, &server, &chair);
+    assert!(!offers_changes());
+
+    for decision in [Decision::Approve, Decision::Abstain] {
+        let ballot = group.ballot(1, defeated, decision);
+        let refusal = Hazard::check(&group.ledger.view().unwrap().state, &ballot);
+        assert_eq!(refusal.unwrap_err().code, "grant.contested");
+    }
+    vote(&mut group, corrected, 1, Decision::Approve);
+    assert_eq!(approvals(&group), [corrected]);
+}
+
+#[test]
+fn revoking_a_use_with_two_approvals_ends_both_and_leaves_the_other_use() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let chair = member(&server, &group, 0);
+    let [menu, scribe] = ["Menu", "Scribe"].map(|name| {
+        submit(&server, &invite(&chair), name, "").is(303);
+        let id = sign_first_draft(&group, &server, &chair);
+        vote(&mut group, id, 1, Decision::Approve);
+        id
+    });
+    // An approval from the command line joins the newest use.
+    group.pass(actions::authorize("gpt"));
+
+    let (view, now) = (group.ledger.view().unwrap(), group.ledger.now());
+    let form = Conclusion::Withdraw.form(&view.state, &Names::of(&view.state), scribe, now);
+    let link = form.unwrap().link();
+    assert!(
+        chair
+            .get(&link)
+            .text()
+            .contains("loses all 2 of its approvals")
+    );
+    let token = group.token(&[TokenScope::Sign]);
+    let (path, fields) = link.split_once('?').unwrap();
+    server
+        .post(path, &token, &format!("{fields}&approve=on"))
+        .is(303);
+
+    let view = group.ledger.view().unwrap();
+    for open in view.state.proposals.open() {
+        vote(&mut group, open.id, 1, Decision::Approve);
+    }
+    assert_eq!(approvals(&group), [menu]);
 }

@@ -80,13 +80,13 @@ const SUBJECT: FormField = FormField::needed(
 const SCOPE: FormField = FormField::optional(
     "scope",
     "Limits",
-    "Such as environment=prod, max_amount=100. Without these it may run everywhere. A line in words becomes a condition",
+    "Such as environment=prod, max_amount=100. Without these, a new use may run everywhere. A line in words becomes a condition",
 )
 .by(FieldInput::Lines);
 const DURATION: FormField = FormField::optional(
     "duration",
     "For how long",
-    "Such as one year (from the decision), until 31 December 2027, or indefinitely. Empty means no end",
+    "Such as one year (from the decision), until 31 December 2027, or indefinitely. For a new use, empty means no end",
 );
 const EXPIRES: FormField = FormField::rare(
     "expires_at",
@@ -132,8 +132,8 @@ const CASE: FormField = FormField::optional(
 const PARENT: FormField = FormField::needed("parent", "Approval to delegate from", "Its id");
 const GRANT: FormField = FormField::optional(
     "grant",
-    "Only this approval",
-    "Its id. Leave it empty for all of them",
+    "Only these approvals",
+    "Their ids. Leave it empty for all of them",
 );
 const TARGET: FormField = FormField::needed("target", "Model or agent", "");
 const LENGTH: FormField = FormField::optional(

@@ -1,6 +1,6 @@
 //! The form with which a team asks for a use.
 //!
-//! Strangers fill it in. So it can only ask for a new approval, has no field that is read as Markdown, and is checked
+//! Strangers fill it in. So it can only ask for an approval, has no field that is read as Markdown, and is checked
 //! without the ledger, of which its errors could otherwise tell.
 
 use std::collections::BTreeMap;
@@ -11,10 +11,11 @@ use super::{FieldInput, FormField, FormProblem, ProposalForm};
 use crate::input;
 use crate::model::facts::{CONDITIONS, Citation};
 use crate::model::review;
+use crate::model::system_uses::UseIndex;
 use crate::text::date;
 use crate::wording::words::shortened;
 use althing::ledger::signing::ProposalDraft;
-use althing::{ProposalKind, Timestamp};
+use althing::{ProposalKind, State, Timestamp};
 
 pub(crate) const FIELDS: [FormField; 9] = [
     FormField::needed(
@@ -47,7 +48,7 @@ pub(crate) const FIELDS: [FormField; 9] = [
     FormField::optional(
         "duration",
         "For how long",
-        "Such as one year, until 31 December 2027, or indefinitely. Empty means no end",
+        "Such as one year, until 31 December 2027, or indefinitely. For a new use, empty means no end",
     ),
     FormField::optional(
         "conditions",
@@ -139,15 +140,8 @@ impl RequestForm {
             });
         }
 
-        let draft = self
-            .as_proposal()
-            .dated(now)
-            .and(
-                "title",
-                format!("Request: {}", shortened(self.value("display_name"), 50)),
-            )
-            .and("review_date", date(now.saturating_add(review::INTERVAL)))
-            .draft()?;
+        let mut draft = self.dated(now).draft()?;
+        review::schedule(&mut draft, now.saturating_add(review::INTERVAL));
         for Citation { name, link, .. } in Citation::all(&draft.parameters) {
             let is_web = link.starts_with("https://") || link.starts_with("http://");
             if !is_web || link.len() > MAX_TEXT_CHARS {
@@ -161,5 +155,24 @@ impl RequestForm {
             }
         }
         Ok(draft)
+    }
+
+    /// The proposal for a request that [`draft`](Self::draft) accepts. A known use keeps its review date, unless that
+    /// has passed.
+    ///
+    /// # Errors
+    /// [`FormProblem`] for the first invalid field.
+    pub fn draft_at(&self, state: &State, now: Timestamp) -> Result<ProposalDraft, FormProblem> {
+        let mut draft = self.dated(now).draft_at(state, now)?;
+        let known = UseIndex::of(state).facts_after(&draft);
+        if known.review_date < date(now) {
+            review::schedule(&mut draft, now.saturating_add(review::INTERVAL));
+        }
+        Ok(draft)
+    }
+
+    fn dated(&self, now: Timestamp) -> ProposalForm {
+        let title = format!("Request: {}", shortened(self.value("display_name"), 50));
+        self.as_proposal().dated(now).and("title", title)
     }
 }

@@ -1,13 +1,14 @@
 //! The forms that conclude a review, or revoke a use.
 
-use super::{NARROWS, ProposalForm};
-use crate::model::review::{Conclusion, INTERVAL, newest_live, overlapping, siblings};
+use super::{FormProblem, NARROWS, ProposalForm};
+use crate::model::review::{Conclusion, INTERVAL, overlapping};
 use crate::model::standing::live_grants;
 use crate::model::timeline::system_of;
 use crate::text::date;
 use crate::text::shortened;
 use crate::wording::names::Names;
 use althing::authorization::Standings;
+use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, State, Subject, Timestamp};
 
@@ -36,29 +37,60 @@ impl Conclusion {
                 let replaces = Vec::from_iter(replaced.map(|id| id.to_string())).join("\n");
                 same_terms.and("replaces", replaces).and(NARROWS, "on")
             }
-            Self::Withdraw if siblings(state, &reviewed, id, now).is_empty() => {
-                revocation_of_use(state, names, id)?
-            }
-            // The review was about one approval, so the others go on.
-            Self::Withdraw => revocation_of_use(state, names, id)?.and("grant", id),
+            Self::Withdraw => revocation_of_use(names, id, now)?,
         };
         Some(form.and("title", title))
     }
 }
 
-/// The form that revokes a grant's use. If the system has other uses, it names the grant, so that they go on.
+/// The form that revokes a grant's whole use, and no other.
 pub(crate) fn revocation_of_use(
-    state: &State,
     names: &Names<'_>,
     id: GrantId,
+    now: Timestamp,
 ) -> Option<ProposalForm> {
-    let grant = state.grants.get(id)?;
-    let form = ProposalForm::recall(grant.kind, &grant.terms.subject);
-    if !names.uses(grant.kind, &grant.terms.subject).are_several() {
+    let revocations = names.revocations(&names.use_of_grant(id)?, now);
+    let (kind, terms) = revocations.first()?.revokes()?;
+    let form = ProposalForm::recall(kind, &terms.subject);
+    if terms.grant_id.is_none() {
         return Some(form);
     }
+
+    let grants = revocations.iter().filter_map(|it| it.revokes()?.1.grant_id);
+    let grants = Vec::from_iter(grants.map(|id| id.to_string())).join(" ");
     let title = format!("Revoke {}", shortened(&names.grant(id), 50));
-    Some(form.and("grant", id).and("title", title))
+    Some(form.and("grant", grants).and("title", title))
+}
+
+impl ProposalForm {
+    /// The proposals to sign together: one, or a revocation for each approval that the form lists.
+    ///
+    /// # Errors
+    /// [`FormProblem`] with the first field that can't be used.
+    #[doc(hidden)]
+    pub fn drafts_at(
+        &self,
+        state: &State,
+        now: Timestamp,
+    ) -> Result<Vec<ProposalDraft>, FormProblem> {
+        let grants = self.list::<GrantId>("grant")?.unwrap_or_default();
+        if grants.len() < 2 {
+            return Ok(vec![self.draft_at(state, now)?]);
+        }
+
+        let title = shortened(self.value("title"), 60);
+        let mut drafts = Vec::new();
+        for (number, id) in (1..).zip(&grants) {
+            let Some(grant) = state.grants.get(*id) else {
+                return Err(self.problem("grant", format!("there is no approval {id}")));
+            };
+            let title = format!("{title} ({number} of {})", grants.len());
+            let mut form = self.clone().and("grant", id).and("title", title);
+            form.kind = Self::recall(grant.kind, &grant.terms.subject).kind;
+            drafts.push(form.draft_at(state, now)?);
+        }
+        Ok(drafts)
+    }
 }
 
 /// The form that revokes the use or system that a vote is about, if that has a grant.
@@ -69,7 +101,7 @@ pub(crate) fn revocation_after(
     now: Timestamp,
 ) -> Option<ProposalForm> {
     match names.use_of_vote(vote) {
-        Some(found) => revocation_of_use(state, names, newest_live(state, &found, now)?),
+        Some(found) => revocation_of_use(names, found.id, now),
         None if vote.content.action.grants().is_some() => None,
         None => revocation(state, system_of(&vote.content.action)?, now),
     }

@@ -43,6 +43,13 @@ impl SystemFacts {
         facts.and_then(Result::ok).unwrap_or_default()
     }
 
+    /// Puts them into a proposal's parameters, in place of the facts that it has.
+    pub fn sign(&self, parameters: &mut Map<String, Value>) {
+        if *self != Self::default() {
+            parameters.insert(SYSTEM.to_owned(), json!(self));
+        }
+    }
+
     /// Takes over whatever `newer` states, so that a plain renewal keeps the facts.
     pub fn update(&mut self, newer: Self) {
         for (old, new) in [
@@ -166,9 +173,7 @@ impl Citation {
 /// The parameters that carry these facts and citations.
 pub fn parameters(facts: &SystemFacts, citations: &[Citation]) -> Map<String, Value> {
     let mut parameters = Map::new();
-    if *facts != SystemFacts::default() {
-        parameters.insert(SYSTEM.to_owned(), json!(facts));
-    }
+    facts.sign(&mut parameters);
     if !citations.is_empty() {
         parameters.insert(CITATIONS.to_owned(), json!(citations));
     }

@@ -8,7 +8,8 @@ use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
 use crate::model::register::earlier_facts;
 use crate::model::system_uses::Use;
-use althing::authorization::Standings;
+use crate::text::date;
+use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 use althing::{GrantId, State, Timestamp};
@@ -42,7 +43,7 @@ impl Conclusion {
             Self::Withdraw => (
                 "withdraw",
                 "Revoke",
-                "This approval is revoked as soon as a majority agrees. That vote is open for one day.",
+                "The use is revoked as soon as a majority agrees. That vote is open for one day.",
             ),
         }
     }
@@ -57,6 +58,13 @@ impl FromStr for Conclusion {
             .find(|conclusion| conclusion.words().0 == text);
         found.ok_or("expected continue, limit or withdraw")
     }
+}
+
+/// Gives a draft a review date.
+pub fn schedule(draft: &mut ProposalDraft, day: Timestamp) {
+    let mut facts = SystemFacts::of(&draft.parameters);
+    facts.review_date = date(day);
+    facts.sign(&mut draft.parameters);
 }
 
 /// The page on which the review of a grant begins.
@@ -152,20 +160,11 @@ pub(crate) fn last_failure<'a>(
     None
 }
 
-/// A use's other grants that have not ended.
-pub(crate) fn siblings(state: &State, of: &Use, grant: GrantId, now: Timestamp) -> Vec<GrantId> {
-    let standings = Standings::of(state);
-    let is_live = |id: &GrantId| {
-        let standing = standings.grant(*id, now.max(state.now));
-        standing.is_some_and(|standing| !standing.is_over())
-    };
-    let others = of.grants.iter().copied().filter(|id| *id != grant);
-    others.filter(is_live).collect()
-}
-
-/// The siblings that a limit replaces too. Grants add up, so any that overlaps the limited one would undo the limit.
+/// The other approvals of a use that a limit replaces too. Grants add up, so any that overlaps the limited one would
+/// undo the limit.
 pub(crate) fn overlapping(state: &State, of: &Use, grant: GrantId, now: Timestamp) -> Vec<GrantId> {
-    let mut found = siblings(state, of, grant, now);
+    let mut found = of.approvals(state, now);
+    found.retain(|id| *id != grant);
     found.retain(|id| {
         let both = state.grants.get(grant).zip(state.grants.get(*id));
         both.is_some_and(|(own, other)| {
@@ -177,11 +176,5 @@ pub(crate) fn overlapping(state: &State, of: &Use, grant: GrantId, now: Timestam
 
 /// The newest of a use's grants that has not ended.
 pub fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
-    let standings = Standings::of(state);
-    let is_live = |id: &GrantId| {
-        standings
-            .grant(*id, now.max(state.now))
-            .is_some_and(|grant| !grant.is_over())
-    };
-    of.grants.iter().copied().rfind(is_live)
+    of.approvals(state, now).pop()
 }

@@ -6,6 +6,7 @@
 
 mod identity;
 mod index;
+mod proposing;
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -9,6 +9,7 @@ use crate::SettledState;
 use crate::forms::{NARROWS, ProposalForm, invitation};
 use crate::model::facts::{SystemFacts, system_name};
 use crate::model::register::earlier_facts;
+use crate::model::system_uses::UseIndex;
 use crate::wording::consequences;
 use crate::wording::names::Names;
 use crate::wording::plan::WordedPlan;
@@ -73,6 +74,8 @@ pub struct ProposalDesk<'a> {
 #[derive(Debug)]
 struct CheckedDraft {
     preview: Preview,
+    /// The number of proposals that are signed together. The preview is that of the first.
+    votes: usize,
     needs: Vec<String>,
     /// An open vote on the very same action.
     same: Option<ProposalId>,
@@ -134,10 +137,15 @@ impl<'a> ProposalDesk<'a> {
     ) -> Self {
         let dated = form.dated(state.at);
         let draft = || {
-            let draft = dated
-                .draft_at(state, state.at)
+            let drafts = dated
+                .drafts_at(state, state.at)
                 .map_err(|problem| problem.to_string())?;
-            let mut checked = check(&draft)?;
+            let (first, others) = drafts.split_first().ok_or("there is nothing to propose")?;
+            let mut checked = check(first)?;
+            for other in others {
+                checked.signing.propose(other);
+                checked.votes += 1;
+            }
             checked.preview.warnings.extend(form.remarks());
             Ok(checked)
         };
@@ -170,6 +178,7 @@ pub fn check(
         }
     }
     found?;
+    UseIndex::of(state).check_up_to_date(draft, state.at)?;
     Hazard::check_draft(state, &draft.action, &draft.parameters)
         .map_err(|refusal| format!("{refusal}: {}.", refusal.hint))
 }
@@ -234,6 +243,7 @@ impl CheckedDraft {
         });
         Self {
             preview,
+            votes: 1,
             needs: rules.iter().map(|rule| needs(state, rule)).collect(),
             same: same.map(|it| it.id),
             case,
@@ -300,7 +310,14 @@ fn checked(desk: &ProposalDesk<'_>, draft: &CheckedDraft) -> Markup {
     html! {
         section.ballot aria-labelledby="preview" {
             p.label { "If it passes" }
-            h3 #preview { (crate::text::escaped(&draft.preview.sentence)) }
+            @if draft.votes > 1 {
+                h3 #preview { "This use loses all " (draft.votes) " of its approvals." }
+                p { "Each approval takes a vote of its own, and you propose them together." }
+                p.label { "The first vote by itself" }
+                p { (crate::text::escaped(&draft.preview.sentence)) }
+            } @else {
+                h3 #preview { (crate::text::escaped(&draft.preview.sentence)) }
+            }
             (parts::changes(&draft.preview))
             (draft.case)
             @if let Some(same) = draft.same {

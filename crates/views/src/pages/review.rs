@@ -6,14 +6,15 @@ use super::icons::Icon;
 use super::{LinkStyle, decision};
 use crate::SettledState;
 use crate::model::conditions::has_conditions;
-use crate::model::review::{Conclusion, link, overlapping, siblings};
+use crate::model::review::{Conclusion, link, overlapping};
 use crate::model::system_uses::Use;
 use crate::text::escaped;
 use crate::wording::words;
 use althing::GrantId;
 
 pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
-    let others = siblings(state, reviewed, id, state.at);
+    let mut others = reviewed.approvals(state, state.at);
+    others.retain(|other| *other != id);
     let also_limited = overlapping(state, reviewed, id, state.at);
 
     html! {
@@ -34,7 +35,7 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
                             p { strong { "It also ends what is approved " (limits(state, reviewed, &also_limited)) "." } }
                         }
                         @if conclusion == Conclusion::Withdraw && !others.is_empty() {
-                            p { strong { "The use stays approved " (limits(state, reviewed, &others)) "." } }
+                            p { strong { "It also ends what is approved " (limits(state, reviewed, &others)) "." } }
                         }
                     }
                     a.button href={ (link(id)) "&conclusion=" (name) } { (label) }

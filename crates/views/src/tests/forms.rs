@@ -61,7 +61,7 @@ fn each_kind_becomes_its_action_or_says_what_is_missing() {
         (
             "revoke-agent",
             "subject=did:example:x; grant=a",
-            json!("Only this approval: "),
+            json!("Only these approvals: "),
         ),
         (
             "delegation",

@@ -47,6 +47,13 @@ fn pass(group: &mut TestGroup, form: &ProposalForm) -> ProposalId {
     id
 }
 
+/// Adds an approval to a use without replacing any, as earlier releases and the command line can.
+fn add(group: &mut TestGroup, form: &ProposalForm) -> ProposalId {
+    let id = open(group, form.draft().unwrap());
+    approve(group, &[0, 1], id);
+    id
+}
+
 fn renewal(group: &TestGroup, id: ProposalId) -> ProposalForm {
     ProposalForm::renewal(&settled(group), id, group.state.grants.get(id).unwrap())
 }
@@ -90,7 +97,7 @@ fn name_and_owner_identify_a_use() {
 #[test]
 fn votes_that_were_drafted_together_keep_their_owners_apart() {
     let mut group = TestGroup::of(&[1; 2]);
-    // Every draft finds this use, which has no owner yet.
+    // This use has neither name nor owner, and may serve everybody, so no draft takes it over.
     group.pass(&[0, 1], actions::authorize("gpt"));
     let drafts = [("Wards", "a=1"), ("Labs", "a=2"), ("Labs", "a=3")].map(|(owner, scope)| {
         draft(
@@ -106,7 +113,57 @@ fn votes_that_were_drafted_together_keep_their_owners_apart() {
         let id = open(&mut group, draft);
         approve(&mut group, &[0, 1], id);
     }
-    assert_eq!(uses(&group), ["Scribe/Wards/2", "Scribe/Labs/2"]);
+    assert_eq!(uses(&group), ["gpt//1", "Scribe/Wards/1", "Scribe/Labs/2"]);
+}
+
+#[test]
+fn proposing_a_lapsed_use_again_keeps_its_facts() {
+    let mut group = TestGroup::of(&[1; 3]);
+    let facts = [("review_date", "2031-03-01"), ("purpose", "Notes")];
+    let first = draft(&group, &scribe(&facts));
+    let lapsed = open(&mut group, first.clone());
+    group.wait_days(8);
+
+    let offered = ProposalForm::after_failure(&settled(&group), group.proposal(lapsed));
+    for typed in [
+        offered.unwrap(),
+        form(&[]),
+        form(&[("display_name", "Scribe")]),
+    ] {
+        assert_eq!(draft(&group, &typed).parameters, first.parameters);
+    }
+    let other = form(&[("display_name", "Scribe"), ("owner", "Labs")]);
+    assert_eq!(
+        draft(&group, &other).parameters["system"].get("purpose"),
+        None
+    );
+}
+
+#[test]
+fn a_form_without_a_name_is_for_the_only_use_or_is_refused() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let first = pass(&mut group, &scribe(&[]));
+    let action = draft(&group, &form(&[])).action;
+    assert_eq!(action.grants().unwrap().1.replaces, [first].into());
+
+    pass(&mut group, &form(&[("display_name", "Notes")]));
+    assert!(form(&[]).draft_in(&group.state).is_err());
+}
+
+#[test]
+fn a_revocation_names_its_approval_while_another_use_is_only_proposed() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let wards = pass(&mut group, &scribe(&[]));
+    let labs = draft(
+        &group,
+        &form(&[("display_name", "Notes"), ("owner", "Labs")]),
+    );
+    let labs = open(&mut group, labs);
+
+    let names = Names::of(&group.state);
+    let revocation = Conclusion::Withdraw.form(&group.state, &names, wards, group.now);
+    pass(&mut group, &revocation.unwrap());
+    assert!(!group.state.grants.stands(wards) && group.proposal(labs).ended.is_none());
 }
 
 #[test]
@@ -187,7 +244,7 @@ fn a_use_expires_with_its_last_approval() {
     };
     let mut group = TestGroup::of(&[1; 2]);
     let last = pass(&mut group, &scribe(&[("duration", "30 days")]));
-    pass(&mut group, &scribe(&[("duration", "10 days")]));
+    add(&mut group, &scribe(&[("duration", "10 days")]));
     group.wait_days(29);
     assert_eq!(endings(&group), []);
     group.wait_days(1);
@@ -203,10 +260,10 @@ fn a_use_expires_with_its_last_approval() {
 }
 
 #[test]
-fn a_review_ends_only_the_approvals_that_it_names() {
+fn a_limit_ends_the_overlapping_approvals_and_a_revocation_ends_all() {
     let mut group = TestGroup::of(&[1; 2]);
     let [icu, wide, children] = ["ward=icu", "shift=night", "ward=children"]
-        .map(|scope| pass(&mut group, &scribe(&[("scope", scope)])));
+        .map(|scope| add(&mut group, &scribe(&[("scope", scope)])));
     let names = Names::of(&group.state);
     let conclude = |conclusion: Conclusion| {
         conclusion
@@ -217,7 +274,7 @@ fn a_review_ends_only_the_approvals_that_it_names() {
     };
 
     let revocation = conclude(Conclusion::Withdraw).action;
-    assert_eq!(revocation.revokes().unwrap().1.grant_id, Some(icu));
+    assert_eq!(revocation.revokes().unwrap().1.grant_id, None);
 
     let limit = conclude(Conclusion::Limit);
     assert_eq!(
@@ -230,7 +287,11 @@ fn a_review_ends_only_the_approvals_that_it_names() {
     let reviewed = names.use_of_grant(children).unwrap();
     let page = pages::review::page(&settled(&group), &reviewed, icu).0;
     assert!(page.contains("also ends what is approved where shift is night."));
-    assert!(page.contains("stays approved where shift is night and where ward is children."));
+    assert!(
+        page.contains(
+            "also ends what is approved where shift is night and where ward is children."
+        )
+    );
 }
 
 #[test]

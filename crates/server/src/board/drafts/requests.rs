@@ -10,11 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use super::{Applicant, Draft, Drafts, random_id};
 use crate::error::HttpError;
+use althing::guards::is_defeated;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{Digest, ProposalStatus, Seconds, State, Timestamp};
 use althing_views::forms::request::RequestForm;
-use althing_views::model::system_uses::UseIndex;
 
 /// The links whose requests nobody has signed.
 const MOST_UNSIGNED: usize = 100;
@@ -72,8 +72,9 @@ impl Request {
     }
 
     pub(crate) fn can_be_corrected(&self, state: &State) -> bool {
-        self.vote(state).is_none_or(|vote| {
-            !matches!(vote.status, ProposalStatus::Open | ProposalStatus::Passed)
+        self.vote(state).is_none_or(|vote| match vote.status {
+            ProposalStatus::Open => is_defeated(state, vote),
+            status => status != ProposalStatus::Passed,
         })
     }
 
@@ -134,9 +135,8 @@ impl Drafts<'_> {
         &self,
         secret: &str,
         form: RequestForm,
-        mut proposal: ProposalDraft,
+        proposal: ProposalDraft,
     ) -> Result<(), HttpError> {
-        UseIndex::of(self.state).assign(&mut proposal);
         self.change(|content| {
             let request = content
                 .requests

@@ -8,11 +8,9 @@ use super::{Use, UseIndex, Uses, is_same_name};
 use crate::model::facts::{SYSTEM, SystemFacts};
 use crate::model::subjects::short_name;
 use crate::model::subjects::slug;
+use althing::guards::{NEW_USE, USE};
 use althing::ledger::signing::ProposalDraft;
 use althing::{GrantId, GrantKind, State, Subject};
-
-const USE: &str = "use";
-const NEW: &str = "new";
 
 /// The use that a proposal says it is for.
 #[derive(Clone, Copy)]
@@ -25,9 +23,17 @@ impl Choice {
     /// Parameters are free-form, so any other value counts as no choice.
     pub(super) fn of(parameters: &Map<String, Value>) -> Option<Self> {
         match parameters.get(USE)?.as_str()? {
-            NEW => Some(Self::New),
+            NEW_USE => Some(Self::New),
             id => id.parse().ok().map(Self::Existing),
         }
+    }
+
+    pub(super) fn sign(self, parameters: &mut Map<String, Value>) {
+        let value = match self {
+            Self::New => NEW_USE.to_owned(),
+            Self::Existing(id) => id.to_string(),
+        };
+        parameters.insert(USE.to_owned(), value.into());
     }
 }
 
@@ -44,10 +50,10 @@ impl Identity {
     /// Adds the result to a proposal's parameters, which already have its facts.
     pub fn sign(&self, parameters: &mut Map<String, Value>) {
         let choice = match &self.existing {
-            Some(found) => found.id.to_string(),
-            None => NEW.to_owned(),
+            Some(found) => Choice::Existing(found.id),
+            None => Choice::New,
         };
-        parameters.insert(USE.to_owned(), choice.into());
+        choice.sign(parameters);
 
         if !self.name.is_empty()
             && let Some(Value::Object(facts)) = parameters.get_mut(SYSTEM)
@@ -69,7 +75,7 @@ pub fn identify(
 }
 
 /// An owner who is not stated conflicts with nobody.
-fn may_be_same_owner(one: &str, other: &str) -> bool {
+pub(super) fn may_be_same_owner(one: &str, other: &str) -> bool {
     one.is_empty() || other.is_empty() || is_same_name(one, other)
 }
 
@@ -91,10 +97,16 @@ impl UseIndex<'_> {
         let qualified = format!("{plain} ({owner})");
 
         let is_available = |found: &&Use| may_be_same_owner(&found.facts.owner, owner);
-        let lacks_a_name = |found: &&Use| name.is_empty() || found.facts.name.is_empty();
+        // A team that names a use of its own must not replace an approval that may serve everybody.
+        let names_the_subject = is_same_name(plain, short_name(subject.as_str()));
+        let lacks_a_name = |found: &&Use| {
+            name.is_empty()
+                || found.facts.name.is_empty() && (found.is_described() || names_the_subject)
+        };
         let existing = uses
             .owned(plain, owner)
             .or_else(|| uses.owned(&qualified, owner))
+            .or_else(|| uses.owned(plain.strip_suffix(&format!(" ({owner})"))?, owner))
             .and_then(|index| uses.all.get(index))
             .or_else(|| uses.named(plain).filter(is_available))
             .or_else(|| uses.all.iter().filter(lacks_a_name).rfind(is_available));
@@ -111,7 +123,8 @@ impl UseIndex<'_> {
         }
     }
 
-    /// Signs which use a draft is for. A draft that replaces an approval, or states neither name nor owner, needs none.
+    /// Signs the use that a draft's name and owner stand for, unless it states neither or replaces an approval. This is
+    /// one step of [`start_from_use`](Self::start_from_use).
     pub fn assign(&self, draft: &mut ProposalDraft) {
         let Some((kind, terms)) = draft.action.grants() else {
             return;

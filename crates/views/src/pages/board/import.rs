@@ -14,6 +14,8 @@ use althing::Subject;
 pub const NO_COLUMN: &str = "-";
 
 const LISTED: usize = 50;
+/// More would exceed the page budget.
+const MOST_DIFFERENCES: usize = 200;
 
 /// How the spreadsheet is read, and what the reader has entered so far.
 pub struct Answers<'a> {
@@ -169,6 +171,21 @@ pub fn preview(preview: &Preview<'_>, last_step: &Markup) -> Markup {
                 }
             }
             (last_step)
+        }
+    }
+}
+
+/// The uses about which the spreadsheet and the board disagree, each with the path of its page.
+pub fn differences(heading: &str, uses: &[(String, String)]) -> Markup {
+    html! {
+        @if !uses.is_empty() {
+            details.more data-differences open[uses.len() <= 10] {
+                summary { (heading) " (" (uses.len()) ")" }
+                ul.plain {
+                    @for (text, path) in uses.iter().take(MOST_DIFFERENCES) { li { a href=(path) { (escaped(text)) } } }
+                }
+                @if uses.len() > MOST_DIFFERENCES { p { "and " (uses.len() - MOST_DIFFERENCES) " more" } }
+            }
         }
     }
 }

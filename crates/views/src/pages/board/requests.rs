@@ -12,6 +12,9 @@ use crate::pages::{inputs, parts};
 use crate::wording::owners::Ownership;
 use crate::wording::words::{capitalized, shortened};
 
+const DEFEATED: &str =
+    "Too many members have rejected this request. You can change it below, and send it again now.";
+
 /// How far a request has come.
 pub enum Progress<'a> {
     Blank,
@@ -107,25 +110,33 @@ pub fn page(
     can_be_corrected: bool,
     problem: Option<&str>,
 ) -> Markup {
-    let (tone, icon, heading) = progress.state();
+    // Only a defeated vote can be corrected while it is open.
+    let is_defeated = can_be_corrected
+        && matches!(progress, Progress::Signed(ownership) if ownership.how_to_answer().is_some());
+    let ((tone, icon, heading), sentence) = if is_defeated {
+        let state = ("open", Icon::Rejected, "It can't pass as it is".to_owned());
+        (state, DEFEATED.to_owned())
+    } else {
+        (progress.state(), progress.sentence())
+    };
     html! {
         div.slim {
             @if let Some(problem) = problem { p.notice.bad role="alert" { "This was not sent. " (parts::prose(problem)) } }
             div.cards #outcome {
-                (parts::state(tone, icon, &heading, &parts::prose(&progress.sentence())))
+                (parts::state(tone, icon, &heading, &parts::prose(&sentence)))
                 @if let Progress::Signed(ownership) = progress {
                     @for stop in ownership.news(&[]).iter().filter(|news| news.is_stop) { p { (parts::prose(&stop.text)) } }
                 }
                 p.soft { "Keep this link: it shows what becomes of your request." }
             }
-            @if let Progress::Signed(ownership) = progress { (comments(ownership)) }
+            @if let Progress::Signed(ownership) = progress { (comments(ownership, can_be_corrected)) }
             div.label { h3 { @if matches!(progress, Progress::Blank) { "Your request" } @else { "What you sent" } } }
             @if can_be_corrected { (fields(form)) } @else { (sent(form)) }
         }
     }
 }
 
-fn comments(ownership: &Ownership<'_>) -> Markup {
+fn comments(ownership: &Ownership<'_>, can_be_corrected: bool) -> Markup {
     let comments = ownership.comments();
     html! {
         @if !comments.is_empty() {
@@ -133,7 +144,9 @@ fn comments(ownership: &Ownership<'_>) -> Markup {
             ul.cards #comments {
                 @for (member, reason) in &comments { li { strong { (parts::said(member)) } p.words { (parts::prose(reason)) } } }
             }
-            @if let Some(answer) = ownership.how_to_answer() { p #answer { "You can't reply on this page. " (parts::prose(&answer)) } }
+            @if !can_be_corrected {
+                @if let Some(answer) = ownership.how_to_answer() { p #answer { "You can't reply on this page. " (parts::prose(&answer)) } }
+            }
         }
     }
 }
@@ -156,6 +169,7 @@ fn fields(form: &RequestForm) -> Markup {
     let proposal = form.as_proposal();
     html! {
         form.card.slim.request method="post" {
+            p { "To renew or change an approved use, give the same name, model and owner. Whatever you leave empty then stays as it is." }
             @for field in &FIELDS {
                 @let value = form.value(field.name);
                 label.field {

@@ -203,7 +203,10 @@ fn next_proposal(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<
     match row.and_then(|row| system_uses::renewal(state, row, row.decision?.id)) {
         Some(form) => html! { a.link href=(form.link()) { "Propose to approve it again" } },
         None => {
-            html! { a.link href=(ProposalForm::allow(page.kind, page.subject).link()) { "Propose to allow it" } }
+            let votes = state.proposals.about(page.subject.as_str());
+            let form = votes.filter_map(ProposalForm::again).last();
+            let form = form.unwrap_or_else(|| ProposalForm::allow(page.kind, page.subject));
+            html! { a.link href=(form.link()) { "Propose to allow it" } }
         }
     }
 }

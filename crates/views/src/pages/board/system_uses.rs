@@ -105,7 +105,7 @@ pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &Syste
                         a.link href={ "/propose?facts=" (id) } { "Change the facts" }
                         @if let Some(form) = renewal(state, row, id) { a.link href=(form.link()) { "Propose to renew it" } }
                         @if are_several {
-                            @if let Some(form) = revocation_of_use(state, names, id) {
+                            @if let Some(form) = revocation_of_use(names, id, state.at) {
                                 a.link href=(form.and("grant", id).link()) { "Propose to revoke this approval" }
                             }
                         }
@@ -218,7 +218,7 @@ pub(super) fn stops(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPa
         return Markup::default();
     }
     let own = match page.row().map(|row| &row.grants[..]) {
-        Some([(only, _)]) if page.is_shared() => revocation_of_use(state, names, *only),
+        Some([(id, _), ..]) if page.is_shared() => revocation_of_use(names, *id, state.at),
         _ => None,
     };
     let what = if page.is_shared() { "every use" } else { "it" };

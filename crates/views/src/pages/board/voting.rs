@@ -5,7 +5,7 @@ use maud::{Markup, html};
 use super::stop;
 use crate::SettledState;
 use crate::authorizations::FreezeView;
-use crate::forms::review;
+use crate::forms::{ProposalForm, review};
 use crate::model::timeline::system_of;
 use crate::pages::ballot::{self};
 use crate::pages::card::Card;
@@ -53,6 +53,9 @@ pub fn after_failure(
             p.notice.open { "Too many have rejected this for it to pass. That stops nothing: the system stays approved." }
         }
         @if let Some(form) = revocation { p.propose { a.stop href=(form.link()) { "Propose to revoke it" } } }
+        @if let Some(form) = ProposalForm::after_failure(state, proposal) {
+            p.propose { a href=(form.link()) { "Change it and propose it again" } }
+        }
     }
 }
 

@@ -1,0 +1,155 @@
+//! Forms for a use that the group already knows.
+
+use super::{EXTENDS, FormProblem, ProposalForm, lines};
+use crate::SettledState;
+use crate::model::facts::{Citation, SystemFacts};
+use crate::model::renewal;
+use crate::model::system_uses::{Use, UseIndex};
+use althing::guards::{Hazard, is_defeated};
+use althing::rules::preview::duration;
+use althing::rules::state::ProposalState;
+use althing::{Action, Grant, GrantId, ProposalStatus, State, Timestamp};
+
+impl ProposalForm {
+    /// The form for an action that proposes a grant, with these facts.
+    pub(super) fn of_grant(action: &Action, facts: SystemFacts) -> Option<Self> {
+        let (_, terms) = action.grants()?;
+        let parent = match action {
+            Action::Delegation { parent, .. } => parent.to_string(),
+            _ => String::new(),
+        };
+        let length = |length: Option<_>| length.map(duration).unwrap_or_default();
+        let time = |at: Option<Timestamp>| at.map(|at| at.to_string()).unwrap_or_default();
+        let replaces = Vec::from_iter(terms.replaces.iter().map(GrantId::to_string));
+
+        let values = [
+            ("subject", terms.subject.to_string()),
+            ("scope", lines(&terms.scope)),
+            ("duration", length(terms.duration_seconds)),
+            ("expires_at", time(terms.expires_at)),
+            ("not_before", time(terms.not_before)),
+            ("fresh_within", length(terms.fresh_within)),
+            ("parent", parent),
+            ("replaces", replaces.join("\n")),
+            ("display_name", facts.name),
+            ("owner", facts.owner),
+            ("purpose", facts.purpose),
+            ("risk", facts.risk),
+            ("review_date", facts.review_date),
+            ("conditions", facts.conditions),
+        ];
+        Some(Self::with(action.kind(), values))
+    }
+
+    /// The form that proposes a grant again after its vote has failed, as it is or with changes.
+    pub(crate) fn again(vote: &ProposalState) -> Option<Self> {
+        let proposal = &vote.content;
+        let mut form = Self::of_grant(&proposal.action, SystemFacts::of(&proposal.parameters))?
+            .and("title", &proposal.title);
+        if !proposal.description.as_str().is_empty() {
+            form = form.and("description", proposal.description.as_str());
+        }
+        for (number, file) in (1..).zip(Citation::all(&proposal.parameters)) {
+            form = form
+                .and(&format!("file.{number}.name"), file.name)
+                .and(&format!("file.{number}.link"), file.link)
+                .and(&format!("file.{number}.sha256"), file.sha256);
+        }
+        Some(form)
+    }
+
+    /// As [`again`](Self::again), if the vote has failed or is defeated, and no later one has taken up its use.
+    pub(crate) fn after_failure(state: &SettledState<'_>, vote: &ProposalState) -> Option<Self> {
+        let has_failed = match vote.status {
+            ProposalStatus::Open => is_defeated(state, vote),
+            status => status == ProposalStatus::Rejected,
+        };
+        if !has_failed {
+            return None;
+        }
+        let form = Self::again(vote)?;
+        let draft = form.draft_at(state, state.at).ok()?;
+        Hazard::check_draft(state, &draft.action, &draft.parameters).ok()?;
+
+        let is_as_it_was =
+            draft.action.grants()?.1.replaces == vote.content.action.grants()?.1.replaces;
+        is_as_it_was.then_some(form)
+    }
+
+    /// A form with neither name nor owner is for its subject's only use. If there are several, it has to say which.
+    pub(super) fn naming_its_use(&self, uses: &UseIndex<'_>) -> Result<Self, FormProblem> {
+        let form = self.clone();
+        let is_anonymous = ["display_name", "owner", "replaces"]
+            .iter()
+            .all(|name| self.value(name).is_empty());
+        let (Some(kind), true) = (self.kind.grants(), is_anonymous) else {
+            return Ok(form);
+        };
+
+        match uses.uses(kind, &self.subject()?).all() {
+            all if !all.iter().any(Use::is_described) => Ok(form),
+            [only] => Ok(form
+                .and("display_name", only.name())
+                .and("owner", &only.facts.owner)),
+            _ => Err(self.problem(
+                "display_name",
+                "this system has several uses; name one of them, or a new one",
+            )),
+        }
+    }
+
+    /// If the form names a known use, fills the terms that it leaves empty from that use's latest approval. A team that
+    /// asks for a renewal can't see its limits, and must not drop them by accident.
+    pub(super) fn with_known_terms(
+        &self,
+        state: &State,
+        uses: &UseIndex<'_>,
+        now: Timestamp,
+    ) -> Self {
+        let mut form = self.clone();
+        let Some((id, grant)) = self.latest_approval(state, uses, now) else {
+            return form;
+        };
+
+        let mut keep = |name: &str, value: String| {
+            if form.value(name).is_empty() && !value.is_empty() {
+                form.values.insert(name.to_owned(), value);
+            }
+        };
+        keep("scope", lines(&grant.terms.scope));
+        if let Some(fresh_within) = grant.terms.fresh_within {
+            keep("fresh_within", duration(fresh_within));
+        }
+        if self.value("expires_at").is_empty()
+            && let Some(term) = renewal::term(state, id)
+        {
+            keep("duration", duration(term));
+        }
+
+        if form.scope().is_ok_and(|scope| scope == grant.terms.scope) {
+            form = form.and(EXTENDS, "on");
+        }
+        form
+    }
+
+    /// The latest approval of the use that the form names, unless the form says itself what it replaces.
+    fn latest_approval<'a>(
+        &self,
+        state: &'a State,
+        uses: &UseIndex<'_>,
+        now: Timestamp,
+    ) -> Option<(GrantId, &'a Grant)> {
+        let kind = self.kind.grants()?;
+        let SystemFacts { name, owner, .. } = self.facts().ok()?;
+        if !self.value("replaces").is_empty() || name.is_empty() && owner.is_empty() {
+            return None;
+        }
+        let subject = self.subject().ok()?;
+        let found = uses.identify(kind, &subject, &name, &owner).existing?;
+
+        let live = found.approvals_of_kind(state, kind, now);
+        let id = *live.last().or(found.grants.last())?;
+        let grant = state.grants.get(id).filter(|grant| grant.kind == kind)?;
+        Some((id, grant))
+    }
+}

@@ -1,0 +1,187 @@
+//! Every proposal for a known use starts from that use, and replaces its approval.
+//!
+//! Forms, requests, reviews and imports all pass their drafts through here. The library's guards then keep two votes
+//! on one use from both passing.
+
+use althing::authorization::Standings;
+use althing::ledger::signing::ProposalDraft;
+use althing::rules::action::RevocationTerms;
+use althing::{Action, GrantId, GrantKind, ProposalStatus, State, Subject, Timestamp};
+
+use super::identity::{Choice, may_be_same_owner};
+use super::{Use, UseIndex, is_same_name};
+use crate::model::facts::SystemFacts;
+
+impl Use {
+    /// Its grants that have not ended, the oldest first.
+    pub fn approvals(&self, state: &State, now: Timestamp) -> Vec<GrantId> {
+        let standings = Standings::of(state);
+        let is_live = |id: &GrantId| {
+            let standing = standings.grant(*id, now.max(state.now));
+            standing.is_some_and(|standing| !standing.is_over())
+        };
+        self.grants.iter().copied().filter(is_live).collect()
+    }
+
+    /// An agent's own approval never replaces what was delegated to it, nor the other way round.
+    pub fn approvals_of_kind(
+        &self,
+        state: &State,
+        kind: GrantKind,
+        now: Timestamp,
+    ) -> Vec<GrantId> {
+        let mut found = self.approvals(state, now);
+        found.retain(|id| state.grants.get(*id).is_some_and(|it| it.kind == kind));
+        found
+    }
+
+    /// Whether it has a name or an owner. Grants without either may have nothing in common but their subject.
+    pub fn is_described(&self) -> bool {
+        !self.facts.name.is_empty() || !self.facts.owner.is_empty()
+    }
+}
+
+impl UseIndex<'_> {
+    /// Signs which use a draft is for, and makes it replace that use's approvals unless it names one itself.
+    pub fn start_from_use(&self, draft: &mut ProposalDraft, now: Timestamp) {
+        let Some((kind, terms)) = draft.action.grants() else {
+            return;
+        };
+        if !terms.replaces.is_empty() {
+            let uses = self.uses(kind, &terms.subject);
+            let found = terms.replaces.iter().find_map(|id| uses.containing(*id));
+            if let Some(found) = found.filter(|found| found.is_described()) {
+                Choice::Existing(found.id).sign(&mut draft.parameters);
+            }
+            return;
+        }
+
+        let stated = SystemFacts::of(&draft.parameters);
+        if let Some(mut facts) = self.proposed_before(kind, &terms.subject, &stated) {
+            facts.update(stated);
+            facts.sign(&mut draft.parameters);
+        }
+        self.assign(draft);
+
+        if let Some(Choice::Existing(id)) = Choice::of(&draft.parameters)
+            && let Some(found) = self.use_of_grant(id)
+            && let Action::AuthorizeModel(terms)
+            | Action::AuthorizeAgent(terms)
+            | Action::Delegation { terms, .. } = &mut draft.action
+        {
+            let approvals = found.approvals_of_kind(self.state, kind, now);
+            terms.replaces.extend(approvals);
+        }
+    }
+
+    /// The facts that a draft's use has if it passes.
+    pub fn facts_after(&self, draft: &ProposalDraft) -> SystemFacts {
+        let found = self.use_of(&draft.action, &draft.parameters, None);
+        let mut facts = found.map(|found| found.facts).unwrap_or_default();
+        facts.update(SystemFacts::of(&draft.parameters));
+        facts
+    }
+
+    /// The facts with which a use that has never been approved was last proposed.
+    fn proposed_before(
+        &self,
+        kind: GrantKind,
+        subject: &Subject,
+        stated: &SystemFacts,
+    ) -> Option<SystemFacts> {
+        let identity = self.identify(kind, subject, &stated.name, &stated.owner);
+        if identity.existing.is_some() {
+            return None;
+        }
+
+        let is_same_use = |earlier: &SystemFacts| {
+            let has_name = [&stated.name, &identity.name]
+                .into_iter()
+                .any(|name| name.is_empty() || is_same_name(name, &earlier.name));
+            has_name && may_be_same_owner(&earlier.owner, &stated.owner)
+        };
+        let votes = self.state.proposals.described_about(subject.as_str());
+        votes
+            .filter(|vote| vote.content.action.grants().is_some())
+            .filter(|vote| {
+                !matches!(
+                    vote.status,
+                    ProposalStatus::Passed | ProposalStatus::Withdrawn
+                )
+            })
+            // Without a name, a draft beside an open vote may well be for something else.
+            .filter(|vote| vote.ended.is_some() || !stated.name.is_empty())
+            .map(|vote| SystemFacts::of(&vote.content.parameters))
+            .filter(is_same_use)
+            .last()
+    }
+
+    /// Refuses a draft if its use has got an approval that the draft does not know of, and so would not replace.
+    ///
+    /// # Errors
+    /// The reason, for people.
+    pub fn check_up_to_date(&self, draft: &ProposalDraft, now: Timestamp) -> Result<(), String> {
+        let (Some((kind, terms)), Some(choice)) =
+            (draft.action.grants(), Choice::of(&draft.parameters))
+        else {
+            return Ok(());
+        };
+        let SystemFacts { name, owner, .. } = SystemFacts::of(&draft.parameters);
+        let joined = self.use_of(&draft.action, &draft.parameters, None);
+        let named = || self.identify(kind, &terms.subject, &name, &owner).existing;
+        let Some(found) = joined.or_else(named) else {
+            return Ok(());
+        };
+
+        let approvals = found.approvals_of_kind(self.state, kind, now);
+        let replaces_one = approvals.iter().any(|id| terms.replaces.contains(id));
+        let knows_the_use = matches!(choice, Choice::Existing(id) if id == found.id);
+        if replaces_one || knows_the_use && approvals.is_empty() {
+            return Ok(());
+        }
+        Err(format!(
+            "{} has got a new approval since this was prepared; prepare it again",
+            found.name()
+        ))
+    }
+
+    /// The revocations that end a use, and no other.
+    ///
+    /// One revocation names either one grant or the whole subject. So if the subject has another use, even one that is
+    /// only proposed, each approval takes a revocation of its own.
+    pub fn revocations(&self, of: &Use, now: Timestamp) -> Vec<Action> {
+        let approvals = of.approvals(self.state, now);
+        let kinds = approvals
+            .iter()
+            .filter_map(|id| Some((*id, self.state.grants.get(*id)?.kind)));
+        let kinds = Vec::from_iter(kinds);
+        let Some((_, kind)) = kinds.first().copied() else {
+            return Vec::new();
+        };
+
+        let votes = self.state.proposals.about(of.subject.as_str());
+        let mut open = votes.filter(|vote| vote.ended.is_none());
+        let is_shared = self.uses(kind, &of.subject).are_several()
+            || open.any(|vote| {
+                vote.content.action.grants().is_some() && self.use_of_vote(vote).is_none()
+            });
+        if !is_shared && kinds.iter().all(|(_, other)| *other == kind) {
+            return vec![revocation(kind, &of.subject, None)];
+        }
+        let each = kinds.into_iter();
+        each.map(|(id, kind)| revocation(kind, &of.subject, Some(id)))
+            .collect()
+    }
+}
+
+fn revocation(kind: GrantKind, subject: &Subject, grant_id: Option<GrantId>) -> Action {
+    let terms = RevocationTerms {
+        grant_id,
+        subject: subject.clone(),
+    };
+    match kind {
+        GrantKind::Model => Action::RevokeModel(terms),
+        GrantKind::Agent => Action::RevokeAgent(terms),
+        GrantKind::Delegation => Action::RevokeDelegation(terms),
+    }
+}
