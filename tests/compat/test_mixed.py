@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 import tour
 from machine import CURRENT, RELEASES, RESUMED, ROOT, TIMEOUT, Machine, clock_at, free_port, restore, wait_for
+from peer_proxy import PeerProxy
 from stop_files import STOP, found_four
 
 RELEASED = Path(os.environ["ALTHING_RELEASED"])
@@ -111,6 +112,37 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
             wait_for(lambda: "frozen" in host.attempt(tour.CHECK).stdout, "the host to hear of the stop")
             wait_for(lambda: not host.run("status")["pending_stops"], "the host to record it")
             wait_for(is_confirmed_by_cid, "cid's confirmation")
+
+
+@pytest.mark.skipif(IS_0_1_0, reason="0.1.0 has no pending stops")
+@pytest.mark.parametrize(
+    "programs", [(OLD, CURRENT), (CURRENT, OLD), (CURRENT, CURRENT)], ids=["old-peer", "old-poller", "both-new"]
+)
+def test_a_poll_carries_a_stop_between_new_versions_and_announces_it_to_others(
+    programs: tuple[Path, Path], tmp_path: Path
+) -> None:
+    peer, poller = programs
+    names = {"host": peer, "bea": peer, "cid": poller, "dan": poller}
+    host, bea, cid, dan = members = [Machine(program, tmp_path / name) for name, program in names.items()]
+    host_port = found_four(members)
+    are_both_new = OLD not in programs
+
+    port = free_port()
+    with PeerProxy(port) as proxy, bea.serve(f"--url {proxy.url}", port), cid.serve() as local:
+        with host.serve(port=host_port):
+            for machine in (cid, dan):
+                wait_for(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
+        dan.run(STOP, 3)
+        wait_for(lambda: cid.run("--offline status")["pending_stops"], "dan's proposal")
+        cid_id = next(node["id"] for node in cid.run("--offline members")["nodes"] if node["name"] == "cid")
+        wait_for(lambda: proxy.is_polled_by(cid_id), "cid's poll")
+
+        proxy.refuses_exchanges = are_both_new
+        assert bea.run(STOP)["stopped"]
+        wait_for(lambda: local.attempt(f"/v1/check?{tour.QUERY}")[1].get("reason") == "frozen", "the stop at cid")
+        assert cid.run(f"--offline {tour.CHECK}", 3)["reason"] == "frozen"
+
+    assert proxy.has_carried_statements_to(cid_id) == are_both_new
 
 
 def lose_a_wrapper(machine):

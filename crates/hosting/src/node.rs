@@ -65,6 +65,7 @@
 //! | --- | --- |
 //! | [`gossip`] | chooses the peers, and runs an exchange with each |
 //! | [`exchange`] | builds the messages of an exchange, and stores what arrives |
+//! | [`polling`] | answers the peers' long polls, and takes the stops in the replies to its own |
 //! | [`cluster`] | submits through the socket of the cluster node's process |
 //! | [`mesh`], [`heartbeats`] | exchange stops and heartbeats over the cluster's own connections |
 //!
@@ -100,6 +101,7 @@ mod leasing;
 mod mesh;
 mod outcomes;
 mod parts;
+mod polling;
 mod receipts;
 mod record;
 mod reliance;

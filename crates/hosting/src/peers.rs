@@ -6,13 +6,18 @@
 mod book;
 mod cache;
 mod message;
+mod polls;
+mod published;
 
 use std::time::Duration;
 
 pub(crate) use book::AddressBook;
 pub(crate) use cache::{CachedBook, CachedStops};
 pub(crate) use message::{Announcement, RequestHeader};
-pub use message::{PeerRequest, StopFeed, SyncMessage};
+pub use message::{PeerRequest, PollReply, StopFeed, SyncMessage};
+pub use polls::OpenPoll;
+pub(crate) use polls::{Arrivals, OpenPolls};
+pub(crate) use published::{Publication, Published};
 
 /// How long a poll of a peer waits for news.
 pub(crate) const LONG_POLL: Duration = Duration::from_secs(30);

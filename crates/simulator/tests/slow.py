@@ -42,7 +42,7 @@ FAULTS = {
         "host",
         "crates/hosting/src/node/exchange.rs",
         "let known = self.ledger.last_view().map(|view| self.shared_stops(&view));",
-        "if PLANTED { return; } let known = self.ledger.last_view().map(|view| self.shared_stops(&view));",
+        "if PLANTED { return false; } let known = self.ledger.last_view().map(|view| self.shared_stops(&view));",
     ),
     "a pending stop never denies": (
         "host",

@@ -322,8 +322,12 @@ impl Relay {
         let connection = self.node.connect_to_peer(&peer, TIMEOUT).ok()?;
         self.polls.insert(peer.clone(), Arc::clone(&connection));
         let events = self.events.clone();
-        self.request(connection, move |_, connection, signal| {
-            while let Ok(summary) = connection.news(member, ticket, seen.tag()) {
+        let token = self.last_messages.get(&peer).and_then(|it| it.poll_token);
+        self.request(connection, move |node, connection, signal| {
+            while let Ok(reply) = connection.poll(member, ticket, token, seen.tag()) {
+                // Before the summary is reported, so that an exchange follows only for what the reply left out.
+                node.receive_poll(peer.member, &reply);
+                let summary = reply.summary;
                 let polled = RelayEvent::Input(Input::Polled(peer.clone(), summary));
                 events.send(polled).ok()?;
                 // A server that is shutting down answers at once.

@@ -31,6 +31,7 @@ use althing::authorization::{Authorizer, Fault, Role};
 use althing::receipts::confirmation::{Confirmation, PointCount};
 use althing::records::{EventKind, RecordEvent};
 use althing::side_files::{CONFIRMING, CONFIRMING_LOCK, LEASES};
+use althing::storage::files;
 use althing::{Digest, NodeId, ProposalId, PublicKey, Records, Seconds, State, Timestamp};
 use identity::Identity;
 pub use identity::{Original, set_original};
@@ -330,6 +331,10 @@ impl Signer<'_> {
         }
         known.at = known.at.max(enrolled_at.unwrap_or(known.at));
 
+        if stop.entry.is_none() {
+            // A pending stop denies from the moment at which its marker has a name, which a crash could still undo.
+            files::sync_dir(self.node.dir())?;
+        }
         let stop = count;
         self.sign(Confirmation { stop, ..known }, progress)
     }

@@ -11,16 +11,12 @@ use crate::peers::{AddressBook, Announcement, PeerRequest, StopFeed, SyncMessage
 use crate::protocol::election::newest_won;
 use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
 use crate::protocol::facts::Facts;
-use crate::protocol::queue::Queue;
 use crate::protocol::role::Reason;
-use crate::protocol::timers::head_start;
 use crate::replica::copy::check_not_future;
 use crate::store::installation::restored;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::place::{self, followed_host, is_same_url};
-use crate::store::queue;
 use crate::store::statements::sent;
-use crate::threads;
 use crate::time::{agree, seconds};
 use althing::authorization::quorum::{is_attested, vouched_at};
 use althing::authorization::{Fault, Role, host_signature};
@@ -44,6 +40,8 @@ impl Replication<'_> {
             return Err(for_another());
         }
 
+        // For the key that has signed this request, although the request may bring the entry that replaces that key.
+        let poll_token = self.node.poll_token(header.from, state);
         self.node.heard_from(header.from, header.at, &view);
         self.node.unpack(&message);
         lock(&self.node.peers.terms).insert(header.from, message.summary.term);
@@ -79,29 +77,12 @@ impl Replication<'_> {
         Ok(SyncMessage {
             visitors: lock(&self.node.gate).roster.peers(&view.state),
             ticket: self.node.ticket(header.from),
+            poll_token,
             host_time,
             ..self
                 .node
                 .pack(&view, Some(&message), header.from, message.is_urgent)
         })
-    }
-
-    /// This installation's summary, for a member that polls with the `ticket` from an earlier exchange with this
-    /// process.
-    pub fn news(&self, member: NodeId, ticket: Digest) -> Result<Summary, NodeError> {
-        let is_member = self
-            .node
-            .ledger
-            .last_view()
-            .is_some_and(|view| view.state.members.present(member).is_some());
-        let news = self
-            .node
-            .peers
-            .news()
-            .filter(|_| is_member && self.node.ticket(member) == Some(ticket));
-        Ok(news
-            .ok_or_else(|| Reason::Ticket.because("the ticket is not from this server process"))?
-            .0)
     }
 
     /// The complete pending stops, for replicas with a token.
@@ -132,7 +113,7 @@ impl Replication<'_> {
     /// The tag of the [`stop_feed`](Self::stop_feed), as of the last change that was noticed.
     #[must_use]
     pub fn stop_feed_tag(&self) -> Option<Digest> {
-        Some(self.node.peers.news()?.1)
+        Some(lock(&self.node.peers.published).latest()?.feed_tag())
     }
 }
 
@@ -163,13 +144,6 @@ impl Node {
             )));
         }
         serde_json::from_str(request.parcel.get()).map_err(|error| Reason::Malformed.because(error))
-    }
-
-    /// The credential with which a member polls this server process.
-    pub(super) fn ticket(&self, member: NodeId) -> Option<Digest> {
-        Some(Digest::of(
-            format!("{member} {}", self.server.as_ref()?.secret).as_bytes(),
-        ))
     }
 
     /// Builds a message for the member `to`, with what its last message `theirs` shows that it lacks. A first message,
@@ -207,6 +181,7 @@ impl Node {
             host_time: None,
             visitors: Vec::new(),
             ticket: None,
+            poll_token: None,
             answered: None,
         };
 
@@ -354,38 +329,20 @@ impl Node {
         }
     }
 
-    /// Denies what the new stops in a fetched message deny, and stores them only after a pause. Storing a stop and
-    /// telling every peer of it take far more work than the denial, and other members are still fetching it.
-    pub(super) fn deny_first(&self, message: &SyncMessage) {
-        let Some(view) = self.ledger.last_view() else {
-            return;
-        };
-        let facts = Facts::new(&view.state, self.ledger.now());
-        let receive = |queue: &mut Queue| queue.receive(&message.stops, &message.complete, facts);
-        let Some(denied) = queue::deny_new_stops(self.dir(), facts, &receive) else {
-            return;
-        };
-
-        threads::sleep(head_start(view.state.members.iter().count()));
-
-        // Store these verdicts rather than count again. The ledger may have moved on, and only a stored verdict lets
-        // its denial be removed later.
-        let view = self.ledger.last_view().unwrap_or(view);
-        let facts = Facts::new(&view.state, self.ledger.now());
-        queue::change_stops(self.dir(), facts, |queue| queue.stops.merge(&denied));
-        self.peers.mark_received();
+    pub(super) fn receive_stops(&self, statements: &[Command], complete: &[Digest]) {
+        if self.lacks_any(statements) && self.pool(statements, complete) {
+            self.peers.mark_received();
+        }
     }
 
-    pub(super) fn receive_stops(&self, statements: &[Command], complete: &[Digest]) {
+    /// Returns whether any of `statements` is not among the pending stops.
+    pub(super) fn lacks_any(&self, statements: &[Command]) -> bool {
         let known = self.ledger.last_view().map(|view| self.shared_stops(&view));
-        let is_new = |command: &Command| {
+        statements.iter().any(|command| {
             known
                 .as_ref()
                 .is_none_or(|known| !known.ids.contains(&id_of(command)))
-        };
-        if statements.iter().any(is_new) && self.pool(statements, complete) {
-            self.peers.mark_received();
-        }
+        })
     }
 
     fn accept_elections(&self, elections: &[HostElection]) -> Result<(), NodeError> {

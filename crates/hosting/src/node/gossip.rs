@@ -14,8 +14,8 @@ use super::exchange::summary;
 use super::{Node, NodeError, Replication};
 use crate::error::CopyError;
 use crate::peers::{
-    self, AddressBook, Announcement, CachedBook, CachedStops, PeerRequest, RequestHeader, StopFeed,
-    SyncMessage,
+    self, AddressBook, Announcement, Arrivals, CachedBook, CachedStops, OpenPolls, PeerRequest,
+    Publication, Published, RequestHeader, StopFeed, SyncMessage,
 };
 use crate::protocol::exchange::{SharedStops, Summary};
 use crate::protocol::links::Peer;
@@ -53,8 +53,9 @@ pub(super) struct Peers {
     is_relaying: AtomicBool,
     /// The members that each peer serves, or why it could not be asked.
     pub(super) answers: Mutex<BTreeMap<Peer, Result<Vec<NodeId>, String>>>,
-    /// The summary, and the tag of the stop feed.
-    news: Mutex<Option<(Summary, Digest)>>,
+    pub(super) published: Mutex<Published>,
+    pub(super) open_polls: OpenPolls,
+    pub(super) arrivals: Arrivals,
     has_received: AtomicBool,
     /// When this process last got an answer from the host or a peer.
     pub(super) succeeded_at: Mutex<Option<Instant>>,
@@ -63,8 +64,9 @@ pub(super) struct Peers {
 }
 
 impl Peers {
-    pub(super) fn news(&self) -> Option<(Summary, Digest)> {
-        *lock(&self.news)
+    /// The summary that the peers have last been told of.
+    pub(super) fn summary(&self) -> Option<Summary> {
+        Some(lock(&self.published).latest()?.summary)
     }
 
     pub(super) fn mark_received(&self) {
@@ -382,7 +384,8 @@ impl Node {
                     }
                 })?;
             if is_urgent && !reply.stops.is_empty() {
-                self.deny_first(&reply);
+                let served = reply.visitors.iter().copied().chain([peer.member]);
+                self.deny_first(&reply.stops, &reply.complete, &served.collect());
             }
             self.unpack(&reply);
 
@@ -521,8 +524,8 @@ impl Node {
 
     /// The tag of the confirmations that the peers have last been told of.
     pub(super) fn published_confirmations(&self) -> Option<Digest> {
-        match self.peers.news() {
-            Some((summary, _)) => summary.confirmations,
+        match self.peers.summary() {
+            Some(summary) => summary.confirmations,
             None => self.confirmations_tag(),
         }
     }
@@ -532,14 +535,18 @@ impl Node {
         confirmations: impl FnOnce(Option<Summary>) -> Option<Digest>,
     ) -> Option<Summary> {
         // Under the lock, so that an older summary can't replace a newer one.
-        let mut known = lock(&self.peers.news);
+        let mut published = lock(&self.peers.published);
         let view = self.view_for_peers().ok()?;
         let stops = self.shared_stops(&view);
-        let confirmations = confirmations(known.map(|(summary, _)| summary));
+        let confirmations = confirmations(published.latest().map(|latest| latest.summary));
         let summary = summary(&view, &stops, &self.stored_book(), confirmations);
 
-        let news = (summary, summary.with_confirmations(stops.complete_tag));
-        if known.replace(news) != Some(news)
+        let publication = Publication {
+            summary,
+            stops,
+            pollers: self.peers.open_polls.members(),
+        };
+        if published.add(publication)
             && let Some(notify) = self
                 .server
                 .as_ref()

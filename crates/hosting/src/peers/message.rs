@@ -119,6 +119,9 @@ pub struct SyncMessage {
     pub(crate) visitors: Vec<NodeId>,
     /// In a reply: lets the sender of the request poll this server process for news.
     pub(crate) ticket: Option<Digest>,
+    /// In a reply: lets those polls get statements too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) poll_token: Option<Digest>,
     /// Not sent. The receiver of the last reply sets it to its own summary, if neither side had anything left to send.
     #[serde(skip)]
     pub(crate) answered: Option<Summary>,
@@ -131,6 +134,33 @@ impl SyncMessage {
             && self.addresses.is_empty()
             && self.confirmations.is_empty()
             && self.stops.is_empty())
+    }
+}
+
+/// The reply to a peer's poll. Earlier releases send and read only the summary.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct PollReply {
+    #[serde(flatten)]
+    pub(crate) summary: Summary,
+    /// The stops and ballots that are new since the summary that the poll had seen.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) statements: Vec<Command>,
+    /// The proposals of the stops for which the sender has a verdict.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) complete: Vec<Digest>,
+    /// The members whose polls the sender is answering with the same news. A false list can only delay a stop briefly.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) pollers: Vec<NodeId>,
+}
+
+impl From<Summary> for PollReply {
+    fn from(summary: Summary) -> Self {
+        Self {
+            summary,
+            statements: Vec::new(),
+            complete: Vec::new(),
+            pollers: Vec::new(),
+        }
     }
 }
 

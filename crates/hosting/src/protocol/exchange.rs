@@ -18,6 +18,9 @@ use althing::{Command, Digest, Head, NodeId, ProposalStatus, Seconds, Signed, St
 /// The maximum size of one request or reply.
 pub(crate) const MAX_BYTES: usize = 1 << 20;
 
+/// The maximum size of the reply to a poll, which every peer sends whether or not the receiver has the news already.
+const MAX_POLL_BYTES: usize = 128 << 10;
+
 /// How long a recorded stop is offered to a peer whose history lacks it.
 const RECENT: Seconds = Seconds::days(30);
 
@@ -121,6 +124,16 @@ impl SharedStops {
     pub(crate) fn complete(&self) -> Vec<Digest> {
         let complete = self.stops.iter().filter(|stop| stop.is_complete);
         complete.map(|stop| stop.hash).collect()
+    }
+
+    /// The statements that `earlier` did not have.
+    pub(crate) fn added_to(&self, earlier: &Self) -> Vec<Command> {
+        if self.tag == earlier.tag {
+            return Vec::new();
+        }
+        let all = self.stops.iter().flat_map(|stop| &stop.unrecorded);
+        let added = all.filter(|command| !earlier.ids.contains(&id_of(*command)));
+        added.cloned().collect()
     }
 
     /// All statements of the complete stops. The receiver may not have fetched the recorded ones yet, which `recorded`
@@ -256,6 +269,11 @@ impl Budget {
     /// Leaves room for the header and the fixed fields.
     pub(crate) const fn new() -> Self {
         Self(MAX_BYTES - (32 << 10))
+    }
+
+    /// For the whole reply to a poll.
+    pub(crate) const fn of_poll() -> Self {
+        Self(MAX_POLL_BYTES)
     }
 
     /// Reserves space for `item` if it fits, and returns whether it did.

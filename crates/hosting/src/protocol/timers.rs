@@ -46,7 +46,7 @@ impl Timer {
     }
 }
 
-/// How long an installation pauses after it has fetched a stop, so that the host or the peer can serve those that have
+/// How long an installation pauses after it has received a stop, so that the host or the peer can serve those that have
 /// not. Passing it on, cosigning and confirming take far more work than a denial, and that work grows with the group.
 pub(crate) fn head_start(members: usize) -> Duration {
     Duration::from_millis(10 * members.min(25) as u64)

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::history::RestoredEntries;
-use crate::peers::{PeerRequest, StopFeed, SyncMessage};
+use crate::peers::{PeerRequest, PollReply, StopFeed, SyncMessage};
 use crate::protocol::exchange::Summary;
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::protocol::role::Reason;
@@ -100,6 +100,18 @@ pub trait HostConnection {
     #[doc(hidden)]
     fn news(&self, _member: NodeId, _ticket: Digest, _seen: Digest) -> Result<Summary, HostError> {
         Err(unsupported())
+    }
+
+    /// As [`news`](Self::news), with the new statements if the last exchange has also given a `token`.
+    #[doc(hidden)]
+    fn poll(
+        &self,
+        member: NodeId,
+        ticket: Digest,
+        _token: Option<Digest>,
+        seen: Digest,
+    ) -> Result<PollReply, HostError> {
+        self.news(member, ticket, seen).map(PollReply::from)
     }
 
     /// The complete pending stops. With `seen`, it waits until they no longer have that tag. `now` is the caller's time.

@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::history::RestoredEntries;
 use crate::login::{self, HostLogin};
-use crate::peers::{self, PeerRequest, StopFeed, SyncMessage};
+use crate::peers::{self, PeerRequest, PollReply, StopFeed, SyncMessage};
 use crate::protocol::exchange::{self, Summary};
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
@@ -95,7 +95,7 @@ impl HttpHost {
         Ok(Self::with_agent(url, agent, &uri, keys))
     }
 
-    /// A connection to an address that a member announced. It carries no token and never logs in.
+    /// A connection to an address that a member announced. It never logs in, and carries no token but that peer's own.
     pub(crate) fn peer(
         url: &str,
         allows_private: bool,
@@ -492,6 +492,19 @@ impl HostConnection for HttpHost {
     }
 
     fn news(&self, member: NodeId, ticket: Digest, seen: Digest) -> Result<Summary, HostError> {
+        Ok(self.poll(member, ticket, None, seen)?.summary)
+    }
+
+    fn poll(
+        &self,
+        member: NodeId,
+        ticket: Digest,
+        token: Option<Digest>,
+        seen: Digest,
+    ) -> Result<PollReply, HostError> {
+        if let Some(token) = token {
+            *lock(&self.session) = Some(Zeroizing::new(token.to_string()));
+        }
         let wait = peers::LONG_POLL;
         let path = format!(
             "/v1/peers/news?member={member}&ticket={ticket}&seen={seen}&wait={}",

@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::Json;
 use axum::body::to_bytes;
 use axum::extract::{Request, State};
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode, header};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -19,7 +19,7 @@ use crate::service::{Asker, Service};
 use althing::values::json;
 use althing::values::label::Label;
 use althing::{Digest, Timestamp};
-use althing_hosting::internal::{PeerRequest, Replication, StopFeed, Summary, SyncMessage};
+use althing_hosting::internal::{PeerRequest, PollReply, Replication, StopFeed, SyncMessage};
 
 /// Anyone can send a request, so only a few are verified at a time.
 static EXCHANGES: Semaphore = Semaphore::const_new(8);
@@ -31,7 +31,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
             .reads("header:object parcel:object")
             .gives("", "summary:object"),
         get("awaitPeerNews", "/v1/peers/news", news, None)
-            .says("A summary of what this installation has, once it differs from `seen`")
+            .says("A summary of what this installation has, once it differs from `seen`. With the exchange's `poll_token` as a bearer token, also the pending statements that are new since then")
             .takes("member! ticket! seen wait")
             .gives("", "term:integer entries:integer head:string stops:string addresses:string"),
         get("listPendingStops", "/v1/stops", stops, Read)
@@ -69,15 +69,29 @@ async fn exchange(
 
 async fn news(
     State(service): State<Arc<Service>>,
+    headers: HeaderMap,
     mut parameters: Parameters,
-) -> Result<Json<Summary>, HttpError> {
+) -> Result<Json<PollReply>, HttpError> {
     let (member, ticket) = (parameters.require("member")?, parameters.require("ticket")?);
     let poll = Poll::take(&mut parameters)?;
     parameters.end()?;
-    let news = || Replication::of(&service.node).news(member, ticket);
+
+    let replication = Replication::of(&service.node);
+    let news = || replication.news(member, ticket);
+    news()?;
+    let _open = replication.open_poll(Some(member));
     poll.wait(&service, || news().ok().map(|summary| summary.tag()))
         .await;
-    Ok(Json(news()?))
+
+    let token = poll_token(&headers);
+    Ok(Json(
+        replication.answer_poll(member, ticket, token, poll.seen)?,
+    ))
+}
+
+fn poll_token(headers: &HeaderMap) -> Option<Digest> {
+    let value = headers.get(header::AUTHORIZATION)?.to_str().ok()?;
+    value.strip_prefix("Bearer ")?.parse().ok()
 }
 
 async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed>, HttpError> {
@@ -97,8 +111,10 @@ async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed
             })
             .await?;
     }
-    poll.wait(service, || Replication::of(&service.node).stop_feed_tag())
-        .await;
+    let replication = Replication::of(&service.node);
+    let open = replication.open_poll(None);
+    poll.wait(service, || replication.stop_feed_tag()).await;
+    drop(open);
     asker.client.check_again(service)?;
     let node = Arc::clone(&service.node);
     Ok(Json(
