@@ -2,6 +2,7 @@
 
 import fcntl
 import json
+import threading
 import time
 from collections.abc import Callable
 from functools import partial
@@ -33,6 +34,8 @@ class Nemesis:
         self._workload = workload
         self._auditor = auditor
         self._cures: list[Callable[[], object]] = []
+        self._crashes: dict[str, threading.Thread] = {}
+        self._stop_waiting = threading.Event()
 
     def strike(self, moment: Moment) -> None:
         for fault in self._plan.faults:
@@ -45,6 +48,14 @@ class Nemesis:
         for fault in self._plan.faults:
             if fault.kind == "restore":
                 self._deployment[fault.target].must("backup", "backup.tar.gz")
+
+    def restart_crashed_servers(self) -> None:
+        """A server that the stop has not reached in time crashes without it."""
+        for name, crash in self._crashes.items():
+            crash.join(CHASE)
+            self._stop_waiting.set()
+            crash.join()
+            self._deployment.start_server(name)
 
     def heal(self) -> None:
         self._deployment.history.append(Healing(time.monotonic()))
@@ -82,6 +93,19 @@ class Nemesis:
     def restart_server(self, fault: Fault) -> None:
         processes.kill(self._server_pids(fault))
         self._deployment.start_server(fault.target)
+
+    def crash_at_denial(self, fault: Fault) -> None:
+        """Kills the server as soon as a pending stop denies there, which is before it stores the statements."""
+        pids = self._server_pids(fault)
+        ledger = self._deployment[fault.target].ledger
+
+        def crash() -> None:
+            while not any(ledger.glob("local.v1.pending.*")) and not self._stop_waiting.wait(0.001):
+                pass
+            processes.kill(pids)
+
+        self._crashes[fault.target] = threading.Thread(target=crash, daemon=True)
+        self._crashes[fault.target].start()
 
     def kill_node(self, fault: Fault) -> None:
         """A server exits with its node, for its supervisor to start both again."""

@@ -202,7 +202,7 @@ def _bystander_may_end(plan: Plan) -> bool:
 
     # No tolerance bridges an outage that outlasts the limit, even one that ends by itself.
     outages = ("restart-server", "restart-database", "fail-killed-database-over", "fail-frozen-database-over")
-    is_interrupted = any(fault.kind in (*outages, "fail-host-over") for fault in plan.faults)
+    is_interrupted = any(fault.kind in (*outages, "fail-host-over", "crash-at-denial") for fault in plan.faults)
     # A wrapper that can't log in stays fresh only while another process follows for it.
     mistakes = ("wrapper-without-keys", "wrapper-without-ca-file", "retire-and-start-without-keys")
     is_locked_out = reach.suffers(machine.name, *mistakes) and not machine.has_server

@@ -200,6 +200,9 @@ def _draw_faults(random: Random, machines: list[Machine], watched: Machine) -> t
         if fault.kind == "replace-key" and not faults:
             # The machines that a replacement can lose sight of are those that miss it.
             return Fault("cut-with-reset", watched.name), fault
+        if fault.kind == "crash-at-denial":
+            # Only without the host does a stop deny before it is stored.
+            return Fault("kill-server", HOST), fault
         faults.append(fault)
         candidates = [(other, weight) for other, weight in candidates if _go_together(fault, other)]
 
@@ -278,6 +281,8 @@ def _candidates(machines: list[Machine], watched: Machine) -> Iterator[tuple[Fau
     if watched.has_server and watched.store in ("host", "replica"):
         yield Fault("restore", name), 1.5
         yield Fault("restore", name, "after"), 2.5
+    if watched.has_server and watched.store == "replica":
+        yield Fault("crash-at-denial", name, "midway"), 4
     if watched.store == "replica":
         yield Fault("replace-key", watched.member), 1.5
     if watched.store == "replica" and name != watched.member:

@@ -64,6 +64,7 @@ class Trial:
             self._sign(signer)
         self._nemesis.strike("midway")
         self._sign(last_signer)
+        self._nemesis.restart_crashed_servers()
         if self._reach.signers_can_meet():
             self._sign_until_acknowledged(ROUNDS - 1)
 
