@@ -9,9 +9,6 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::thread;
 use std::time::Duration;
 
-use althing::testing::TestGroup;
-use althing::{Decision, ProposalStatus};
-
 use crate::members::{Server, free_address, group};
 use crate::{Outcome, new_dir};
 
@@ -25,9 +22,6 @@ const SETTLING: usize = 60;
 
 const ANNOUNCING: usize = 10;
 
-/// A founding has at most this many members.
-const FOUNDERS: usize = 64;
-
 static BYTES: AtomicUsize = AtomicUsize::new(0);
 static CONNECTIONS: AtomicUsize = AtomicUsize::new(0);
 
@@ -39,14 +33,14 @@ pub fn traffic() -> Outcome {
 fn measure(members: usize) -> Outcome {
     let root = new_dir()?;
     let dir = |member: usize| root.path().join(member.to_string());
-    drop(grown_group(members)?.writer_in(&dir(0)));
+    drop(group(members, members)?.writer_in(&dir(0)));
     let start = |member, host| {
         let address = free_address();
         let url = match member {
             1 => Some(proxy(address)?),
             _ => (member < ANNOUNCING).then_some(address),
         };
-        Server::start(member, &dir(member), host, (address, url))
+        Server::start(None, member, &dir(member), host, (address, url))
     };
     let host = start(0, None)?;
     let replicas = (1..members).map(|member| start(member, Some(&host)));
@@ -72,20 +66,6 @@ fn measure(members: usize) -> Outcome {
         bytes / LIMIT as f64
     );
     Ok(())
-}
-
-fn grown_group(members: usize) -> Outcome<TestGroup> {
-    let mut group = group(members.min(FOUNDERS));
-    for present in FOUNDERS..members {
-        let admission = group.add(1);
-        let proposal = group.propose(0, admission);
-        for voter in 0..present {
-            if group.status(proposal) == ProposalStatus::Open {
-                group.vote(voter, proposal, Decision::Approve)?;
-            }
-        }
-    }
-    Ok(group)
 }
 
 /// Starts a proxy for `server`, and returns its address.

@@ -23,6 +23,8 @@ mod program;
 mod records;
 mod replicas;
 mod start_up;
+mod stops;
+mod switchboard;
 mod wrappers;
 
 use std::env;
@@ -52,7 +54,7 @@ Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
 pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
-`ledgers PROGRAM` also compares the replay with another build's. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+`ledgers PROGRAM` and `stops PROGRAM` also measure another build. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.
@@ -97,8 +99,8 @@ fn run() -> Outcome {
         ("enforcement", enforcement::measure),
         ("wrappers", wrappers::idle),
         ("clients", clients::record),
-        ("replicas", replicas::revoke),
-        ("stops", replicas::revoke_without_host),
+        ("replicas", stops::at_length),
+        ("stops", stops::by_path),
         ("cluster", cluster::measure),
         ("idle", idle::traffic),
         ("pages", pages::show),

@@ -1,7 +1,7 @@
 //! A group in which every member runs `althing serve`, on loopback.
 
 use std::fs;
-use std::io::{self, BufRead as _, BufReader, Write as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
@@ -9,22 +9,50 @@ use std::time::Duration;
 
 use althing::ledger::clock::system_time;
 use althing::testing::{SignatureMode, TestGroup, free_ports};
-use althing::{Digest, KeyAlgorithm, KeyStore, Policy, SigningKey};
+use althing::{Decision, Digest, KeyAlgorithm, KeyStore, Policy, ProposalStatus, SigningKey};
 
-use crate::program::command;
+use crate::program::{command, with_build};
 use crate::{Outcome, output};
 
-/// A group of so many members, founded now.
-pub fn group(members: usize) -> TestGroup {
+/// A founding has at most this many members.
+const FOUNDERS: usize = 64;
+
+/// A group of so many members, founded now. The first `voters` have nearly all of the weight, which keeps the ledger of a
+/// large group short.
+pub fn group(members: usize, voters: usize) -> Outcome<TestGroup> {
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
-    let mut group = TestGroup::signing(signatures, Policy::default(), &vec![1; members]);
+    let weight = |member| if member < voters { 1_000 } else { 1 };
+    let weights: Vec<_> = (0..members.min(FOUNDERS)).map(weight).collect();
+    let mut group = TestGroup::signing(signatures, Policy::default(), &weights);
     group.now = system_time();
-    group
+
+    for present in FOUNDERS..members {
+        let admission = group.add(weight(present));
+        let proposal = group.propose(present % voters.min(FOUNDERS), admission);
+        for voter in 0..present {
+            if group.status(proposal) == ProposalStatus::Open {
+                group.vote(voter, proposal, Decision::Approve)?;
+            }
+        }
+    }
+    Ok(group)
 }
 
 /// An address for a server that has yet to start.
 pub fn free_address() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], free_ports(1)))
+}
+
+/// A command line of another build of the program, or else of this one.
+pub fn command_of(build: Option<&Path>, dir: &Path, line: &str) -> Outcome<Command> {
+    let own = command(dir, line)?;
+    let Some(build) = build else {
+        return Ok(own);
+    };
+    let mut other = with_build(build, &own);
+    // With these variables, another build of the benchmark is the program too.
+    other.envs(own.get_envs().filter_map(|(name, it)| Some((name, it?))));
+    Ok(other)
 }
 
 /// A member's server, stopped on drop.
@@ -36,6 +64,7 @@ pub struct Server {
 impl Server {
     /// Starts a member of a [`group`] in `dir`, as a replica of `host` if there is one. It announces `url` to its peers.
     pub fn start(
+        build: Option<&Path>,
         member: usize,
         dir: &Path,
         host: Option<&Self>,
@@ -45,10 +74,11 @@ impl Server {
         let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes())?;
         KeyStore::new(dir.join("keys")).import("member", &key, None)?;
         if let Some(host) = host {
-            output(&mut command(dir, &format!("join http://{}", host.address))?)?;
+            let join = format!("join http://{}", host.address);
+            output(&mut command_of(build, dir, &join)?)?;
         }
         let access = if host.is_some() { "open" } else { "tokens" };
-        Self::serve(dir, access, address, url)
+        Self::serve_with(build, dir, access, address, url)
     }
 
     /// Serves the ledger in `dir`, and returns once the server listens.
@@ -58,7 +88,18 @@ impl Server {
         address: SocketAddr,
         url: Option<SocketAddr>,
     ) -> Outcome<Self> {
-        let mut serve = command(
+        Self::serve_with(None, dir, access, address, url)
+    }
+
+    fn serve_with(
+        build: Option<&Path>,
+        dir: &Path,
+        access: &str,
+        address: SocketAddr,
+        url: Option<SocketAddr>,
+    ) -> Outcome<Self> {
+        let mut serve = command_of(
+            build,
             dir,
             &format!("serve --listen {address} --access {access} --json"),
         )?;
@@ -96,25 +137,55 @@ impl Server {
         Duration::from_millis(10 * ticks.sum::<u64>())
     }
 
-    /// Sends a request, and returns the connection on which the response will come.
-    pub fn send(&self, request: &str, headers: &str, body: &str) -> Outcome<TcpStream> {
-        let (address, length) = (self.address, body.len());
-        let request = format!(
-            "{request} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\n{headers}content-length: {length}\r\n\r\n{body}"
-        );
-        let mut stream = TcpStream::connect(address)?;
-        stream.write_all(request.as_bytes())?;
-        Ok(stream)
-    }
-
-    /// The whole response to a request without a body.
-    pub fn ask(&self, request: &str) -> Outcome<String> {
-        Ok(io::read_to_string(self.send(request, "", "")?)?)
+    /// Opens a connection for any number of requests.
+    pub fn connect(&self) -> Outcome<Client> {
+        let stream = TcpStream::connect(self.address)?;
+        stream.set_nodelay(true)?;
+        Ok(Client {
+            address: self.address,
+            stream: BufReader::new(stream),
+        })
     }
 }
 
 impl Drop for Server {
     fn drop(&mut self) {
         let _ = (self.process.kill(), self.process.wait());
+    }
+}
+
+/// A connection to a [`Server`].
+pub struct Client {
+    address: SocketAddr,
+    stream: BufReader<TcpStream>,
+}
+
+impl Client {
+    /// Sends a request, without waiting for the response.
+    pub fn send(&mut self, request: &str, headers: &str, body: &str) -> Outcome {
+        let (address, length) = (self.address, body.len());
+        let request = format!(
+            "{request} HTTP/1.1\r\nhost: {address}\r\n{headers}content-length: {length}\r\n\r\n{body}"
+        );
+        Ok(self.stream.get_mut().write_all(request.as_bytes())?)
+    }
+
+    /// The body of the response to a request without a body.
+    pub fn ask(&mut self, request: &str) -> Outcome<String> {
+        self.send(request, "", "")?;
+        let mut length = None;
+        for line in self.stream.by_ref().lines() {
+            let line = line?;
+            if line.is_empty() {
+                break;
+            }
+            if let Some(stated) = line.strip_prefix("content-length: ") {
+                length = Some(stated.parse()?);
+            }
+        }
+
+        let mut body = vec![0; length.ok_or("a response without a length")?];
+        self.stream.read_exact(&mut body)?;
+        Ok(String::from_utf8(body)?)
     }
 }

@@ -1,176 +1,258 @@
-//! The time from the deciding ballot of a revocation to its denial at every replica, with and without the host.
+//! A running group, and the time from the deciding ballot of a revocation to its denial at each replica.
 //!
 //! Each replica is a member, which logs in and cosigns. The clock starts before the ballot is sent, and stops when a
-//! replica's `/v1/check` says no.
+//! replica's `/v1/check` says no. Whichever way the stop takes, one thread asks the replicas in turn, on connections that
+//! are open already. The server that is given the ballot does not count.
 
-use std::path::Path;
+use std::fs;
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use althing::testing::actions;
+use althing::side_files::{CONFIRMATIONS, PEERS};
+use althing::testing::{TestGroup, actions};
 use althing::{Command, Decision};
+use tempfile::TempDir;
 
-use crate::members::{Server, free_address, group};
-use crate::program::command;
+use crate::members::{Client, Server, command_of, free_address, group};
+use crate::switchboard::Switchboard;
 use crate::{Outcome, new_dir, output};
 
-const REPLICAS: usize = 20;
-const FEW_REPLICAS: usize = 5;
-const REVOCATIONS: usize = 15;
+/// The pause between two rounds of checks.
+const BETWEEN_CHECKS: Duration = Duration::from_millis(2);
 
-/// Long enough for every confirmation to reach every replica.
-const SETTLING: Duration = Duration::from_secs(20);
+/// The pause before each revocation, for each replica: half a second for 20. Passing a stop on grows with the group.
+const PACE: Duration = Duration::from_millis(25);
 
-/// What one group showed.
-struct Measurement {
-    /// The seconds to each denial at each replica, in ascending order.
-    delays: Vec<f64>,
-    /// The CPU time of all servers for one revocation, with its confirmations and the checks that wait for it.
-    cpu_per_stop: Duration,
+/// How long the benchmark waits for any condition.
+const PATIENCE: Duration = Duration::from_secs(180);
+
+/// What a group looks like. Member 0 is its host.
+#[derive(Clone, Copy)]
+pub struct Layout {
+    pub replicas: usize,
+    /// The number of members whose ballots decide.
+    pub voters: usize,
+    /// The number of members that announce an address, starting with the host.
+    pub announcing: usize,
+    /// True if the replicas' addresses are those of a [`Switchboard`].
+    pub has_proxies: bool,
+    /// The least length of the ledger.
+    pub entries: u64,
+    pub revocations: usize,
 }
 
-/// Measures with the host up and no other peers.
-pub fn revoke() -> Outcome {
-    report("", None, 0.15)
+/// A group whose members all serve, with revocations that each lack one ballot.
+pub struct Group {
+    /// By member. They are dropped before their directory.
+    servers: Vec<Server>,
+    root: TempDir,
+    build: Option<PathBuf>,
+    pub switchboard: Switchboard,
+    /// The deciding ballots that are left, each with its model.
+    ballots: Vec<(usize, Command)>,
+    /// The member whose server is given the ballots, and the header that lets them in.
+    entrance: (usize, String),
+    /// The connections on which ballots were sent. The reply waits for a hung host, and the stop doesn't.
+    submissions: Vec<Client>,
 }
 
-/// Measures with every member's server as a peer, and the ballot sent to one of them.
-pub fn revoke_without_host() -> Outcome {
-    report(", host killed", Some("KILL"), 0.5)?;
-    report(", host hung", Some("STOP"), 0.5)?;
-    let [few, many] =
-        [FEW_REPLICAS, REPLICAS].map(|replicas| measure(replicas, 500, Some("KILL"), SETTLING));
-    let few = few?.cpu_per_stop;
-    let many = many?.cpu_per_stop;
-    println!(
-        "| CPU time of all servers for a stop at {REPLICAS} replicas: {} ms | at {FEW_REPLICAS} replicas: {} ms | {:.2} × as much |",
-        many.as_millis(),
-        few.as_millis(),
-        many.div_duration_f64(few),
-    );
-    Ok(())
+/// A deciding ballot that has been sent.
+pub struct Revocation {
+    check: String,
+    sent_at: Instant,
+    /// The replicas that have not denied yet.
+    waiting: Vec<(usize, Client)>,
 }
 
-/// Measures on a ledger of the usual size, and on one ten times as long. The host first gets `signal`.
-fn report(situation: &str, signal: Option<&str>, limit: f64) -> Outcome {
-    for entries in [500, 5_000] {
-        let delays = measure(REPLICAS, entries, signal, Duration::ZERO)?.delays;
-        let percentile = |percent: usize| delays[(delays.len() * percent).div_ceil(100) - 1];
-        println!(
-            "| revocation to denial at {REPLICAS} replicas{situation}, {entries} entries: p99 of {} | the limit of {limit} s | {:.2} × (median {:.2} ×) |",
-            delays.len(),
-            percentile(99) / limit,
-            percentile(50) / limit,
-        );
-    }
-    Ok(())
-}
+impl Group {
+    /// Starts a group of another build or else of this one, and returns once its members have got to know each other.
+    pub fn start(build: Option<&Path>, layout: Layout) -> Outcome<Self> {
+        let root = new_dir()?;
+        let dir = |member: usize| root.path().join(member.to_string());
+        let (group, ballots) = prepare(layout)?;
+        drop(group.writer_in(&dir(0)));
 
-/// A ledger in `dir` whose revocations each lack one ballot. Returns those ballots.
-fn prepare(dir: &Path, replicas: usize, entries: u64) -> Outcome<Vec<Command>> {
-    let mut group = group(replicas + 1);
-    let two_thirds = (2 * (replicas + 1)).div_ceil(3);
-    let mut models = 0;
-    while models < REVOCATIONS || group.state.entries + 11 * (REVOCATIONS as u64) < entries {
-        // Proposers take turns, to stay within their daily budgets.
-        let voters: Vec<_> = (0..two_thirds)
-            .map(|voter| (voter + models) % replicas)
-            .collect();
-        group.pass(&voters, actions::authorize(&models.to_string()));
-        models += 1;
-    }
-    let mut deciding = Vec::new();
-    for model in 0..REVOCATIONS {
-        let proposal = group.propose(0, actions::revoke(&model.to_string()));
-        for voter in 0..replicas.div_ceil(2) {
-            group.vote(voter, proposal, Decision::Approve)?;
+        let switchboard = Switchboard::new((0..=layout.replicas).map(|member| group.id(member)));
+        let (mut servers, mut urls) = (Vec::new(), Vec::new());
+        for member in 0..=layout.replicas {
+            let address = free_address();
+            let url = match member {
+                _ if member >= layout.announcing => None,
+                1.. if layout.has_proxies => Some(switchboard.add(member, address)?),
+                _ => Some(address),
+            };
+            urls.extend(url);
+            let host = servers.first();
+            let server = Server::start(build, member, &dir(member), host, (address, url))?;
+            servers.push(server);
         }
-        deciding.push(Command::Vote(group.ballot(
-            replicas,
-            proposal,
-            Decision::Approve,
-        )));
+
+        let mut group = Self {
+            servers,
+            root,
+            build: build.map(Path::to_owned),
+            switchboard,
+            ballots,
+            entrance: Default::default(),
+            submissions: Vec::new(),
+        };
+        group.enter_at(0)?;
+        group.await_introductions(&urls)?;
+        Ok(group)
     }
-    drop(group.writer_in(dir));
-    Ok(deciding)
-}
 
-fn measure(
-    replicas: usize,
-    entries: u64,
-    signal: Option<&str>,
-    settling: Duration,
-) -> Outcome<Measurement> {
-    let root = new_dir()?;
-    let dir = |member: usize| root.path().join(member.to_string());
-    let ballots = prepare(&dir(0), replicas, entries)?;
-    let start = |member, host| {
-        let address = free_address();
-        Server::start(
-            member,
-            &dir(member),
-            host,
-            (address, signal.map(|_| address)),
-        )
-    };
-    let host = start(0, None)?;
-    let replicas = (1..=replicas).map(|member| start(member, Some(&host)));
-    let replicas = replicas.collect::<Outcome<Vec<_>>>()?;
-    let (receiver, receiver_dir) = signal.map_or((&host, dir(0)), |_| (&replicas[0], dir(1)));
-    let token = output(&mut command(
-        &receiver_dir,
-        "token create bench --scope submit --json",
-    )?)?;
-    let token: serde_json::Value = serde_json::from_str(&token)?;
-    let headers = format!(
-        "authorization: Bearer {}\r\n",
-        token["secret"].as_str().ok_or("no token")?
-    );
-    // The members learn each other's addresses, and a host that has just started waits.
-    thread::sleep(Duration::from_secs(10));
-    signal.map(|signal| host.signal(signal)).transpose()?;
+    fn dir(&self, member: usize) -> PathBuf {
+        self.root.path().join(member.to_string())
+    }
 
-    let cpu_time = || replicas.iter().map(Server::cpu_time).sum::<Duration>();
-    let cpu_before = cpu_time();
-    let (mut delays, mut requests) = (Vec::new(), Vec::new());
-    for (model, ballot) in ballots.iter().enumerate() {
-        thread::sleep(Duration::from_millis(500));
+    fn enter_at(&mut self, member: usize) -> Outcome {
+        let line = "token create bench --scope submit --json";
+        let mut create = command_of(self.build.as_deref(), &self.dir(member), line)?;
+        let token: serde_json::Value = serde_json::from_str(&output(&mut create)?)?;
+        let secret = token["secret"].as_str().ok_or("no token")?;
+        self.entrance = (member, format!("authorization: Bearer {secret}\r\n"));
+        Ok(())
+    }
+
+    /// Waits until every member has every address, and every member's enrolment.
+    fn await_introductions(&self, urls: &[SocketAddr]) -> Outcome {
+        for member in 0..self.servers.len() {
+            let dir = self.dir(member);
+            await_that("the members to learn each other's addresses", || {
+                let book = fs::read_to_string(PEERS.path(&dir)).unwrap_or_default();
+                urls.iter().all(|url| book.contains(&url.to_string()))
+            })?;
+        }
+        self.await_confirmations(self.servers.len())
+    }
+
+    /// Waits until every replica has so many enrolments and confirmations.
+    pub fn await_confirmations(&self, count: usize) -> Outcome {
+        (1..self.servers.len()).try_for_each(|member| {
+            let dir = CONFIRMATIONS.path(&self.dir(member));
+            await_that("the confirmations to reach everyone", || {
+                fs::read_dir(&dir).is_ok_and(|files| files.count() >= count)
+            })
+        })
+    }
+
+    /// Sends the host a signal, and gives later ballots to the first replica.
+    pub fn lose_host(&mut self, signal: &str) -> Outcome {
+        self.enter_at(1)?;
+        self.servers[0].signal(signal)
+    }
+
+    /// The CPU time that the servers have used.
+    pub fn cpu_time(&self) -> Duration {
+        self.servers.iter().map(Server::cpu_time).sum()
+    }
+
+    /// Revokes so many models, one after the other. Returns the time to each denial at each replica.
+    pub fn revoke(&mut self, count: usize) -> Outcome<Vec<Duration>> {
+        let mut delays = Vec::new();
+        for _ in 0..count {
+            delays.extend(self.send_ballot()?.await_denials(|_| true)?);
+        }
+        Ok(delays)
+    }
+
+    /// Sends the next deciding ballot, after a pause.
+    pub fn send_ballot(&mut self) -> Outcome<Revocation> {
+        thread::sleep(PACE * u32::try_from(self.servers.len() - 1)?);
+        let (model, ballot) = self.ballots.pop().ok_or("no revocation is left")?;
+        let (entrance, headers) = &self.entrance;
         let check = format!("GET /v1/check?kind=model&subject=urn:model:{model}");
-        for replica in &replicas {
-            if !replica.ask(&check)?.contains("\"allowed\":true") {
+
+        let mut waiting = Vec::new();
+        for member in (1..self.servers.len()).filter(|member| member != entrance) {
+            let mut client = self.servers[member].connect()?;
+            if !client.ask(&check)?.contains("\"allowed\":true") {
                 return Err("the model was denied before its revocation".into());
             }
+            waiting.push((member, client));
         }
-        let ballot = serde_json::to_string(ballot)?;
-        let start = Instant::now();
-        // The reply waits for a hung host, and the stop doesn't.
-        requests.push(receiver.send("POST /v1/statements", &headers, &ballot)?);
-        delays.extend(await_denials(&replicas, &check, start)?);
+
+        let ballot = serde_json::to_string(&ballot)?;
+        let mut submission = self.servers[*entrance].connect()?;
+        let sent_at = Instant::now();
+        submission.send("POST /v1/statements", headers, &ballot)?;
+        self.submissions.push(submission);
+        Ok(Revocation {
+            check,
+            sent_at,
+            waiting,
+        })
     }
-    delays.sort_by(f64::total_cmp);
-    // The confirmations travel later.
-    thread::sleep(settling);
-    Ok(Measurement {
-        delays,
-        cpu_per_stop: cpu_time().saturating_sub(cpu_before) / u32::try_from(REVOCATIONS)?,
-    })
 }
 
-/// The seconds from `start` until each replica answers `check` with a revocation.
-fn await_denials(replicas: &[Server], check: &str, start: Instant) -> Outcome<Vec<f64>> {
-    let (mut delays, mut waiting) = (Vec::new(), Vec::from_iter(replicas));
-    while !waiting.is_empty() {
-        for replica in std::mem::take(&mut waiting) {
-            if replica.ask(check)?.contains("\"reason\":\"revoked\"") {
-                delays.push(start.elapsed().as_secs_f64());
+impl Revocation {
+    /// Waits for the chosen replicas, and returns the time to each denial.
+    pub fn await_denials(&mut self, is_chosen: fn(usize) -> bool) -> Outcome<Vec<Duration>> {
+        let mut delays = Vec::new();
+        while self.waiting.iter().any(|(member, _)| is_chosen(*member)) {
+            if self.sent_at.elapsed() > PATIENCE {
+                return Err("a replica never denied the model".into());
+            }
+            thread::sleep(BETWEEN_CHECKS);
+            delays.extend(self.check_all()?);
+        }
+        Ok(delays)
+    }
+
+    /// Asks each replica that has not denied yet, and returns the time to each new denial.
+    pub fn check_all(&mut self) -> Outcome<Vec<Duration>> {
+        let mut delays = Vec::new();
+        for (member, mut client) in std::mem::take(&mut self.waiting) {
+            if client.ask(&self.check)?.contains("\"reason\":\"revoked\"") {
+                delays.push(self.sent_at.elapsed());
             } else {
-                waiting.push(replica);
+                self.waiting.push((member, client));
             }
         }
-        if start.elapsed() > Duration::from_secs(60) {
-            return Err("a replica never denied the model".into());
-        }
-        thread::sleep(Duration::from_millis(5));
+        Ok(delays)
     }
-    Ok(delays)
+}
+
+fn await_that(what: &str, is_true: impl Fn() -> bool) -> Outcome {
+    let started = Instant::now();
+    while !is_true() {
+        if started.elapsed() > PATIENCE {
+            return Err(format!("waited in vain for {what}").into());
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+    Ok(())
+}
+
+/// A group whose revocations each lack one ballot, and those ballots with their models.
+fn prepare(layout: Layout) -> Outcome<(TestGroup, Vec<(usize, Command)>)> {
+    let Layout {
+        voters,
+        revocations,
+        ..
+    } = layout;
+    let mut group = group(layout.replicas + 1, voters)?;
+    let later_entries = u64::try_from((1 + voters / 2) * revocations)?;
+    let mut models = 0;
+    while models < revocations || group.state.entries + later_entries < layout.entries {
+        // Proposers take turns, to stay within their daily budgets.
+        let two_thirds = (0..(2 * voters).div_ceil(3)).map(|voter| (voter + models) % voters);
+        let grant = actions::authorize(&models.to_string());
+        group.pass(&Vec::from_iter(two_thirds), grant);
+        models += 1;
+    }
+
+    let mut deciding = Vec::new();
+    for model in 0..revocations {
+        let proposal = group.propose(0, actions::revoke(&model.to_string()));
+        for voter in 0..voters / 2 {
+            group.vote(voter, proposal, Decision::Approve)?;
+        }
+        let ballot = group.ballot(voters - 1, proposal, Decision::Approve);
+        deciding.push((model, Command::Vote(ballot)));
+    }
+    deciding.reverse();
+    Ok((group, deciding))
 }

@@ -122,7 +122,9 @@ fn open_node(dir: &Path) -> Outcome {
 fn first_answer(dir: &Path) -> Outcome {
     take_cpu_time(dir)?;
     let server = Server::serve(dir, "open", free_address(), None)?;
-    let answer = server.ask("GET /v1/check?subject=urn:model:live-0&kind=model")?;
+    let answer = server
+        .connect()?
+        .ask("GET /v1/check?subject=urn:model:live-0&kind=model")?;
     if !answer.contains("granted") {
         return Err(answer.into());
     }

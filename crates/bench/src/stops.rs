@@ -1,0 +1,172 @@
+//! How long a revocation takes to reach every replica: through the host, through the peers, and in a large group.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
+
+use crate::Outcome;
+use crate::replicas::{Group, Layout};
+
+const REVOCATIONS: usize = 15;
+
+/// The replicas have no address, so only the host can bring them a stop.
+const WITHOUT_PEERS: Layout = Layout {
+    replicas: 20,
+    voters: 21,
+    announcing: 0,
+    has_proxies: false,
+    entries: 500,
+    revocations: REVOCATIONS,
+};
+
+const WITH_PEERS: Layout = Layout {
+    announcing: 21,
+    ..WITHOUT_PEERS
+};
+
+/// The revocations on each route of the large group. They give about as many denials as those of the others.
+const LARGE_REVOCATIONS: usize = 4;
+
+const LARGE: Layout = Layout {
+    replicas: 99,
+    voters: 5,
+    announcing: 10,
+    has_proxies: true,
+    entries: 0,
+    revocations: 2 * LARGE_REVOCATIONS + 1,
+};
+
+/// The ways to lose the host, each with its signal.
+const LOSSES: [(&str, &str); 2] = [("killed", "KILL"), ("hung", "STOP")];
+
+/// The times to the denials of one measurement, in ascending order.
+struct Delays(Vec<Duration>);
+
+impl Delays {
+    fn of(group: &mut Group, revocations: usize) -> Outcome<Self> {
+        let mut delays = group.revoke(revocations)?;
+        delays.sort();
+        Ok(Self(delays))
+    }
+
+    /// Measures a new group, whose host first gets `signal`.
+    fn in_group(build: Option<&Path>, layout: Layout, signal: Option<&str>) -> Outcome<Self> {
+        let mut group = Group::start(build, layout)?;
+        if let Some(signal) = signal {
+            group.lose_host(signal)?;
+        }
+        Self::of(&mut group, layout.revocations)
+    }
+
+    fn percentile(&self, percent: usize) -> Duration {
+        self.0[(self.0.len() * percent).div_ceil(100) - 1]
+    }
+
+    fn report(&self, situation: &str, (reference, other): (&str, &Self)) {
+        let [p99, median] =
+            [99, 50].map(|it| self.percentile(it).div_duration_f64(other.percentile(it)));
+        println!(
+            "| {situation}: {self} | {reference}: {other} | {p99:.2} × as long (median {median:.2} ×) |"
+        );
+    }
+}
+
+impl fmt::Display for Delays {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [p99, median] = [99, 50].map(|it| self.percentile(it).as_secs_f64() * 1e3);
+        let count = self.0.len();
+        write!(f, "p99 of {count} {p99:.1} ms, median {median:.1} ms")
+    }
+}
+
+/// Measures every path, and those among 20 replicas also for the program that the command line names.
+pub fn by_path() -> Outcome {
+    let among_twenty = with_and_without_host(None, WITH_PEERS.entries)?;
+    if let Some(other) = std::env::args_os().nth(2).map(PathBuf::from) {
+        with_and_without_host(Some(&other), WITH_PEERS.entries)?;
+    }
+    in_large_group(&among_twenty)
+}
+
+/// Measures a ledger of ten times the usual length, and the CPU time of a stop.
+pub fn at_length() -> Outcome {
+    with_and_without_host(None, 10 * WITH_PEERS.entries)?;
+    let (few, many) = (cpu_per_stop(5)?, cpu_per_stop(20)?);
+    println!(
+        "| CPU time of all servers for a stop at 20 replicas: {} ms | at 5 replicas: {} ms | {:.2} × as much |",
+        many.as_millis(),
+        few.as_millis(),
+        many.div_duration_f64(few),
+    );
+    Ok(())
+}
+
+/// Compares the peers' path with the host's. Returns the delays with a killed host.
+fn with_and_without_host(build: Option<&Path>, entries: u64) -> Outcome<Delays> {
+    let name = build.map_or("this build".into(), Path::to_string_lossy);
+    let measure = |layout, signal| Delays::in_group(build, Layout { entries, ..layout }, signal);
+    let with_host = measure(WITHOUT_PEERS, None)?;
+    let [killed, hung] = LOSSES.map(|(loss, signal)| -> Outcome<Delays> {
+        let delays = measure(WITH_PEERS, Some(signal))?;
+        let situation = format!("{name}: denial at 20 replicas, {entries} entries, host {loss}");
+        delays.report(&situation, ("host running", &with_host));
+        Ok(delays)
+    });
+    hung.and(killed)
+}
+
+/// Measures 100 members without their host: first with every link, and then with a stop that has to pass through the
+/// servers of members 1, 2 and 3.
+fn in_large_group(among_twenty: &Delays) -> Outcome {
+    let reference = ("20 replicas, host killed", among_twenty);
+    let situation = "denial at 100 members, 10 with an address, host killed";
+    let mut group = Group::start(None, LARGE)?;
+    group.lose_host("KILL")?;
+    Delays::of(&mut group, LARGE_REVOCATIONS)?.report(situation, reference);
+
+    group.switchboard.restrict(is_link_of_chain);
+    let relayed = Delays::of(&mut group, LARGE_REVOCATIONS)?;
+    check_chain(&mut group)?;
+    relayed.report(&format!("{situation}, through three servers"), reference);
+    Ok(())
+}
+
+/// Member 1 is linked only to member 2, and member 2 only to members 1 and 3.
+fn is_link_of_chain(caller: usize, called: usize) -> bool {
+    caller.min(called) >= 3 || caller.abs_diff(called) == 1
+}
+
+/// Shows that no stop gets around the chain: without member 3's links to the later members, it ends there.
+fn check_chain(group: &mut Group) -> Outcome {
+    group.switchboard.restrict(|caller, called| {
+        is_link_of_chain(caller, called) && (caller <= 3) == (called <= 3)
+    });
+    let mut revocation = group.send_ballot()?;
+    let reached = revocation.await_denials(|member| member <= 3)?;
+    // That is several times as long as a server waits before it pushes a stop to the peers that have not fetched it.
+    thread::sleep(Duration::from_secs(2));
+    if reached.len() + revocation.check_all()?.len() != 2 {
+        return Err("the stop did not take the route through three servers".into());
+    }
+    Ok(())
+}
+
+/// The CPU time of all servers for one revocation without the host, with its confirmations and the checks that wait
+/// for it.
+fn cpu_per_stop(replicas: usize) -> Outcome<Duration> {
+    let members = replicas + 1;
+    let layout = Layout {
+        replicas,
+        voters: members,
+        announcing: members,
+        ..WITH_PEERS
+    };
+    let mut group = Group::start(None, layout)?;
+    group.lose_host("KILL")?;
+
+    let before = group.cpu_time();
+    group.revoke(REVOCATIONS)?;
+    group.await_confirmations(members + replicas * REVOCATIONS)?;
+    Ok(group.cpu_time().saturating_sub(before) / u32::try_from(REVOCATIONS)?)
+}
