@@ -114,14 +114,24 @@ def close(page, what):
     page.context.close()
 
 
-def looks_right(page, what):
-    """Nothing is wider than the screen, and axe finds nothing, everything unfolded."""
-    wide, screen = page.evaluate("[document.documentElement.scrollWidth, document.documentElement.clientWidth]")
-    check(wide <= screen, f"{what}: the page is {wide} wide, the screen {screen}")
+def overflow(page):
+    return page.evaluate("document.documentElement.scrollWidth - document.documentElement.clientWidth")
+
+
+def faults_of(page):
+    """What is wider than the screen, and what axe finds. It unfolds everything."""
+    wide = overflow(page)
+    faults = [f"it is {wide} pixels wider than the screen"] if wide > 0 else []
     page.evaluate("for (const details of document.querySelectorAll('details:not(.bytes)')) details.open = true")
-    page.evaluate(AXE)
-    found = page.evaluate("axe.run(document, {resultTypes: ['violations']})")["violations"]
-    check(not found, f"{what}: {[(it['id'], it['nodes'][0]['html'][:120]) for it in found]}")
+    if not page.evaluate("'axe' in window"):
+        page.evaluate(AXE)
+    found = page.evaluate("axe.run(document, {resultTypes: ['violations']}).then((result) => result.violations)")
+    return faults + [f"{it['id']}: {it['nodes'][0]['html'][:120]}" for it in found]
+
+
+def looks_right(page, what):
+    faults = faults_of(page)
+    check(not faults, f"{what}: {faults}")
 
 
 def verified(page):
