@@ -299,7 +299,6 @@ def a_token_opens_the_pages(ledger, browser):
         server.url += "/council"
         page = server.open("/evidence")
         looks_right(page, "login")
-        page.click("text=Log in with a token")
         page.fill("#token", token)
         page.click("button:has-text('Log in')")
         page.wait_for_url(server.url + "/evidence")
