@@ -76,6 +76,20 @@ impl<'a> Situation<'a> {
         self
     }
 
+    /// Leaves out the warnings about software, if the records show that none is connected. This reads the records.
+    #[must_use]
+    pub fn for_board(mut self) -> Self {
+        // Records that can't be read may hide some.
+        let has_seen = self.records().map_or(true, |records| {
+            let mut grants = self.state.grants.iter();
+            !records.names.is_empty()
+                || records.enforcements().next().is_some()
+                || grants.any(|(_, grant)| records.is_connected(&grant.terms.subject))
+        });
+        self.names = self.names.with_software(has_seen);
+        self
+    }
+
     /// Reads only the records that `cache` has not counted yet.
     #[must_use]
     pub const fn with_cache(mut self, cache: &'a RecordCache) -> Self {

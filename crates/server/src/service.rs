@@ -12,9 +12,9 @@ use tokio::time::timeout;
 
 use crate::api::metrics::Metrics;
 use crate::api::records::RecordDesk;
-use crate::auth::access::{AccessMode, Client};
+use crate::auth::access::{AccessMode, Client, TokenScope};
 use crate::auth::expiring::TokenUses;
-use crate::auth::tokens::TokenFile;
+use crate::auth::tokens::{ApiToken, TokenFile};
 use crate::blocking::blocking;
 use crate::error::HttpError;
 use crate::http::shares::{FairShares, ShareGuard};
@@ -322,6 +322,17 @@ impl Service {
 
     pub(crate) fn situation<'a>(&'a self, authorizer: &'a Authorizer) -> Situation<'a> {
         Situation::now(&self.node, authorizer).with_cache(&self.record_cache)
+    }
+
+    /// The situation for pages and mail, which warn about software only if some is connected. This reads files.
+    pub(crate) fn board_situation<'a>(&'a self, authorizer: &'a Authorizer) -> Situation<'a> {
+        let situation = self.situation(authorizer);
+        // Software that only checks leaves no records, so its token is the only sign of it.
+        let may_check = |token: &ApiToken| token.scopes.contains(&TokenScope::Check);
+        match self.tokens.list() {
+            Ok(tokens) if !tokens.iter().any(may_check) => situation.for_board(),
+            _ => situation,
+        }
     }
 
     /// A reader of this server's status. This reads files.

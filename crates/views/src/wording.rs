@@ -19,6 +19,7 @@ pub mod names;
 pub mod objections;
 pub mod owners;
 pub mod plan;
+pub(crate) mod policy;
 pub mod progress;
 pub mod reasons;
 pub mod refusals;

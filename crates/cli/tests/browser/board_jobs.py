@@ -14,6 +14,7 @@ from functools import partial
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
+from board_ballots import a_ballot_has_one_box, a_quarter_fits_on_few_pages
 from board_founding import a_lone_founder_must_save_the_key, five_found_a_board, propose_an_admission_again
 from board_outage import stop_without_the_host
 from board_register import a_thousand_systems, import_a_workbook
@@ -268,7 +269,7 @@ def decide_on_evidence(site, member):
         member.fill(f"[name='{name}']", value)
     member.check("[name='rule.1.authorize-model']")
     member.click("button:has-text('Preview')")
-    says(member, "2 with the role doctor", ".changes")
+    says(member, "2 members with the role doctor", ".changes")
     site.inspect(member, "policy")
     sign(member)
 
@@ -424,6 +425,8 @@ def main():
             stop_without_the_host,
             import_a_workbook,
             a_thousand_systems,
+            a_ballot_has_one_box,
+            a_quarter_fits_on_few_pages,
             partial(work_in_the_demo, tools=tools),
         ):
             with (

@@ -137,11 +137,11 @@ def decides(page, downs, reason):
     page.keyboard.type(reason)
 
 
-def signs(page, key, direction="Tab"):
+def signs(page, key):
     if not page.is_visible("#signing-key"):
-        reach(page, "#signing summary", direction)
+        reach(page, "summary:has(+ * #signing-key)")
         page.keyboard.press("Enter")
-    reach(page, "#signing-key", direction)
+    reach(page, "#signing-key")
     with page.expect_file_chooser() as chooser:
         page.keyboard.press("Space")
     chooser.value.set_files(key)
@@ -164,7 +164,7 @@ def members_vote_in_their_browsers(server, ledger):
         signs(page, keys / "mallory.pem")
         page.wait_for_selector("#signing-result .notice")
         check("no current member" in page.inner_text("#signing-result"), "a key of nobody's")
-        signs(page, keys / f"{voter}.pem", "Shift+Tab")
+        signs(page, keys / f"{voter}.pem")
         page.wait_for_selector(f".votes li:has-text('{voter} has doubts.')")
         check("Recorded: your vote" in page.inner_text(".notice.good"), "it says so")
         decides(page, 2, "Let the others decide.\nI \"know\" too little: ä 東")
@@ -215,7 +215,7 @@ def what_was_signed_elsewhere_is_handed_in(server, ledger):
     ballot = ledger.dir / "ballot.json"
     ledger.run("vote", ledger.open["proposal_id"], "approve", "--rationale", "Signed in the cellar.", "--as", "birch", "--out", str(ballot))
     page = server.open(f"/proposals/{ledger.open['proposal_id']}")
-    page.click("text=Sign elsewhere")
+    page.click("text=Other ways to sign")
     page.set_input_files("#signed-file", str(ledger.checkpoint))
     page.click("#signed button")
     page.wait_for_selector("#signing-result .notice")
@@ -230,10 +230,12 @@ def a_members_own_server_signs(ledger, browser):
     with Server(ledger, browser, "--sign-as", "coast-2") as server:
         page = server.open("/")
         page.click(".label:has-text('for your vote') + .cards a")
+        page.click("text=Other ways to sign")
         page.click("main >> text=Log in")
         page.click("text=Log in with a token")
         page.fill("#token", ledger.token("sign"))
         page.keyboard.press("Enter")
+        page.click("text=Who signs this")
         page.wait_for_selector("text=This server signs for coast")
         looks_right(page, "a vote")
         decides(page, 1, "Not at night.")

@@ -394,7 +394,7 @@ async fn show(
             asker: &it,
             files: &service.files,
             view,
-            situation: service.situation(&authorizer),
+            situation: service.board_situation(&authorizer),
             signer: signer.map(|node| ServerSigner { node, is_reader }),
             member: person.member.or(signer.filter(|_| is_reader)),
             pending_stops: PendingStop::all(&service.node, &service.node.report()?),

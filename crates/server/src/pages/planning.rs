@@ -24,6 +24,7 @@ use althing_hosting::internal::Plans;
 use althing_views::model::system_uses::UseIndex;
 use althing_views::pages::Markup;
 use althing_views::pages::board::plan as markup;
+use althing_views::pages::card::Warning;
 use althing_views::wording::plan::WordedPlan;
 
 /// As many as a review page has.
@@ -215,12 +216,15 @@ impl PageSource<'_> {
             Some(Ok(plan)) => {
                 let plan = WordedPlan::of(&plan, &self.state, &self.names);
                 IfApproved {
-                    warnings: markup::if_approved(&plan),
+                    warnings: markup::warnings(&plan),
                     changes: markup::changes(&plan),
                 }
             }
             Some(Err(error @ NodeError::Declined(_))) => IfApproved {
-                warnings: markup::refusal(&error.to_string(), error.hint().unwrap_or_default()),
+                warnings: vec![markup::refused(
+                    &error.to_string(),
+                    error.hint().unwrap_or_default(),
+                )],
                 changes: Markup::default(),
             },
             _ => IfApproved::default(),
@@ -231,7 +235,7 @@ impl PageSource<'_> {
 /// What the reader's approval of a vote would do.
 #[derive(Default)]
 pub(super) struct IfApproved {
-    pub(super) warnings: Markup,
+    pub(super) warnings: Vec<Warning>,
     /// A folded row.
     pub(super) changes: Markup,
 }

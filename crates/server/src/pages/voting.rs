@@ -29,7 +29,7 @@ use althing_views::model::timeline::{Timeline, system_of};
 use althing_views::pages::Markup;
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::voting as markup;
-use althing_views::pages::card::{self, Card};
+use althing_views::pages::card::{self, Card, Warning};
 use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
@@ -44,7 +44,12 @@ const REVIEWED_BYTES: usize = 88_000;
 pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let state = &source.state;
     let proposal = find_proposal(state, &parameters.require::<String>("id")?)?;
-    let card = Card::of(state, &source.names, proposal).read_by(source.member);
+    let if_approved = source.if_approved(proposal);
+    let card = Card::of(state, &source.names, proposal)
+        .with_status(source.unrecorded(proposal.id))
+        .with_warnings(warnings(source, proposal))
+        .with_warnings(if_approved.warnings)
+        .read_by(source.member);
     let view = &card.view;
     let ballot = if outgrown::can_be_proposed_again(state, proposal)
         && !source.names.is_cancelled(&proposal.content.action)
@@ -59,14 +64,9 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     };
 
     let stop = running::of(source, proposal)?;
-    let if_approved = source.if_approved(proposal);
     let extras = Extras {
         running: stop.running,
-        notices: parts::join([
-            markup::after_failure(state, &source.names, proposal, &card),
-            notices(source, proposal, true),
-            if_approved.warnings,
-        ]),
+        notices: markup::after_failure(state, &source.names, proposal, &card),
         ballot,
         proof: stop.proof,
         details: parts::join([stop.details, if_approved.changes]),
@@ -96,8 +96,8 @@ fn server_signatures(
     })))
 }
 
-/// What to know before voting. A card has the status itself.
-fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool) -> Markup {
+/// What to know before voting.
+fn warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Vec<Warning> {
     let action = &proposal.content.action;
     let cluster = ClusterRole::of(&source.asker.service.node);
     let local = markup::LocalFacts {
@@ -108,12 +108,12 @@ fn notices(source: &PageSource<'_>, proposal: &ProposalState, with_status: bool)
         },
         is_blocked: system_of(action).is_some_and(|subject| stop::is_blocked(source, subject)),
     };
-    markup::notices(&source.state, &source.names, proposal, local, with_status)
+    markup::warnings(&source.state, &source.names, proposal, local)
 }
 
-/// As [`notices`], for one of the cards of the review page.
-fn notices_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Markup {
-    let notices = notices(source, proposal, false);
+/// As [`warnings`], for one of the cards of the review page.
+fn warnings_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Vec<Warning> {
+    let mut warnings = warnings(source, proposal);
 
     // A list plans only the votes that can cross a revocation or have a wider rival, because a plan for each of them
     // takes too long.
@@ -129,9 +129,9 @@ fn notices_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Markup 
         source.state.at,
     );
     if may_cross || !wider.is_empty() {
-        return parts::join([notices, source.if_approved(proposal).warnings]);
+        warnings.extend(source.if_approved(proposal).warnings);
     }
-    notices
+    warnings
 }
 
 /// The state keeps only each member's last ballot, so earlier ones come from the entries.
@@ -198,8 +198,9 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     for proposal in waiting.iter().skip(from).take(REVIEWED) {
         let card = Card::of(state, &source.names, proposal)
             .with_status(source.unrecorded(proposal.id))
+            .with_warnings(warnings_in_list(source, proposal))
             .read_by(Some(member));
-        let markup = markup::review_card(&card, &notices_in_list(source, proposal));
+        let markup = markup::review_card(&card, &Markup::default());
         bytes += markup.0.len();
         if bytes > REVIEWED_BYTES && !cards.is_empty() {
             break;

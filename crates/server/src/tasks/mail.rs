@@ -149,7 +149,7 @@ impl MailSettings {
         if !health::is_current(&authorizer) {
             return Ok(false);
         }
-        let situation = service.situation(&authorizer);
+        let situation = service.board_situation(&authorizer);
         let Situation { state, names, .. } = &situation;
         let inquiry = service.inquiry(Access::Own, None, Vocabulary::Board(names));
         let status = Status::of(&situation, inquiry)?;

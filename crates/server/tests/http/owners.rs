@@ -328,6 +328,22 @@ fn a_revoked_use_s_page_has_no_green_yes_and_no_other_use_s_history() {
         subject: actions::model("gpt"),
     }));
 
+    // Overlapping limits matter only once software is connected.
+    let warns = || page_of(&chair, adverts).contains("their limits overlap");
+    assert!(!warns());
+    group.token(&[TokenScope::Check]);
+    assert!(warns());
+    let checker = group.tokens().list().unwrap().pop().unwrap();
+    group.tokens().revoke(&checker.id).unwrap();
+    assert!(!warns());
+    let token = group.token(&[TokenScope::Record]);
+    let headers = [
+        ("content-type", "application/json"),
+        ("authorization", &token),
+    ];
+    let path = "/v1/records/prediction?subject=urn:model:gpt";
+    server.ask("POST", path, &headers, "{}").is(200);
+
     let green_yes = "class=\"badge good\">yes";
     let revoked = page_of(&chair, adverts);
     assert!(!revoked.contains(green_yes) && revoked.contains("their limits overlap"));

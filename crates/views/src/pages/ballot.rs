@@ -95,7 +95,7 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
                     }
                 }
                 @let if_rejected = if form.is_late() { "" } else { form.if_rejected.as_str() };
-                @let ballot = form.signing.form(&path, &choice(form.proposal, if_rejected, false), "vote");
+                @let ballot = form.signing.ballot(&path, &choice(form.proposal, if_rejected, false));
                 @if form.is_late() {
                     details.more {
                         summary { "Record a late vote or an objection" }
@@ -104,9 +104,6 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
                     }
                 } @else {
                     (ballot)
-                }
-                @if !form.is_late() && form.voter == Some(form.proposal.summary.proposer.id) {
-                    p { a href={ (path) "/withdraw" } { "Withdraw your proposal" } }
                 }
             }
         }
@@ -149,6 +146,7 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
                 }
                 @if is_one_of_several { label { input type="radio" name={ "decision" (id) } value="" checked; " Later" } }
             }
+            // The style sheet shows this only while Reject is chosen.
             @if !if_rejected.is_empty() { p.if-rejected { (crate::text::escaped(if_rejected)) } }
             details.reason {
                 summary { (Icon::Plus) span { "Add a reason or a question" } }

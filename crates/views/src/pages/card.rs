@@ -1,6 +1,7 @@
 //! One decision, shown the same way on pages, in mail and in the report.
 
 mod markup;
+pub(crate) mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::pages::LinkStyle;
 use crate::proposals::ProposalView;
 use crate::text::escaped_lines;
 use crate::wording::consequences;
-use crate::wording::effect::Effect;
+use crate::wording::effect::{Effect, Verb};
 use crate::wording::model_files::changes;
 use crate::wording::names::Names;
 pub(crate) use crate::wording::objections::objections_first;
@@ -22,12 +23,15 @@ pub use crate::wording::objections::{earlier_objections, objections_after};
 use crate::wording::owners::is_question;
 use crate::wording::progress::{self, CANCELLED, OUTGROWN};
 use crate::wording::words::{self, shortened};
+use crate::wording::{rules, shared_model};
 use althing::Digest;
 use althing::model_files::{ModelFiles, ProposedFiles};
 use althing::plan::outgrown;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::{Decision, NodeId, Timestamp};
+pub use warnings::Warning;
+pub(crate) use warnings::{Concern, Emphasis};
 
 /// What a card in a list shows of a reason. The proposal's page has all of it.
 const BRIEF_CHARS: usize = 280;
@@ -57,6 +61,12 @@ pub struct Card {
     pub model_files: Vec<ModelFiles>,
     /// How each folder differs from the one that it replaces.
     pub file_changes: BTreeMap<Digest, String>,
+    /// The other uses that software can't tell from this one.
+    overlaps: Vec<String>,
+    /// The warnings that a ballot has beyond those of a list.
+    added_warnings: Vec<Warning>,
+    /// What each of its rules asks, while it is open.
+    pub(super) rules: Vec<String>,
     needed: u64,
     /// The approving weight that ends the vote at once, if any does.
     decisive: Option<u64>,
@@ -77,12 +87,18 @@ impl Card {
         }
         view.summary.proposer.name = names.proposer(proposal.id, proposal.content.proposer);
 
-        view.summary.preview.changes = words::table_rows(action, view.summary.preview.changes);
+        view.summary.preview = words::for_board(
+            state,
+            action,
+            view.summary.preview,
+            view.summary.total_weight,
+        );
         view.summary.title = words::title_of(names, &proposal.content);
         let mut consequences =
             Vec::from_iter(consequences::of_failure(state, names, proposal, state.at));
         let mut if_rejected = None;
         let mut outlook = None;
+        let mut rules = Vec::new();
         if proposal.ended.is_none() {
             consequences =
                 consequences::of_passing(state, names, state.denials.as_ref(), proposal, state.at);
@@ -95,6 +111,11 @@ impl Card {
                 state.at,
             ));
             outlook = Some(progress::outlook(state, names, proposal));
+            rules.extend(
+                progress::rules_of(state, proposal)
+                    .iter()
+                    .map(|rule| rules::needs(state, rule)),
+            );
         }
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
         let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
@@ -107,10 +128,14 @@ impl Card {
             .collect();
         let mut all_reasons = earlier_rejections(state, names, proposal);
         all_reasons.extend(reasons(&|node| names.voter(proposal.id, node), proposal));
+        let outline = Effect::of(state, names, proposal);
         Self {
             heading: view.summary.title.clone(),
             effect: words::effect(state, names, proposal),
-            outline: Effect::of(state, names, proposal),
+            overlaps: overlaps(state, names, proposal, outline.verb),
+            added_warnings: Vec::new(),
+            rules,
+            outline,
             changes: changed_facts(state, proposal),
             consequences,
             if_rejected,
@@ -135,6 +160,25 @@ impl Card {
     pub fn with_status(mut self, status: Option<String>) -> Self {
         self.status = status.or(self.status);
         self
+    }
+
+    /// The card with further warnings for its ballot.
+    pub fn with_warnings(mut self, warnings: Vec<Warning>) -> Self {
+        self.added_warnings.extend(warnings);
+        self
+    }
+
+    /// Every warning of its ballot, in no particular order.
+    fn all_warnings(&self) -> Vec<Warning> {
+        let mut found = self.added_warnings.clone();
+        if !self.is_up_to_reader {
+            found.extend(Concern::NotInEffect.warnings(self.status.clone()));
+        }
+        found.extend(Concern::Reach.warnings(self.outline.notes.clone()));
+        found.extend(Concern::Consequence.warnings(self.consequences.clone()));
+        found.extend(Concern::Mistake.warnings(self.view.summary.preview.warnings.clone()));
+        found.extend(Concern::Overlap.warnings(self.overlaps.clone()));
+        found
     }
 
     /// For a proposal that has no page, because it is not recorded yet.
@@ -251,7 +295,7 @@ impl Card {
     }
 
     /// The outlook, if the count alone suggests that the vote should be over.
-    fn why_still_open(&self) -> Option<&str> {
+    pub(super) fn why_still_open(&self) -> Option<&str> {
         let has_enough = self.view.summary.approve_weight >= self.needed;
         self.outlook.as_deref().filter(|_| has_enough)
     }
@@ -293,4 +337,26 @@ impl Card {
             .map(|line| escaped_lines(line).join("\n    ") + "\n")
             .collect()
     }
+}
+
+fn overlaps(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    vote: &ProposalState,
+    verb: Verb,
+) -> Vec<String> {
+    if verb == Verb::Continue {
+        return Vec::new();
+    }
+    let (action, parameters) = (&vote.content.action, &vote.content.parameters);
+    let found = [
+        shared_model::overlap(state, names, action, parameters, Some(vote)),
+        shared_model::overlap_with_open_votes(state, names, action, parameters, Some(vote)),
+    ];
+    Vec::from_iter(
+        found
+            .into_iter()
+            .flatten()
+            .map(|text| text.trim().to_owned()),
+    )
 }

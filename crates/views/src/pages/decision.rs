@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 use serde_json::{Map, Value};
 
-use super::card::{Card, NOT_ENFORCED};
+use super::card::{Card, Emphasis, NOT_ENFORCED};
 use super::links::{LinkStyle, NavItem, proposal_anchor, query};
 use super::markdown::{address, markdown};
 use super::tally::Tally;
@@ -23,7 +23,7 @@ use althing::{Ballot, NodeId};
 pub struct Extras {
     /// Whether what it stops is running.
     pub running: Markup,
-    /// What to know before voting.
+    /// What follows the warnings, such as the way to revoke a system that has failed its review.
     pub notices: Markup,
     /// The form to vote.
     pub ballot: Markup,
@@ -41,7 +41,8 @@ pub struct Extras {
     pub reader: Option<NodeId>,
 }
 
-/// A server's page, with its own title. On a phone, the choices follow the effect, the warnings and the objections.
+/// A server's page, with its own title. On a phone, the choices follow the effect, the reason, one coloured box and the
+/// objections.
 pub fn page(card: &Card, extras: &Extras) -> Markup {
     let links = LinkStyle::Paths;
     let view = &card.view;
@@ -66,33 +67,40 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
         card.outline.verb == Verb::Continue || view.action.matter() == Matter::Order;
     let long_description = card.long_description();
     let use_facts = use_facts(card);
-    let why = card.reason_for_stop();
+    let can_withdraw = view.ended.is_none() && extras.reader == Some(view.summary.proposer.id);
+    // What is running takes the box, because no warning says more about a stop.
+    let emphasis = if extras.running.0.is_empty() {
+        Emphasis::Box
+    } else {
+        Emphasis::Plain
+    };
+    let leading_changes = if is_only_changes {
+        &changes
+    } else {
+        &Markup::default()
+    };
 
     html! {
         article.columns.vote id=(proposal_anchor(view.summary.proposal_id)) {
             div.case {
                 div #effect { (card.head(&heading)) }
+                @if !is_stopped { (card.reason()) }
                 (extras.running)
-                @for warning in &view.summary.preview.warnings { p.notice.open { (warning) } }
-                (card.warnings())
+                (card.cautions(emphasis, leading_changes))
                 (extras.notices)
-                @if is_only_changes && !changes.0.is_empty() { div.card { (changes) } }
-                @if !is_stopped { (card.proposers_words()) }
-                @if view.ended.is_none() { (card.objections()) }
             }
             aside aria-label="The vote" {
                 (extras.proof)
                 div.card.verdict {
                     (card.standing())
                     @if let Some(end) = &view.ended { (ended(end, links)) }
+                    @if let Some(why) = card.why_still_open() { p.outlook { (escaped(why)) } }
                     (extras.ballot)
-                    @if let Some(outlook) = &card.outlook {
-                        p.outlook { "Voting closes on " (parts::utc(view.summary.deadline)) ". " (escaped(outlook)) }
-                    }
+                    @if view.ended.is_none() { p.deadline { "Voting closes on " (parts::utc(view.summary.deadline)) "." } }
                 }
             }
             div {
-                @if is_stopped && !why.0.is_empty() { h3.label { "Why" } (why) }
+                @if is_stopped { h3.label { "Why" } (card.reason()) }
                 @if !long_description.0.is_empty() { h3.label { "The proposer’s case" } div.card { (long_description) } }
                 @if !is_only_changes && !view.action.is_stop() && !changes.0.is_empty() { h3.label { "What changes" } div.card { (changes) } }
                 @if !use_facts.0.is_empty() { h3.label { "About this use" } (use_facts) }
@@ -103,10 +111,15 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
                 div.cards.folded {
                     (extras.details)
                     (citations(&view.parameters, links))
-                    (rules(view))
+                    @if view.ended.is_none() { (everyday_rules(card)) } @else { (rules(view)) }
                     (signed_terms(view, links))
                 }
-                p.foot { (extras.system_link) a.link href=(entries) { "Every entry about it" } a.link href=(links.place(NavItem::Proposals)) { "All decisions" } }
+                p.foot {
+                    @if can_withdraw { a.link href={ (links.proposal(view.summary.proposal_id)) "/withdraw" } { "Withdraw your proposal" } }
+                    (extras.system_link)
+                    a.link href=(entries) { "Every entry about it" }
+                    a.link href=(links.place(NavItem::Proposals)) { "All decisions" }
+                }
                 (extras.signatures)
             }
         }
@@ -222,6 +235,15 @@ fn ended(end: &ProposalEnd, links: LinkStyle) -> Markup {
         p.outlook { "The vote ended on " (parts::utc(end.at)) @if let Some(seq) = end.seq { ", in " (parts::entry(seq, links)) } "." }
         @if let Some(later) = end.superseded_by { p { a href=(links.proposal(later)) { "The later decision" } } }
     }
+}
+
+/// What an open vote needs, and what becomes of it if nobody else votes.
+fn everyday_rules(card: &Card) -> Markup {
+    let rules = html! {
+        ul.plain { @for rule in &card.rules { li { (escaped(rule)) } } }
+        @if let (Some(outlook), None) = (&card.outlook, card.why_still_open()) { p { (escaped(outlook)) } }
+    };
+    parts::folded("Rules of this vote", &rules)
 }
 
 fn rules(view: &ProposalView) -> Markup {

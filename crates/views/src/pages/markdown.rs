@@ -52,6 +52,26 @@ pub(crate) fn markdown(text: &str) -> Markup {
     PreEscaped(out)
 }
 
+/// Its words on one line, for an excerpt. Headings are left out.
+pub(crate) fn plain_text(text: &str) -> String {
+    let mut out = String::new();
+    let mut is_heading = false;
+    for event in Parser::new_ext(text, Options::ENABLE_TABLES) {
+        match event {
+            Event::Start(Tag::Heading { .. }) => is_heading = true,
+            Event::End(TagEnd::Heading(_)) => is_heading = false,
+            _ if is_heading => {}
+            Event::Text(text) | Event::Code(text) | Event::Html(text) | Event::InlineHtml(text) => {
+                out += &text
+            }
+            Event::End(TagEnd::Emphasis | TagEnd::Strong | TagEnd::Link) => {}
+            Event::End(_) | Event::SoftBreak | Event::HardBreak => out.push(' '),
+            _ => {}
+        }
+    }
+    Vec::from_iter(out.split_whitespace()).join(" ")
+}
+
 /// The beginning or end of an element; nothing for what is shown as text.
 fn element(tag: TagEnd, slash: &str) -> String {
     let name = match tag {

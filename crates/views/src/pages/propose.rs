@@ -208,17 +208,19 @@ fn describe_with(
 ) -> (Preview, Markup) {
     let mut preview = state.preview(&draft.action);
 
-    let mut names = Names::of(state).with_people(known.people());
+    let mut names = Names::of(state)
+        .with_people(known.people())
+        .with_software(known.may_have_software());
     let facts = SystemFacts::of(&draft.parameters);
     let changes = draft.action.grants().map(|(kind, terms)| {
         names.propose(terms.subject.as_str(), &facts.name);
         earlier_facts(state, kind, terms, &draft.parameters, None).replaced_by(&facts)
     });
     let terms = std::mem::take(&mut preview.sentence);
-    preview.changes = words::table_rows(&draft.action, preview.changes);
     preview.sentence = words::drafted(state, &names, &draft.action, &draft.parameters);
 
     preview.warnings = warnings(&names);
+    let preview = words::for_board(state, &draft.action, preview, state.members.total_weight());
     let case = html! {
         (decision::fact_changes(&changes.unwrap_or_default()))
         (decision::case(draft.description.as_str(), &draft.parameters, LinkStyle::Anchors))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 
-use super::card::Card;
+use super::card::{Card, NOT_ENFORCED};
 use super::table::{sort, table};
 use crate::SettledState;
 use crate::model::inventory::{System, by_use, mark_running};
@@ -142,12 +142,15 @@ impl Report<'_> {
                 (table(state, &self.names, &systems))
                 h3 { "Decisions" }
                 @if decided.is_empty() { p { "None in this period." } } @else {
-                    div.cards { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal).complete()) } } }
+                    p.quiet { (NOT_ENFORCED) }
+                    div.cards.decided { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal).complete()) } } }
                 }
                 h3 { "Revocations and freezes" }
                 (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
-                p.quiet { "Time to stop runs from the decision's entry in the history until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
-                p.quiet { "A confirmation is limited in the same way as a receipt. " (COVERAGE) }
+                @if self.names.may_have_software() && !self.outcomes.is_empty() {
+                    p.quiet { "Time to stop runs from the decision's entry in the history until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
+                    p.quiet { "A confirmation is limited in the same way as a receipt. " (COVERAGE) }
+                }
                 h3 { "Use" }
                 @match &self.uses {
                     Some(uses) => (usage(uses, &self.names, self.period)),

@@ -161,8 +161,11 @@ fn head(name: &str, shell: &PageShell<'_>) -> Markup {
 }
 
 fn header(name: &str, shell: &PageShell<'_>, reader: &Reader) -> Markup {
+    /// The longest name that shares a phone's line with the reader's name.
+    const SHORT_NAME: usize = 17;
+
     html! {
-        header.top {
+        header.top.long-name[name.chars().count() > SHORT_NAME] {
             h1 { (icons::logo()) (parts::said(name)) }
             @if shell.ledger.is_some() {
                 nav.sections aria-label="Sections" { ol { (links::places(shell.place, LinkStyle::Paths)) } }

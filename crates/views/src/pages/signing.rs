@@ -106,26 +106,47 @@ impl Signing {
     /// The form with the button "Sign and `verb`". If the server signs, it is posted to `path`, which is also
     /// where a login leads back to.
     pub fn form(&self, path: &str, fields: &Markup, verb: &str) -> Markup {
+        self.panel(&match self.signer_for_reader() {
+            Some(name) => html! { (on_server(path, fields, verb)) p { small { (server_note(name)) } } },
+            None => html! {
+                (self.in_browser(&html! { (fields) details.more { summary { "Use a key file instead of a passkey" } (key_file()) } }, verb))
+                p { small { (BROWSER_NOTE) } }
+                details.more { summary { "Sign elsewhere" } (signed_file()) }
+                (self.login(path))
+            },
+        })
+    }
+
+    /// As [`form`](Self::form) for votes, with everything about signing behind one link.
+    pub(super) fn ballot(&self, path: &str, fields: &Markup) -> Markup {
+        self.panel(&match self.signer_for_reader() {
+            Some(name) => html! {
+                (on_server(path, fields, "vote"))
+                details.more { summary { "Who signs this" } p { (server_note(name)) } }
+            },
+            None => html! {
+                (self.in_browser(fields, "vote"))
+                details.more {
+                    summary { "Other ways to sign" }
+                    div.needs-script hidden { (key_file()) p { small { (BROWSER_NOTE) } } }
+                    (signed_file())
+                    (self.login(path))
+                }
+            },
+        })
+    }
+
+    fn panel(&self, content: &Markup) -> Markup {
         if self.is_for_secretary {
             return html! { p.notice { "A member has to sign this. As the secretary, you have no vote." } };
         }
-        html! {
-            div.signing data-entries=(self.entries) {
-                @if let Some((ServerSigner { is_reader: true, .. }, name)) = &self.server {
-                    form method="post" action=(path.split('#').next().unwrap_or(path)) {
-                        (fields)
-                        p { button type="submit" { "Sign and " (verb) } }
-                        p { small { "This server signs for " (parts::said(name)) ", and notes that you asked it to." } }
-                    }
-                    div role="alert" {}
-                } @else {
-                    (self.in_browser(fields, verb))
-                    @if let Some((_, name)) = &self.server {
-                        p { a href=(login_link(path)) { "Log in" } " to have this server sign for " (parts::said(name)) "." }
-                    }
-                }
-            }
-        }
+        html! { div.signing data-entries=(self.entries) { (content) } }
+    }
+
+    /// The name of the member that the server signs for, if the reader may have it sign.
+    fn signer_for_reader(&self) -> Option<&str> {
+        let (signer, name) = self.server.as_ref()?;
+        signer.is_reader.then_some(name)
     }
 
     fn in_browser(&self, fields: &Markup, verb: &str) -> Markup {
@@ -133,22 +154,47 @@ impl Signing {
             p.without-script { "Signing in the browser needs JavaScript." }
             form.needs-script #signing hidden data-signing=(json!(self).to_string()) {
                 (fields)
-                details.more {
-                    summary { "Use a key file instead of a passkey" }
-                    label.field { "Your key file" input #signing-key type="file"; }
-                }
                 p { button type="submit" { "Sign and " (verb) } }
             }
             div #signing-result role="alert" {}
-            p { small { "Your key signs in this browser and is never sent. You do trust this server to deliver an honest page." } }
-            details.more {
-                summary { "Sign elsewhere" }
-                p { "On a computer with your key and the ledger, run " code { "althing vote" } " or " code { "althing propose" } " with " code { "--out FILE" } "." }
-                form.needs-script #signed hidden {
-                    label.field { "The signed file" input #signed-file type="file" required; }
-                    p { button.second type="submit" { "Submit" } }
-                }
+        }
+    }
+
+    fn login(&self, path: &str) -> Markup {
+        html! {
+            @if let Some((_, name)) = &self.server {
+                p { a href=(login_link(path)) { "Log in" } " to have this server sign for " (parts::said(name)) "." }
             }
+        }
+    }
+}
+
+const BROWSER_NOTE: &str = "Your key signs in this browser and is never sent. You do trust this server to deliver an honest page.";
+
+fn server_note(name: &str) -> Markup {
+    html! { "This server signs for " (parts::said(name)) ", and notes that you asked it to." }
+}
+
+fn on_server(path: &str, fields: &Markup, verb: &str) -> Markup {
+    html! {
+        form method="post" action=(path.split('#').next().unwrap_or(path)) {
+            (fields)
+            p { button type="submit" { "Sign and " (verb) } }
+        }
+        div role="alert" {}
+    }
+}
+
+fn key_file() -> Markup {
+    html! { label.field { "Your key file, to sign with instead of a passkey" input #signing-key type="file" form="signing"; } }
+}
+
+fn signed_file() -> Markup {
+    html! {
+        p { "On a computer with your key and the ledger, run " code { "althing vote" } " or " code { "althing propose" } " with " code { "--out FILE" } "." }
+        form.needs-script #signed hidden {
+            label.field { "The signed file" input #signed-file type="file" required; }
+            p { button.second type="submit" { "Submit" } }
         }
     }
 }

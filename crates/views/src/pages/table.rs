@@ -17,13 +17,11 @@ use crate::wording::words;
 use althing::State;
 use althing::values::order::OrderBy as _;
 
-const HEADINGS: [&str; 8] = [
+const HEADINGS: [&str; 6] = [
     "Name",
     "Owner",
-    "Purpose",
     "Risk class",
     "Status",
-    "Approved by",
     "Review date",
     "Last use",
 ];
@@ -116,43 +114,53 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
 /// Every fact and approval of each use, without links.
 pub(super) fn table(state: &State, names: &Names<'_>, systems: &[System<'_>]) -> Markup {
     let rows = html! { @for system in systems { (row(state, names, system)) } };
-    parts::table("Inventory", &HEADINGS, &rows)
+    html! { div.register { (parts::table("Inventory", &HEADINGS, &rows)) } }
 }
 
+/// Long text gets a line of its own under the name, where it has the width of the page.
 fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
     let text = |text: &str| said(&words::stated_day(text).replace('\n', " "));
     let fact = |field: fn(&SystemFacts) -> &String| {
         let approved = field(&system.approved);
         let proposed = field(&system.proposed);
         html! {
-            td {
-                @if !approved.is_empty() { (text(approved)) " " }
-                @if !proposed.is_empty() && proposed != approved { small { i { "proposed: " (text(proposed)) } } }
-            }
+            @if !approved.is_empty() { (text(approved)) " " }
+            @if !proposed.is_empty() && proposed != approved { small { i { "proposed: " (text(proposed)) } } }
         }
     };
     let label = Label::of_use(names, system.kind, system.id, system.name());
-    let approvers = system.approvers_as(|vote, node| names.voter(vote.id, node));
+    let purpose = fact(|facts| &facts.purpose);
+    let conditions = &system.approved.conditions;
 
     html! {
         tr {
-            th scope="row" { (effect::name(&label, None)) small { (system_kind(system.kind)) } }
-            (fact(|facts| &facts.owner))
-            (fact(|facts| &facts.purpose))
-            (fact(|facts| &facts.risk))
+            th scope="row" {
+                (effect::name(&label, None))
+                small {
+                    (system_kind(system.kind))
+                    // The id leads to the voters, also where the decision is older than the report's period.
+                    @if let Some(decision) = system.decision { ", decision " (decision.id.short()) }
+                }
+            }
+            td { (fact(|facts| &facts.owner)) }
+            td { (fact(|facts| &facts.risk)) }
             td {
                 (statuses(system))
                 @for grant in system.live(state) {
                     small {
-                        " " (text(&words::extent(&grant.terms.scope, has_conditions(&system.approved.conditions))))
+                        " " (text(&words::extent(&grant.terms.scope, has_conditions(conditions))))
                         @match end_of(state, grant) { Some(end) => { ", until " (parts::day(end)) }, None => ", no end date" }
                     }
                 }
-                @if !system.approved.conditions.is_empty() { small { " " (CONDITIONS) ": " (text(&system.approved.conditions)) } }
             }
-            td { (text(&approvers.join(", "))) }
-            (fact(|facts| &facts.review_date))
+            td { (fact(|facts| &facts.review_date)) }
             td { @if let Some(day) = system.last_use { (parts::day(day)) @if system.is_one_of_several { small { " in any use" } } } }
+        }
+        @if !purpose.0.is_empty() || !conditions.is_empty() {
+            tr.purpose { td colspan=(HEADINGS.len()) {
+                (purpose)
+                @if !conditions.is_empty() { p { (CONDITIONS) ": " (text(conditions)) } }
+            } }
         }
     }
 }

@@ -264,7 +264,7 @@ fn a_preview_counts_in_votes() {
     for (weights, start) in [
         (
             &[1, 1, 1],
-            "2 of 3 votes in favour, and at least 2/3 of the votes",
+            "2 of 3 votes in favour, and at least 2 in favour for each one against.",
         ),
         (
             &[3, 1, 1],

@@ -1,6 +1,7 @@
 //! The views of groups that are driven step by step.
 
 mod authorizations;
+mod ballots;
 mod board;
 mod cards;
 mod crossing;

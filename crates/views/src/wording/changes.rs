@@ -359,9 +359,13 @@ fn interruption(
             names.moment(first.from)
         )
     } else {
+        let programs = if names.may_have_software() {
+            ", and in programs that do not state them in their checks"
+        } else {
+            ""
+        };
         format!(
-            "Today {system} may run {limits}. {}, it stops wherever the new limits are not met, \
-             and in programs that do not state them in their checks.",
+            "Today {system} may run {limits}. {}, it stops wherever the new limits are not met{programs}.",
             words::capitalized(&when)
         )
     })

@@ -267,14 +267,6 @@ impl Effect {
                 effect.sentence.end += &format!(" The earlier end is {}.", words::moment(end));
             }
         }
-        if verb != Verb::Continue {
-            let overlaps = [shared_model::overlap, shared_model::overlap_with_open_votes];
-            for overlap in overlaps {
-                effect.note(
-                    overlap(state, names, action, parameters, Some(vote)).unwrap_or_default(),
-                );
-            }
-        }
         effect
     }
 
@@ -304,16 +296,6 @@ impl Effect {
                 ("every use, at once", "for every use".to_owned())
             }
             Some(id) => {
-                let content = &vote.content;
-                let overlap = shared_model::overlap(
-                    state,
-                    names,
-                    &content.action,
-                    &content.parameters,
-                    Some(vote),
-                );
-                effect.note(overlap.unwrap_or_default());
-
                 let own = names
                     .use_of_grant(id)
                     .map(|own| own.grants)

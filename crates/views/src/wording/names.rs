@@ -137,6 +137,8 @@ pub struct Names<'a> {
     /// The fingerprints of keys that no longer stand for the person who was invited.
     cancelled_keys: BTreeSet<Digest>,
     is_for_terminal: bool,
+    /// False only if the installation knows that no software is connected.
+    may_have_software: bool,
 }
 
 /// The systems that a proposal gives a name. All others go by their identifiers, and are looked up in the state.
@@ -277,6 +279,7 @@ impl<'a> Names<'a> {
             former,
             cancelled_keys: BTreeSet::new(),
             is_for_terminal: false,
+            may_have_software: true,
         }
     }
 

@@ -37,9 +37,9 @@ pub(crate) fn needs(state: &State, rule: &Rule) -> String {
         needs.push(need);
     }
     if let Some(share) = rule.assent {
+        let for_each = least_weight(100, |votes| share.is_met(votes, votes + 1));
         needs.push(format!(
-            "{} of the votes that are cast for or against",
-            share.in_words()
+            "at least {for_each} in favour for each one against"
         ));
     }
     for (role, count) in &rule.roles {

@@ -43,6 +43,9 @@ pub(crate) fn overlap(
     parameters: &Map<String, Value>,
     vote: Option<&ProposalState>,
 ) -> Option<String> {
+    if !names.may_have_software() {
+        return None;
+    }
     let (kind, terms) = action.grants().or_else(|| {
         let revoked = state.grants.get(action.revokes()?.1.grant_id?)?;
         Some((revoked.kind, &revoked.terms))
@@ -74,7 +77,7 @@ pub(crate) fn overlap_with_open_votes(
     vote: Option<&ProposalState>,
 ) -> Option<String> {
     let (kind, terms) = action.grants()?;
-    if vote.is_some_and(|vote| vote.ended.is_some()) {
+    if !names.may_have_software() || vote.is_some_and(|vote| vote.ended.is_some()) {
         return None;
     }
     let own = names.use_of(action, parameters, vote);

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::names::Names;
+use super::policy;
 use super::reasons::in_quotes;
 use super::words::{self, ARTIFACT};
 use crate::model::review;
@@ -11,7 +12,8 @@ use althing::plan::WiderVote;
 use althing::rules::preview::percent;
 use althing::values::order::OrderBy as _;
 use althing::{
-    Action, GrantId, GrantTerms, Policy, ProposalId, ProposalKind, Scope, State, Timestamp,
+    Action, GrantId, GrantTerms, Policy, ProposalId, ProposalKind, Requirement, Scope, State,
+    Timestamp,
 };
 
 /// The warnings about an action's own terms.
@@ -36,9 +38,24 @@ pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp
         Action::EmergencyFreeze { .. } if minority_can_freeze(state) => {
             vec![freeze_rule(state, names, at)]
         }
-        Action::UpdatePolicy { policy } => evasions(policy),
-        _ => Vec::from_iter(replica_warning(state, action)),
+        Action::UpdatePolicy { policy } if names.is_for_terminal() => evasions(policy),
+        Action::UpdatePolicy { policy } => {
+            Vec::from_iter(policy.requirements.iter().filter_map(uncovered_kinds))
+        }
+        _ if names.is_for_terminal() || has_replicas(state) => {
+            Vec::from_iter(replica_warning(state, action))
+        }
+        _ => Vec::new(),
     }
+}
+
+/// Whether the host has an address for replicas, and another member has a server that could be one.
+pub(super) fn has_replicas(state: &State) -> bool {
+    let mut others = state
+        .members
+        .iter()
+        .filter(|(node, _)| *node != state.host.node);
+    state.host.url.is_some() && others.any(|(node, _)| has_own_server(state, node))
 }
 
 /// Names another vote. A terminal shows it with its effect, and quotes its title on a line of its own.
@@ -99,6 +116,15 @@ pub fn evasions(policy: &Policy) -> Vec<String> {
     found
 }
 
+/// As [`evasions`], in everyday words.
+fn uncovered_kinds(requirement: &Requirement) -> Option<String> {
+    let kinds = policy::kinds(|kind| !requirement.kinds.contains(kind))?;
+    Some(format!(
+        "The requirement {} does not apply to {kinds}. Some systems could avoid it by being proposed as one of those.",
+        requirement.name
+    ))
+}
+
 /// Someone who means to renew a grant can easily leave out one of its limits.
 fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
     let (kind, terms) = action.grants()?;
@@ -154,7 +180,7 @@ pub(super) fn stopped_machines(
     let Action::RemoveNode { node } = action else {
         return None;
     };
-    if !has_own_server(state, *node) {
+    if !has_own_server(state, *node) || !names.may_have_software() {
         return None;
     }
     // The host's own directory stays current for as long as it writes the ledger.

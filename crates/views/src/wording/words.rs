@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use super::members;
 use super::names::Names;
-use super::shared_model;
+use super::{policy, shared_model};
 use crate::layout::duration;
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
 use crate::model::facts::member_name;
@@ -16,7 +16,7 @@ use crate::model::standing::{end_of, end_through_parent};
 pub use crate::text::shortened;
 use crate::text::time;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
-use althing::rules::preview::PreviewedChange;
+use althing::rules::preview::Preview;
 use althing::rules::state::ProposalState;
 use althing::values::scope::{Scope, ScopeDimension};
 use althing::{Action, GrantKind, GrantTerms, Proposal, ProposalKind, State, Timestamp};
@@ -274,12 +274,27 @@ pub(super) fn replacements(
     text
 }
 
-/// The rows of an action's table of changes. A revocation's only row counts what a board calls approvals.
-pub(crate) fn table_rows(action: &Action, mut rows: Vec<PreviewedChange>) -> Vec<PreviewedChange> {
-    if let (Some(_), [count]) = (action.revokes(), &mut rows[..]) {
+/// An action's preview in a board's words, for a group with `total` votes.
+pub(crate) fn for_board(
+    state: &State,
+    action: &Action,
+    mut preview: Preview,
+    total: u64,
+) -> Preview {
+    if let Action::UpdatePolicy { policy } = action {
+        preview.changes = policy::changes(state, policy, preview.changes, total);
+        preview.warnings = policy::warnings(policy, preview.warnings);
+    }
+    for warning in &mut preview.warnings {
+        *warning = warning
+            .replace("every grant ", "every approval ")
+            .replace("No grant ", "No approval ");
+    }
+    // A revocation's only row counts what a board calls approvals.
+    if let (Some(_), [count]) = (action.revokes(), &mut preview.changes[..]) {
         count.what = "its approvals".to_owned();
     }
-    rows
+    preview
 }
 
 fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &RevocationTerms) -> String {

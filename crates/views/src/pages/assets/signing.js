@@ -179,7 +179,7 @@
       const blocking = block && blockHere(block).catch((error) => {
         sessionStorage.setItem("failed", `It was not blocked on this server. ${error.message}`);
       });
-      const file = inputIn(form, "#signing-key")?.files?.[0];
+      const file = inputIn(panel, "#signing-key")?.files?.[0];
       await votingKeys.use(file ? votingKeys.fromFile(file) : passkeys.open(), async (key) => {
         /** @type {<T>(request: () => Promise<T>) => Promise<T>} */
         const loggedIn = (request) => request().catch(async (error) => {

@@ -2,7 +2,9 @@
 
 use maud::{Markup, html};
 
-use crate::pages::{LinkStyle, parts};
+use crate::pages::card::warnings::ranked;
+use crate::pages::card::{Concern, Emphasis, Warning};
+use crate::pages::parts;
 use crate::text::escaped;
 use crate::wording::plan::WordedPlan;
 
@@ -13,16 +15,29 @@ pub fn changes(plan: &WordedPlan) -> Markup {
 }
 
 /// What else the reader's approval would do.
-pub fn if_approved(plan: &WordedPlan) -> Markup {
-    html! {
-        @for extra in &plan.also_signs { p.notice.open { strong { "If you approve: " } (escaped(extra)) } }
-        @for (id, warning) in &plan.other_votes {
-            p.notice.open { (escaped(warning)) " " a href=(LinkStyle::Paths.proposal(*id)) { "Go to that vote" } }
-        }
+pub fn warnings(plan: &WordedPlan) -> Vec<Warning> {
+    let extras = plan
+        .also_signs
+        .iter()
+        .map(|extra| format!("If you approve: {extra}"));
+    let mut found = Concern::ExtraSignature.warnings(extras);
+    for (id, text) in &plan.other_votes {
+        found.push(Concern::OtherVote.warning(text).about_vote(*id));
     }
+    found
+}
+
+/// The [`warnings`], for a form that has no card.
+pub fn if_approved(plan: &WordedPlan) -> Markup {
+    ranked(warnings(plan), Emphasis::Box)
 }
 
 /// Why the reader can't approve.
+pub fn refused(cause: &str, hint: &str) -> Warning {
+    Concern::Refusal.warning(format!("You can't approve this: {cause}; {hint}."))
+}
+
+#[deprecated(since = "0.1.5", note = "pass `refused` to `Card::with_warnings`")]
 pub fn refusal(cause: &str, hint: &str) -> Markup {
-    html! { p.notice.bad { "You can't approve this: " (escaped(cause)) "; " (escaped(hint)) "." } }
+    ranked(vec![refused(cause, hint)], Emphasis::Box)
 }

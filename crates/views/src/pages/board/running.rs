@@ -32,16 +32,24 @@ fn processes(count: u64) -> String {
 pub fn running(all: &[Process]) -> Markup {
     let lost = all.iter().filter(|process| process.is_lost).count() as u64;
     let live = all.len() as u64 - lost;
-    html! {
-        @if !all.is_empty() {
-            div.cards #running {
-                @if live > 0 { (parts::state("allows", Icon::Running, "Running", &html! { (processes(live)) ", on this server" })) }
-                @if lost > 0 {
-                    (parts::state("bad", Icon::Warning, "May still be running", &html! { "This server has lost contact with " (processes(lost)) }))
-                }
-            }
+    let state = match (live, lost) {
+        (0, 0) => return Markup::default(),
+        (0, _) => {
+            let text = html! { "This server has lost contact with " (processes(lost)) };
+            parts::state("bad", Icon::Warning, "May still be running", &text)
         }
-    }
+        (_, 0) => parts::state(
+            "allows",
+            Icon::Running,
+            "Running",
+            &html! { (processes(live)) ", on this server" },
+        ),
+        _ => {
+            let text = html! { (processes(live)) ", on this server. It has lost contact with " (lost) " more, which may still be running." };
+            parts::state("bad", Icon::Warning, "Running", &text)
+        }
+    };
+    html! { div.cards #running { (state) } }
 }
 
 /// The folded row that lists the processes.

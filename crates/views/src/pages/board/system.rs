@@ -139,7 +139,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
                     (system_uses::address(page))
                     (system_uses::approvals(state, names, row))
                 }
-                (system_uses::others(state, page))
+                (system_uses::others(state, names, page))
                 (system_uses::stops(state, names, page))
             }
         }

@@ -133,7 +133,7 @@ pub(super) fn renewal(
 }
 
 /// The system's uses, without the one that the page is about. Those that are approved come first.
-pub(super) fn others(state: &SettledState<'_>, page: &SystemPage<'_>) -> Markup {
+pub(super) fn others(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
     let own = page.row();
     let is_other = |row: &&System<'_>| own.is_none_or(|own| !std::ptr::eq(own, *row));
     let mut others = Vec::from_iter(page.rows.iter().filter(is_other));
@@ -152,7 +152,7 @@ pub(super) fn others(state: &SettledState<'_>, page: &SystemPage<'_>) -> Markup 
         div.label { h3 { (heading) } }
         div.cards #uses {
             @for other in others.iter().take(SHOWN) { (other_use(state, other)) }
-            @if let Some(overlapping) = own.and_then(|own| overlapping(state, own, &others)) {
+            @if names.may_have_software() && let Some(overlapping) = own.and_then(|own| overlapping(state, own, &others)) {
                 p.soft {
                     "Software can't tell this use from " (parts::said(&overlapping))
                     ", because their limits overlap. It allows both while either is approved."

@@ -8,7 +8,8 @@ use crate::authorizations::FreezeView;
 use crate::forms::{ProposalForm, review};
 use crate::model::timeline::system_of;
 use crate::pages::ballot::{self};
-use crate::pages::card::Card;
+use crate::pages::card::warnings::ranked;
+use crate::pages::card::{Card, Concern, Emphasis, Warning};
 use crate::pages::decision::{self};
 use crate::pages::signing::Signing;
 use crate::pages::{LinkStyle, model_files, parts};
@@ -17,7 +18,7 @@ use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
 use crate::wording::progress;
 use crate::wording::vocabulary::Vocabulary;
-use crate::wording::warnings;
+use crate::wording::warnings::of_terms;
 use althing::Timestamp;
 use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
@@ -40,23 +41,30 @@ pub fn after_failure(
     proposal: &ProposalState,
     card: &Card,
 ) -> Markup {
-    let has_failed = match proposal.ended {
-        Some(_) => !card.consequences.is_empty(),
-        None => althing::guards::is_defeated(state, proposal),
+    let revocation = match proposal.ended {
+        None => revocation_after_defeat(state, names, proposal),
+        Some(_) if card.consequences.is_empty() => None,
+        Some(_) => review::revocation_after(state, names, proposal, state.at),
     };
-    let revocation = review::revocation_after(state, names, proposal, state.at);
-    let revocation = revocation.filter(|_| {
-        has_failed && (proposal.ended.is_some() || proposal.content.action.grants().is_some())
-    });
     html! {
-        @if has_failed && proposal.ended.is_none() && revocation.is_some() {
-            p.notice.open { "Too many have rejected this for it to pass. That stops nothing: the system stays approved." }
-        }
         @if let Some(form) = revocation { p.propose { a.stop href=(form.link()) { "Propose to revoke it" } } }
         @if let Some(form) = ProposalForm::after_failure(state, proposal) {
             p.propose { a href=(form.link()) { "Change it and propose it again" } }
         }
     }
+}
+
+/// The revocation of an approved system, if too many have rejected an open vote on approving it again.
+fn revocation_after_defeat(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+) -> Option<ProposalForm> {
+    let is_approval = proposal.ended.is_none() && proposal.content.action.grants().is_some();
+    if !is_approval || !althing::guards::is_defeated(state, proposal) {
+        return None;
+    }
+    review::revocation_after(state, names, proposal, state.at)
 }
 
 /// The link to the system that a proposal is about, if that has a page.
@@ -93,47 +101,73 @@ pub struct LocalFacts {
     pub is_blocked: bool,
 }
 
-/// What to know before voting. A card has the status itself.
+/// What to know before voting, beyond what a card says in a list.
+pub fn warnings(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    proposal: &ProposalState,
+    local: LocalFacts,
+) -> Vec<Warning> {
+    let action = &proposal.content.action;
+    let mut found = Concern::Refusal.warnings(progress::refusal(state, proposal));
+    if outgrown::is_outgrown(state, proposal) {
+        found.push(Concern::Refusal.warning(progress::OUTGROWN));
+    }
+    if proposal.ended.is_none() && names.is_cancelled(action) {
+        found.push(Concern::Refusal.warning(progress::CANCELLED));
+    }
+
+    found.extend(Concern::NotInEffect.warnings(local.unrecorded));
+    if revocation_after_defeat(state, names, proposal).is_some() {
+        found.push(Concern::NotInEffect.warning(
+            "Too many have rejected this for it to pass. That stops nothing: the system stays approved.",
+        ));
+    }
+
+    if let Action::EmergencyFreeze { target, .. } = action {
+        let freezes = FreezeView::all(state, None);
+        if let Some(freeze) = freezes.iter().find(|freeze| freeze.target == *target) {
+            let frozen = frozen_until(Vocabulary::Board(names), target, freeze.until);
+            found.push(Concern::AlreadyStopped.warning(frozen));
+        }
+        if local.is_blocked {
+            found.push(Concern::AlreadyStopped.warning(
+                "It is blocked here, by an operator of this server. That does not stop it for other members.",
+            ));
+        }
+    }
+
+    if proposal.ended.is_none() {
+        let concern = match action.grants() {
+            Some(_) => Concern::Reach,
+            None => Concern::Background,
+        };
+        found.extend(concern.warnings(of_terms(state, names, action, proposal.opened_at)));
+    }
+    found.extend(Concern::Consequence.warnings(local.cluster_warning));
+    found
+}
+
+#[deprecated(since = "0.1.5", note = "pass `warnings` to `Card::with_warnings`")]
 pub fn notices(
     state: &SettledState<'_>,
     names: &Names<'_>,
     proposal: &ProposalState,
     local: LocalFacts,
-    with_status: bool,
+    _with_status: bool,
 ) -> Markup {
-    let action = &proposal.content.action;
-    let warnings = match proposal.ended {
-        None => warnings::of_terms(state, names, action, proposal.opened_at),
-        Some(_) => Vec::new(),
-    };
-
-    html! {
-        @if let Some(status) = local.unrecorded.as_ref().filter(|_| with_status) { p.notice.bad.lead { strong { (escaped(status)) } } }
-        @if let Action::EmergencyFreeze { target, .. } = action {
-            @if let Some(freeze) = FreezeView::all(state, None).iter().find(|freeze| freeze.target == *target) {
-                p.notice.lead { strong { (escaped(&frozen_until(Vocabulary::Board(names), &freeze.target, freeze.until))) } }
-            } @else if let Some(status) = progress::freeze_status(state, proposal, state.at, names).filter(|_| with_status && local.unrecorded.is_none()) {
-                p.notice.bad.lead { strong { (status) } }
-            }
-            @if local.is_blocked { (stop::block_notice()) }
-        }
-        @if with_status {
-            @if proposal.ended.is_none() && names.is_cancelled(action) { p.notice.bad { (progress::CANCELLED) } }
-            @if outgrown::is_outgrown(state, proposal) { p.notice.bad { (progress::OUTGROWN) } }
-            @if let Some(refusal) = progress::refusal(state, proposal) { p.notice.bad { (escaped(&refusal)) } }
-        }
-        @for warning in warnings.into_iter().chain(local.cluster_warning) { p.notice.open { (escaped(&warning)) } }
-    }
+    ranked(warnings(state, names, proposal, local), Emphasis::Box)
 }
 
-pub fn review_card(card: &Card, notices: &Markup) -> Markup {
+/// One of several ballots. `more` follows its count.
+pub fn review_card(card: &Card, more: &Markup) -> Markup {
     let view = &card.view;
 
     html! {
         article.card.waiting data-heading=(escaped(&card.outline.label.name)) data-bulk[card.allows_bulk_approval()] {
             (card.to_sign())
-            (notices)
-            (parts::changes(&view.summary.preview))
+            (more)
+            (parts::change_table(&view.summary.preview))
             (decision::grounds(card))
             (model_files::brief(card))
             (ballot::choice(view, card.if_rejected.as_deref().unwrap_or_default(), true))
@@ -163,7 +197,7 @@ pub fn review(
         @if cards.is_empty() {
             p.card #nothing-waiting data-waiting="proposals" { "Nothing is waiting for your vote. New proposals appear here by themselves." }
         } @else {
-            div.wide { (signing.form("/review", &fields, "vote")) }
+            div.wide { (signing.ballot("/review", &fields)) }
             @if next < waiting { p { a href={ "/review?from=" (next) } { (waiting - next) " more" } } }
         }
     }

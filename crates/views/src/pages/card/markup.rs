@@ -2,12 +2,13 @@
 
 use maud::{Markup, html};
 
-use super::{BRIEF_CHARS, Card, NOT_ENFORCED, Reason};
+use super::warnings::ranked;
+use super::{BRIEF_CHARS, Card, Emphasis, Reason};
 use crate::model::facts::Citation;
 use crate::model::outcome::Outcome;
 use crate::pages::effect;
 use crate::pages::icons::Icon;
-use crate::pages::markdown::markdown;
+use crate::pages::markdown::{markdown, plain_text};
 use crate::pages::parts::{self, said};
 use crate::pages::tally::Tally;
 use crate::text::{distance, escaped, plural};
@@ -59,7 +60,7 @@ impl Card {
                     None => p.when.soon[self.is_closing()] { strong { (self.closes()) } small { (parts::utc(summary.deadline)) } },
                 }
                 (self.fact_lines())
-                (self.warnings())
+                @for effect in self.effects() { p.notice.open.consequence { (escaped(effect)) } }
                 (self.obstacle())
                 @if let Some(cause) = self.cause_of_stop() { p.soft { (parts::prose(&cause)) } }
                 (self.objections())
@@ -139,47 +140,70 @@ impl Card {
             div.case {
                 (self.head(&heading))
                 (self.fact_lines())
-                (self.warnings())
-                (self.obstacle())
-                (self.proposers_words())
-                (self.objections())
+                (self.reason())
+                (self.cautions(Emphasis::Box, &Markup::default()))
                 @for reason in self.reasons.iter().filter(|reason| !reason.is_objection()).take(OBJECTIONS) { (reason.markup(BRIEF_CHARS)) }
                 (self.standing())
+                @if let Some(why) = self.why_still_open() { p.soft { (escaped(why)) } }
             }
         }
     }
 
-    /// The card with every voter, reason and cited file, and without links.
+    /// The warnings, `changes` and the objections. With [`Emphasis::Box`], the first warning is the ballot's one
+    /// coloured box, or else the objections are.
+    pub(crate) fn cautions(&self, emphasis: Emphasis, changes: &Markup) -> Markup {
+        let warnings = ranked(self.all_warnings(), emphasis);
+        let objections = self.objections();
+        let are_boxed = emphasis == Emphasis::Box && warnings.0.is_empty();
+        html! {
+            (warnings)
+            @if !changes.0.is_empty() { div.card { (changes) } }
+            @if self.view.ended.is_none() && !objections.0.is_empty() {
+                div.objections.notice[are_boxed].open[are_boxed] { (objections) }
+            }
+        }
+    }
+
+    /// An entry of the report, with every voter, reason and cited file, and without links.
     pub fn complete(&self) -> Markup {
         let summary = &self.view.summary;
+        let outcome = self.outcome();
+        let facts = &self.outline.facts;
         let sides = [
             (Decision::Approve, "For"),
             (Decision::Reject, "Against"),
             (Decision::Abstain, "Abstained"),
         ];
         html! {
-            div.case {
-                (self.head(&html! { h4 { (effect::name(&self.outline.label, None)) } }))
-                (self.fact_lines())
-                @if !self.shows_all_conditions() { @if let Some(conditions) = self.conditions() { p { (parts::prose(&conditions)) } } }
-                (self.warnings())
-                (self.proposers_words())
-                (self.long_description())
-                p.soft {
-                    (self.count()) @if let Some(end) = summary.ended_at { " · ended on " (parts::utc(end)) }
-                    @for (decision, label) in sides {
-                        @let names = self.voters(decision);
-                        @if !names.is_empty() { br; (label) ": " (said(&names)) }
-                    }
+            div.spread {
+                h4 { (self.verb()) " " (effect::name(&self.outline.label, None)) }
+                p { (parts::outcome(outcome)) @if let Some(end) = summary.ended_at { " on " (parts::utc(end)) } }
+            }
+            p {
+                @if !matches!(outcome, Outcome::Open | Outcome::Passed) { (self.verdict()) }
+                (effect::sentence(&self.outline))
+                @for effect in self.effects() { " " (escaped(effect)) }
+                @for (label, value) in [("Owner", &facts.owner), ("Risk class", &facts.risk)] {
+                    @if !value.is_empty() { " " (label) ": " (said(value)) "." }
                 }
-                @for reason in &self.reasons { (reason.markup(usize::MAX)) }
-                @for citation in Citation::all(&self.view.parameters) {
-                    p.soft { "Cited file: " (said(citation.name.as_str())) " " (said(&citation.link)) " SHA-256 " (parts::hash(&citation.sha256)) }
+            }
+            (self.fact_lines())
+            @if let Some(conditions) = self.conditions() { p { (parts::prose(&conditions)) } }
+            p {
+                "Proposed by " (said(&summary.proposer.name)) ": " q { (said(&self.heading)) } ". " (self.count()) "."
+                @for (decision, label) in sides {
+                    @let names = self.voters(decision);
+                    @if !names.is_empty() { " " (label) ": " (said(&names)) "." }
                 }
-                details.terms {
-                    summary { "Signed terms" }
-                    p { (summary.preview.sentence) " Proposal " (summary.proposal_id.short()) ". " (NOT_ENFORCED) }
-                }
+            }
+            @if !self.view.description.is_empty() { div.prose { (markdown(&self.view.description)) } }
+            @for reason in &self.reasons { (reason.markup(usize::MAX)) }
+            @for citation in Citation::all(&self.view.parameters) {
+                p.soft { "Cited file: " (said(citation.name.as_str())) " " (said(&citation.link)) " SHA-256 " (parts::hash(&citation.sha256)) }
+            }
+            details.terms {
+                summary { "Signed terms" }
+                p.soft { "Decision " (summary.proposal_id.short()) ": " (summary.preview.sentence) }
             }
         }
     }
@@ -204,12 +228,12 @@ impl Card {
     }
 
     /// What it means for other uses, and what stops if it passes or runs on if it has failed.
-    pub(crate) fn warnings(&self) -> Markup {
-        html! {
-            @for warning in self.outline.notes.iter().chain(&self.consequences) {
-                p.notice.open.consequence { (escaped(warning)) }
-            }
-        }
+    fn effects(&self) -> impl Iterator<Item = &String> {
+        self.outline
+            .notes
+            .iter()
+            .chain(&self.overlaps)
+            .chain(&self.consequences)
     }
 
     /// What stands in its way, or why it is still open although it has enough votes.
@@ -230,50 +254,58 @@ impl Card {
             && !text.contains("://")
     }
 
-    /// The proposer's title, and the description if that is short.
-    pub(crate) fn proposers_words(&self) -> Markup {
+    /// Why it is proposed: the title, and the start of the description. Without one, a voter's reason follows.
+    pub(crate) fn reason(&self) -> Markup {
+        let proposer = &self.view.summary.proposer;
         let description = self.view.description.trim();
-        html! {
-            p.words {
-                (said(&self.view.summary.proposer.name)) ": " q { (said(&self.heading)) }
-                @if self.has_short_description() && !description.is_empty() { br; (said(description)) }
-            }
-        }
-    }
+        let text = if self.has_short_description() {
+            description.to_owned()
+        } else {
+            excerpt(&plain_text(description))
+        };
 
-    /// Why a stop was decided. A title that only names the stop explains nothing, so a voter's reason takes its place.
-    pub(crate) fn reason_for_stop(&self) -> Markup {
-        let label = &self.outline.label;
-        let plain_title = format!("{} {}", self.outline.verb.label(), label.name);
-        let tagged_title = label
-            .tag
-            .as_ref()
-            .map(|tag| format!("{plain_title} ({tag})"));
-        if self.heading != plain_title && Some(&self.heading) != tagged_title.as_ref() {
-            return self.proposers_words();
-        }
-
-        let description = self.view.description.trim();
         let mut approvals = self
             .reasons
             .iter()
             .filter(|reason| reason.decision == Decision::Approve);
-        let (who, text) = match approvals.next() {
-            _ if !self.has_short_description() => return Markup::default(),
-            _ if !description.is_empty() => (&self.view.summary.proposer.name, description),
-            Some(reason) => (&reason.who, reason.text.as_str()),
-            None => return Markup::default(),
+        // Whoever joins a stop may be the first to say what happened.
+        let is_stop = self.view.action.is_stop();
+        let approval = approvals
+            .clone()
+            .find(|reason| reason.member == proposer.id);
+        let approval = approval.or_else(|| approvals.find(|_| is_stop));
+        let (who, text) = match approval {
+            Some(reason) if text.is_empty() => (&reason.who, excerpt(&reason.text)),
+            _ => (&proposer.name, text),
         };
-        html! { p.words { (said(who)) ": " q { (parts::prose(&shortened(text, BRIEF_CHARS))) } } }
+
+        html! {
+            p.words {
+                @if is_stop && self.has_plain_title() && !text.is_empty() {
+                    (said(who)) ": " q { (parts::prose(&text)) }
+                } @else {
+                    (said(&proposer.name)) ": " q { (said(&self.heading)) }
+                    @if !text.is_empty() { br; @if *who != proposer.name { (said(who)) ": " } (parts::prose(&text)) }
+                }
+            }
+        }
     }
 
-    /// The description, unless it is among the [proposer's words](Self::proposers_words).
+    /// Whether the title only repeats the verb and the name, and so explains nothing.
+    fn has_plain_title(&self) -> bool {
+        let label = &self.outline.label;
+        let plain = format!("{} {}", self.outline.verb.label(), label.name);
+        let tagged = label.tag.as_ref().map(|tag| format!("{plain} ({tag})"));
+        self.heading == plain || Some(&self.heading) == tagged.as_ref()
+    }
+
+    /// The description, unless the [reason](Self::reason) has all of it.
     pub(crate) fn long_description(&self) -> Markup {
         html! { @if !self.has_short_description() { div.prose { (markdown(&self.view.description)) } } }
     }
 
     /// Rejections, and then questions.
-    pub(crate) fn objections(&self) -> Markup {
+    fn objections(&self) -> Markup {
         let objections = Vec::from_iter(self.reasons.iter().filter(|reason| reason.is_objection()));
         let more = objections.len().saturating_sub(OBJECTIONS);
         html! {
@@ -294,6 +326,20 @@ impl Card {
                 (tally.bar(Some(self.needed)))
             }
         }
+    }
+}
+
+/// The start of a text, in whole words.
+fn excerpt(text: &str) -> String {
+    // Some languages have no spaces between words.
+    const LONGEST_WORD: usize = 25;
+
+    let start = shortened(text, SHORT_DESCRIPTION);
+    match start.rsplit_once(' ') {
+        Some((words, rest)) if start != text && rest.chars().count() < LONGEST_WORD => {
+            format!("{words} …")
+        }
+        _ => start,
     }
 }
 

@@ -6,6 +6,7 @@
 use super::Names;
 use crate::layout;
 use crate::model::conditions::is_conditional;
+use crate::wording::warnings::has_replicas;
 use crate::wording::words;
 use althing::{GrantId, GrantTerms, Scope, Timestamp};
 
@@ -21,6 +22,21 @@ impl Names<'_> {
 
     pub(crate) const fn is_for_terminal(&self) -> bool {
         self.is_for_terminal
+    }
+
+    /// Leaves out the warnings about software, unless this installation `has_seen` some. They stay if there are
+    /// replicas, because members don't share their records.
+    #[must_use]
+    pub fn with_software(self, has_seen: bool) -> Self {
+        Self {
+            may_have_software: has_seen || has_replicas(self.state),
+            ..self
+        }
+    }
+
+    /// Whether any software may be asking Althing what is allowed.
+    pub const fn may_have_software(&self) -> bool {
+        self.may_have_software
     }
 
     /// "grant" in a terminal, where an approval is always a vote.

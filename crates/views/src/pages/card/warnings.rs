@@ -1,0 +1,114 @@
+//! The warnings of a ballot, ranked. It shows the one that matters most, and folds the rest.
+
+use std::collections::BTreeSet;
+
+use maud::{Markup, html};
+
+use crate::pages::LinkStyle;
+use crate::text::{escaped, plural};
+use althing::ProposalId;
+use althing::values::order::OrderBy as _;
+
+/// What a warning is about. The order of the variants is their rank, and the first matters most.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Concern {
+    /// It can't pass, or the reader can't approve it.
+    Refusal,
+    /// What the reader may take for done is not, as with a freeze that still needs votes.
+    NotInEffect,
+    /// An approving vote signs something else as well.
+    ExtraSignature,
+    /// It applies to more than the use in its heading, or allows more than what it replaces.
+    Reach,
+    /// What stops or runs on because of it, and what the group has decided about the system before.
+    Consequence,
+    /// A likely mistake in its terms, or a veto that it gives someone.
+    Mistake,
+    /// Another vote may undo it, or be undone by it.
+    OtherVote,
+    /// Software can't tell its use from another.
+    Overlap,
+    /// The system is frozen or blocked already.
+    AlreadyStopped,
+    /// A rule or a risk that comes with every proposal like it.
+    Background,
+}
+
+impl Concern {
+    const fn tone(self) -> Option<&'static str> {
+        match self {
+            Self::Refusal | Self::NotInEffect => Some("bad"),
+            Self::AlreadyStopped => None,
+            _ => Some("open"),
+        }
+    }
+
+    pub(crate) fn warning(self, text: impl Into<String>) -> Warning {
+        Warning {
+            concern: self,
+            text: text.into(),
+            vote: None,
+        }
+    }
+
+    pub(crate) fn warnings(self, texts: impl IntoIterator<Item = String>) -> Vec<Warning> {
+        Vec::from_iter(texts.into_iter().map(|text| self.warning(text)))
+    }
+}
+
+/// Something to know before voting.
+#[derive(Debug, Clone)]
+pub struct Warning {
+    concern: Concern,
+    text: String,
+    /// Another vote that it is about.
+    vote: Option<ProposalId>,
+}
+
+impl Warning {
+    pub(crate) fn about_vote(self, vote: ProposalId) -> Self {
+        Self {
+            vote: Some(vote),
+            ..self
+        }
+    }
+
+    fn words(&self) -> Markup {
+        html! {
+            (escaped(&self.text))
+            @if let Some(vote) = self.vote { " " a href=(LinkStyle::Paths.proposal(vote)) { "Go to that vote" } }
+        }
+    }
+}
+
+/// How a part of a ballot stands out. Only one part may be a box.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Emphasis {
+    Box,
+    Plain,
+}
+
+/// The warning that matters most, and a fold with the others.
+pub(crate) fn ranked(mut warnings: Vec<Warning>, emphasis: Emphasis) -> Markup {
+    warnings.order_by(|warning| warning.concern);
+    let mut seen = BTreeSet::new();
+    warnings.retain(|warning| seen.insert(warning.text.clone()));
+    let Some((first, others)) = warnings.split_first() else {
+        return Markup::default();
+    };
+
+    html! {
+        div.warnings {
+            @match emphasis {
+                Emphasis::Box => p class={ "notice" @if let Some(tone) = first.concern.tone() { " " (tone) } } { (first.words()) },
+                Emphasis::Plain => p { (first.words()) },
+            }
+            @if !others.is_empty() {
+                details.more {
+                    summary { (plural(others.len(), "more warning")) }
+                    ul.plain { @for warning in others { li { (warning.words()) } } }
+                }
+            }
+        }
+    }
+}
