@@ -9,9 +9,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use althing::testing::{SignatureMode, TestGroup, actions};
-use althing::{Action, Digest, GrantTerms, KeyAlgorithm, KeyStore, Policy, SigningKey};
+use althing::{Action, GrantTerms, KeyAlgorithm, Policy};
 use serde_json::{Map, Value, json};
 
+use crate::members::import_key;
 use crate::program::{command, with_grant};
 use crate::{Outcome, compare, new_dir, output};
 
@@ -72,7 +73,7 @@ impl Running {
     }
 
     /// Waits until it uses less than a tenth of a core, or for a minute.
-    fn await_idle(&self) -> Outcome {
+    pub fn await_idle(&self) -> Outcome {
         for _ in 0..15 {
             let before = self.cpu_time()?;
             thread::sleep(Duration::from_secs(4));
@@ -204,10 +205,7 @@ fn gate_cost() -> Outcome {
     }
     let (ledger, files) = (new_dir()?, new_dir()?);
     drop(group.writer_in(ledger.path()));
-    // `serve` needs the host's key, which a test group derives from this seed.
-    let seed = Digest::of(b"althing test key 0");
-    let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes())?;
-    KeyStore::new(ledger.path().join("keys")).import("member-0", &key, None)?;
+    import_key(0, ledger.path())?;
     fs::write(files.path().join("gate.rego"), POLICY)?;
     fs::write(
         files.path().join("data.json"),

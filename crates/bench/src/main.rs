@@ -54,7 +54,7 @@ Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, growth, cedar, summaries, votes, enforcement, wrappers, clients, replicas, stops, cluster, idle, inventory,
 pages, plans, formats, records or builds; all of them by default. `builds PROGRAM...` compares other builds of althing with this one.
-`ledgers PROGRAM` and `stops PROGRAM` also measure another build. `start-up ENTRIES` sets the length of the long history, 100000 by default.
+`ledgers`, `stops` and `inventory` also measure another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
 
 /// Number of members, each of whom votes once on each proposal.

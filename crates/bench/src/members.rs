@@ -38,6 +38,14 @@ pub fn group(members: usize, voters: usize) -> Outcome<TestGroup> {
     Ok(group)
 }
 
+/// Gives the installation in `dir` the key that a test group derives for a member.
+pub fn import_key(member: usize, dir: &Path) -> Outcome {
+    let seed = Digest::of(format!("althing test key {member}").as_bytes());
+    let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes())?;
+    KeyStore::new(dir.join("keys")).import(&format!("member-{member}"), &key, None)?;
+    Ok(())
+}
+
 /// An address for a server that has yet to start.
 pub fn free_address() -> SocketAddr {
     SocketAddr::from(([127, 0, 0, 1], free_ports(1)))
@@ -70,9 +78,7 @@ impl Server {
         host: Option<&Self>,
         (address, url): (SocketAddr, Option<SocketAddr>),
     ) -> Outcome<Self> {
-        let seed = Digest::of(format!("althing test key {member}").as_bytes());
-        let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes())?;
-        KeyStore::new(dir.join("keys")).import("member", &key, None)?;
+        import_key(member, dir)?;
         if let Some(host) = host {
             let join = format!("join http://{}", host.address);
             output(&mut command_of(build, dir, &join)?)?;

@@ -15,13 +15,13 @@ use althing::rules::DatedEvent;
 use althing::storage::{EntryStore as _, FileStore};
 use althing::testing::{SignatureMode, StandInVerifier, TestGroup, actions};
 use althing::{
-    Action, Command, Context, Decision, Digest, GrantKind, GrantTerms, KeyAlgorithm, KeyStore,
-    Policy, Seconds, SigningKey,
+    Action, Command, Context, Decision, GrantKind, GrantTerms, KeyAlgorithm, KeyStore, Policy,
+    Seconds,
 };
 use althing_hosting::Node;
 use tempfile::TempDir;
 
-use crate::members::{Server, free_address};
+use crate::members::{Server, free_address, import_key};
 use crate::program::{self, command, peak_memory, take_cpu_time};
 use crate::{Outcome, compare, new_dir, output, timed};
 
@@ -189,9 +189,7 @@ fn installation(entries: u64) -> Outcome<TempDir> {
     drop(group);
 
     for member in 0..3 {
-        let seed = Digest::of(format!("althing test key {member}").as_bytes());
-        let key = SigningKey::from_seed(KeyAlgorithm::MlDsa44, seed.as_bytes())?;
-        KeyStore::new(dir.path().join("keys")).import(&format!("member-{member}"), &key, None)?;
+        import_key(member, dir.path())?;
     }
     run(dir.path(), "check live-0")?;
     if fs::read_dir(dir.path().join("state/snapshots"))?.count() == 0 {
