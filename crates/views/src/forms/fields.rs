@@ -107,7 +107,7 @@ const REPLACES: FormField = FormField::rare(
 .by(FieldInput::Lines);
 const NAME: FormField = FormField::optional("name", "Name", "Such as st-mary");
 const SHOWN_AS: FormField = FormField::optional("display_name", "Shown as", "Such as Åsa Lind");
-const WEIGHT: FormField = FormField::optional("weight", "Weight", "A whole number");
+const WEIGHT: FormField = FormField::optional("weight", "Number of votes", "A whole number");
 const ROLES: FormField = FormField::optional("roles", "Roles", "Such as doctor, privacy-officer");
 const DOMAIN: FormField = FormField::optional(
     "domain",
@@ -118,7 +118,7 @@ const MEMBER: FormField = FormField::needed("node", "Member", "").by(FieldInput:
 const CLAIM: FormField = FormField::needed(
     "key",
     "New key",
-    "Filled in from an invitation (see Members), or the output of `althing key claim`",
+    "Filled in from an invitation (see Members), or what the command “althing key claim” prints",
 )
 .by(FieldInput::Lines);
 const TITLE: FormField = FormField::needed("title", "Title", "One line");
@@ -206,7 +206,7 @@ pub const fn invitation(kind: ProposalKind) -> &'static str {
         ProposalKind::EmergencyFreeze => "Freeze something at once",
         ProposalKind::LiftFreeze => "End a freeze early",
         ProposalKind::AddNode => "Admit a member",
-        ProposalKind::ChangeNode => "Change a member's weight, name, roles or domain",
+        ProposalKind::ChangeNode => "Change a member's votes, name, roles or domain",
         ProposalKind::RemoveNode => "Remove a member",
         ProposalKind::ReplaceKey => "Replace a member's key",
         ProposalKind::UpdatePolicy => "Change the approval policy",

@@ -145,8 +145,8 @@ impl Report<'_> {
                     p.quiet { (NOT_ENFORCED) }
                     div.cards.decided { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal).complete()) } } }
                 }
-                h3 { "Revocations and freezes" }
-                (listed("Revocations and freezes", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
+                h3 { "Stops and other endings" }
+                (listed("Stops and other endings", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
                 @if self.names.may_have_software() && !self.outcomes.is_empty() {
                     p.quiet { "Time to stop runs from the decision's entry in the history until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
                     p.quiet { "A confirmation is limited in the same way as a receipt. " (COVERAGE) }

@@ -101,7 +101,11 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
         Some(ReviewProblem::Overdue) if system.status == Status::Approved => ("open", Icon::Clock),
         _ => look(system.status),
     };
-    let mut text = status_words(system.status.name());
+    let mut text = match system.status {
+        // A vote that can't pass stays open until its deadline, but is not what the reader has to act on.
+        Status::Pending if system.may_be_running => "Not approved".to_owned(),
+        status => status_words(status.name()),
+    };
     for flag in system.flags() {
         text += &format!(", {flag}");
     }

@@ -307,10 +307,16 @@ impl Card {
     /// Rejections, and then questions.
     fn objections(&self) -> Markup {
         let objections = Vec::from_iter(self.reasons.iter().filter(|reason| reason.is_objection()));
-        let more = objections.len().saturating_sub(OBJECTIONS);
+        let (shown, more) = objections.split_at(objections.len().min(OBJECTIONS));
+        // An abstention may declare a conflict of interest, which is no objection.
+        let noun = if more.iter().any(|it| it.decision == Decision::Abstain) {
+            "more comment"
+        } else {
+            "more objection"
+        };
         html! {
-            @for reason in objections.iter().take(OBJECTIONS) { (reason.markup(BRIEF_CHARS)) }
-            @if more > 0 { p { a href=(self.link) { (plural(more, "more objection")) } } }
+            @for reason in shown { (reason.markup(BRIEF_CHARS)) }
+            @if !more.is_empty() { p { a href=(self.link) { (plural(more.len(), noun)) } } }
         }
     }
 
