@@ -17,7 +17,7 @@ use althing::storage::LockTimeout;
 use althing::{GrantId, ProposalId, Subject};
 use althing_app::situation::Situation;
 use althing_hosting::internal::ConfirmedStop;
-use althing_views::model::switch_off::{Ending, StoppedUse};
+use althing_views::model::switch_off::StoppedUse;
 use althing_views::pages::board::switch_off::{self as markup, MAX_NOTE_CHARS};
 use althing_views::pages::{LinkStyle, Markup};
 
@@ -92,9 +92,10 @@ pub(super) async fn record(
             .map(|member| names.person(member))
             .or(client.person.name.clone());
         // The page of an approval's vote may say nothing about its ending.
-        let page = match found.cause {
-            Ending::Expiry => markup::link(&found),
-            _ => LinkStyle::Paths.proposal(id),
+        let page = if found.cause.is_stop() {
+            LinkStyle::Paths.proposal(id)
+        } else {
+            markup::link(&found)
         };
         RecordEvent::new(EventKind::SwitchedOff, state.at)
             .with_subject(found.stopped.subject)

@@ -200,7 +200,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
             .with_status(source.unrecorded(proposal.id))
             .with_warnings(warnings_in_list(source, proposal))
             .read_by(Some(member));
-        let markup = markup::review_card(&card, &Markup::default());
+        let markup = markup::review_card(&card);
         bytes += markup.0.len();
         if bytes > REVIEWED_BYTES && !cards.is_empty() {
             break;

@@ -25,21 +25,10 @@ use althing::{
     Action, Grant, GrantId, GrantKind, ProposalId, ProposalStatus, State, Subject, Timestamp,
 };
 
-/// What kind of decision ended a use. [`Cause`] says more.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Ending {
-    Freeze,
-    Revocation,
-    /// No stop names it. It has lost its last approval in another way, or never got one.
-    Expiry,
-}
-
 /// Why a use may not go on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
-#[non_exhaustive]
-pub enum Cause {
+pub enum Ending {
     Freeze,
     Revocation,
     /// Its last approval has run out.
@@ -54,6 +43,13 @@ pub enum Cause {
     Withdrawal,
 }
 
+impl Ending {
+    /// Whether a freeze or revocation names the use. Members confirm only those.
+    pub const fn is_stop(self) -> bool {
+        matches!(self, Self::Freeze | Self::Revocation)
+    }
+}
+
 /// One use that has ended.
 #[derive(Debug, Clone, Serialize)]
 pub struct StoppedUse {
@@ -64,10 +60,7 @@ pub struct StoppedUse {
     /// A use that was never approved has no grants, and the id of the first proposal that said it was running.
     #[serde(rename = "use")]
     pub stopped: Use,
-    #[serde(skip)]
     pub cause: Ending,
-    #[serde(rename = "cause")]
-    why: Cause,
     #[serde(skip)]
     kind: GrantKind,
     /// The proposals of a use that was never approved.
@@ -123,7 +116,7 @@ fn ran_out(
     standings: &Standings<'_>,
     id: GrantId,
     grant: &Grant,
-) -> Option<(Cause, Timestamp)> {
+) -> Option<(Ending, Timestamp)> {
     // This is asked of every grant, and a standing takes time.
     if grant.parent.is_none() && grant.expires_at.is_none_or(|end| state.at < end) {
         return None;
@@ -131,8 +124,8 @@ fn ran_out(
     let standing = standings.grant(id, state.at)?;
     let end = ending(&standing)?;
     match end.reason {
-        CheckReason::Expired => Some((Cause::Expiry, end.since?)),
-        _ if end.subject != grant.terms.subject => Some((Cause::Parent, end.since?)),
+        CheckReason::Expired => Some((Ending::Expiry, end.since?)),
+        _ if end.subject != grant.terms.subject => Some((Ending::Parent, end.since?)),
         _ => None,
     }
 }
@@ -142,19 +135,19 @@ fn expiry(
     state: &SettledState<'_>,
     standings: &Standings<'_>,
     of: &Use,
-) -> Option<(GrantId, Cause, Timestamp)> {
+) -> Option<(GrantId, Ending, Timestamp)> {
     let mut expiries = Vec::new();
     let mut last_decided_end = None;
     for id in of.grants.iter().rev() {
         let ended_by = standings.grant(*id, state.at)?.ended_by;
         let decided_end = ended_by.and_then(|by| Some(state.proposals.get(by)?.ended.as_ref()?.at));
         match ran_out(state, standings, *id, state.grants.get(*id)?) {
-            Some((why, at)) => expiries.push((*id, why, at)),
+            Some((cause, at)) => expiries.push((*id, cause, at)),
             None => last_decided_end = last_decided_end.max(Some(decided_end?)),
         }
     }
-    let (id, why, at) = expiries.into_iter().max_by_key(|(.., at)| *at)?;
-    (Some(at) > last_decided_end).then_some((id, why, at))
+    let (id, cause, at) = expiries.into_iter().max_by_key(|(.., at)| *at)?;
+    (Some(at) > last_decided_end).then_some((id, cause, at))
 }
 
 /// Whether a member has confirmed that something was running under Althing.
@@ -209,20 +202,21 @@ pub fn leaves_only_other_uses(
 }
 
 impl StoppedUse {
-    fn new(why: Cause, decision: ProposalId, at: Timestamp, kind: GrantKind, stopped: Use) -> Self {
+    fn new(
+        cause: Ending,
+        decision: ProposalId,
+        at: Timestamp,
+        kind: GrantKind,
+        stopped: Use,
+    ) -> Self {
         Self {
             decision,
             decided_at: at,
             stopped,
-            cause: match why {
-                Cause::Freeze => Ending::Freeze,
-                Cause::Revocation => Ending::Revocation,
-                _ => Ending::Expiry,
-            },
-            why,
+            cause,
             kind,
             proposals: Vec::new(),
-            is_freeze: why == Cause::Freeze,
+            is_freeze: cause == Ending::Freeze,
             is_owner_untold: false,
             is_in_force: true,
             switched_off: None,
@@ -230,10 +224,6 @@ impl StoppedUse {
             shares_decision: false,
             follows: Vec::new(),
         }
-    }
-
-    pub const fn why(&self) -> Cause {
-        self.why
     }
 
     pub(crate) const fn kind(&self) -> GrantKind {
@@ -298,14 +288,14 @@ impl StoppedUse {
         for (kind, subject) in subjects {
             let uses = index.uses(kind, subject);
             for stopped in uses.all() {
-                let Some((grant, why, at)) = expiry(state, &standings, stopped) else {
+                let Some((grant, cause, at)) = expiry(state, &standings, stopped) else {
                     continue;
                 };
                 let freezes = state.grants.freezes(at);
                 found.push(Self {
                     shares_subject: uses.are_several(),
                     follows: freezes.map(|(_, freeze)| freeze.by).collect(),
-                    ..Self::new(why, grant, at, kind, stopped.clone())
+                    ..Self::new(cause, grant, at, kind, stopped.clone())
                 });
             }
         }
@@ -369,10 +359,10 @@ impl StoppedUse {
                         .is_some_and(|grant| grant.ended_by == Some(stop.id)))
         };
 
-        let why = if is_freeze {
-            Cause::Freeze
+        let cause = if is_freeze {
+            Ending::Freeze
         } else {
-            Cause::Revocation
+            Ending::Revocation
         };
         let mut follows = Vec::new();
         if !is_freeze {
@@ -395,7 +385,7 @@ impl StoppedUse {
                     is_in_force,
                     shares_subject: uses.are_several(),
                     follows: follows.clone(),
-                    ..Self::new(why, stop.id, end.at, kind, stopped.clone())
+                    ..Self::new(cause, stop.id, end.at, kind, stopped.clone())
                 });
             }
         }
@@ -437,7 +427,7 @@ impl StoppedUse {
     ///
     /// Nobody confirms an ending without a stop, so only the records count for one.
     pub fn has_run_enforced(&self, outcome: &GroupOutcome) -> bool {
-        self.cause != Ending::Expiry && !self.shares_subject && shows_enforcement(outcome)
+        self.cause.is_stop() && !self.shares_subject && shows_enforcement(outcome)
     }
 
     /// Whether somebody still has to switch it off.

@@ -180,7 +180,7 @@ impl Today<'_> {
         let text = html! {
             p { (effect::name(&label, None)) " " strong { (MAY_BE_RUNNING) } }
             small {
-                (endings::label(stop.why())) " on " (parts::day(stop.decided_at)) ". "
+                (endings::label(stop.cause)) " on " (parts::day(stop.decided_at)) ". "
                 @match stopped.facts.owner.as_str() {
                     "" => "No owner is on record. Ask those who run it to switch it off.",
                     owner => { "Ask its owner, " (escaped(&shortened(owner, 120))) ", to switch it off." },

@@ -10,7 +10,7 @@ use crate::SettledState;
 use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
-use crate::model::switch_off::{Ending, StoppedUse, lacks_confirmation};
+use crate::model::switch_off::{StoppedUse, lacks_confirmation};
 use crate::pages::parts::{self, said};
 use crate::pages::{self, STYLE, icons};
 use crate::text::{escaped, plural};
@@ -312,7 +312,7 @@ impl Report<'_> {
             });
         }
         let others = self.unenforced.iter();
-        let mut others = Vec::from_iter(others.filter(|one| one.cause == Ending::Expiry));
+        let mut others = Vec::from_iter(others.filter(|one| !one.cause.is_stop()));
         others.order_by(|one| one.decided_at);
         html! {
             @for row in rows { (row) }
@@ -333,7 +333,7 @@ impl Report<'_> {
             tr {
                 th scope="row" {
                     (said(&self.names.grant(found.id)))
-                    small { (endings::label(one.why()).to_lowercase()) }
+                    small { (endings::label(one.cause).to_lowercase()) }
                     details.terms { summary { "Identifier" } small { (found.subject) } }
                 }
                 td { @if let Some(at) = proposed_at { (parts::time(at)) } }

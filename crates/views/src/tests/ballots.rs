@@ -133,10 +133,7 @@ fn every_kind_of_ballot_has_its_reason_and_then_one_box() {
         let id = propose_as(&mut group, action, "Title", &long_reason);
         vote(&mut group, 3, id, Decision::Reject, OBJECTION);
         let card = card(&group, &Names::of(&group.state), id);
-        let mut pages = vec![
-            ballot(&card, Markup::default()),
-            review_card(&card, &Markup::default()).0,
-        ];
+        let mut pages = vec![ballot(&card, Markup::default()), review_card(&card).0];
         if is_stop {
             pages.push(ballot(&card, running(&processes)));
         }

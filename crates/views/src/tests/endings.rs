@@ -9,7 +9,7 @@ use super::cards::{card, propose, vote};
 use super::{approve, settled};
 use crate::model::notices::Notice;
 use crate::model::standing::Status;
-use crate::model::switch_off::{Cause, StoppedUse};
+use crate::model::switch_off::{Ending, StoppedUse};
 use crate::model::timeline::Timeline;
 use crate::pages::story::Story;
 use crate::wording::names::Names;
@@ -35,9 +35,9 @@ fn reject(group: &mut TestGroup, id: ProposalId) {
     }
 }
 
-fn endings(group: &TestGroup) -> Vec<(Cause, ProposalId)> {
+fn endings(group: &TestGroup) -> Vec<(Ending, ProposalId)> {
     let found = StoppedUse::in_force(&settled(group), &Names::of(&group.state), None);
-    Vec::from_iter(found.iter().map(|it| (it.why(), it.decision)))
+    Vec::from_iter(found.iter().map(|it| (it.cause, it.decision)))
 }
 
 /// The headlines of the owner's news, with a star before each that is urgent.
@@ -74,7 +74,7 @@ fn a_running_use_ends_as_soon_as_its_vote_is_lost() {
     vote(&mut group, 2, running, Decision::Reject, "");
     for days in [0, 8, 400] {
         group.wait_days(days);
-        assert_eq!(endings(&group), [(Cause::Rejection, running)]);
+        assert_eq!(endings(&group), [(Ending::Rejection, running)]);
         assert!(must_stop(&group, running) && !must_stop(&group, planned));
     }
 }
@@ -84,18 +84,18 @@ fn the_latest_failure_counts_until_the_same_use_is_approved() {
     let mut group = TestGroup::of(&[1; 3]);
     let first = import(&mut group, "Scribe", "Wards");
     group.wait_days(8);
-    assert_eq!(endings(&group), [(Cause::Lapse, first)]);
+    assert_eq!(endings(&group), [(Ending::Lapse, first)]);
 
     // Only the first proposal said that it is running.
     let second = request(&mut group, "Scribe (Wards)", "Wards");
-    assert_eq!(endings(&group), [(Cause::Lapse, first)]);
+    assert_eq!(endings(&group), [(Ending::Lapse, first)]);
     reject(&mut group, second);
     group.wait_days(8);
-    assert_eq!(endings(&group), [(Cause::Rejection, second)]);
+    assert_eq!(endings(&group), [(Ending::Rejection, second)]);
 
     let other = request(&mut group, "Scribe", "Labs");
     approve(&mut group, &[0, 1, 2], other);
-    assert_eq!(endings(&group), [(Cause::Rejection, second)]);
+    assert_eq!(endings(&group), [(Ending::Rejection, second)]);
 
     let third = request(&mut group, "Scribe (Wards)", "Wards");
     approve(&mut group, &[0, 1, 2], third);
@@ -132,7 +132,7 @@ fn a_rejection_does_not_end_a_use_that_has_an_approval() {
     assert_eq!(endings(&group), []);
 
     let revocation = group.pass(&[0, 1], actions::revoke("gpt"));
-    assert_eq!(endings(&group), [(Cause::Revocation, revocation)]);
+    assert_eq!(endings(&group), [(Ending::Revocation, revocation)]);
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn a_withdrawal_ends_a_running_use_unless_it_is_proposed_again() {
     let mut group = TestGroup::of(&[1; 3]);
     let first = import(&mut group, "Scribe", "Wards");
     group.withdraw(0, first).unwrap();
-    assert_eq!(endings(&group), [(Cause::Withdrawal, first)]);
+    assert_eq!(endings(&group), [(Ending::Withdrawal, first)]);
 
     group.wait_days(1);
     let second = import(&mut group, "Scribe", "Wards");
@@ -148,7 +148,7 @@ fn a_withdrawal_ends_a_running_use_unless_it_is_proposed_again() {
     group.wait_days(8);
     let third = import(&mut group, "Scribe", "Wards");
     group.withdraw(0, third).unwrap();
-    assert_eq!(endings(&group), [(Cause::Lapse, second)]);
+    assert_eq!(endings(&group), [(Ending::Lapse, second)]);
 }
 
 fn alarms(group: &TestGroup, only: Option<ProposalId>) -> Vec<Notice> {
@@ -202,8 +202,8 @@ fn the_end_of_a_shared_freeze_concerns_only_the_uses_that_may_resume() {
 #[test]
 fn a_delegation_ends_with_its_parent() {
     for (is_revoked, status, cause) in [
-        (true, Status::Revoked, Cause::Parent),
-        (false, Status::Expired, Cause::Expiry),
+        (true, Status::Revoked, Ending::Parent),
+        (false, Status::Expired, Ending::Expiry),
     ] {
         let mut group = TestGroup::of(&[1; 3]);
         let [planner, booker] = ["planner", "booker"].map(actions::agent);

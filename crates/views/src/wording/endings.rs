@@ -3,38 +3,38 @@
 use super::names::Names;
 use super::owners::OWNER_UNTOLD;
 use super::words::shortened;
-use crate::model::switch_off::{Cause, StoppedUse};
+use crate::model::switch_off::{Ending, StoppedUse};
 
 /// The words before the date of an ending.
-pub(crate) const fn label(cause: Cause) -> &'static str {
+pub(crate) const fn label(cause: Ending) -> &'static str {
     match cause {
-        Cause::Freeze => "Frozen",
-        Cause::Revocation => "Revoked",
-        Cause::Expiry => "Expired",
-        Cause::Parent => "Its delegation ended",
-        Cause::Rejection => "Rejected",
-        Cause::Lapse => "Its vote lapsed",
-        Cause::Withdrawal => "Its proposal was withdrawn",
+        Ending::Freeze => "Frozen",
+        Ending::Revocation => "Revoked",
+        Ending::Expiry => "Expired",
+        Ending::Parent => "Its delegation ended",
+        Ending::Rejection => "Rejected",
+        Ending::Lapse => "Its vote lapsed",
+        Ending::Withdrawal => "Its proposal was withdrawn",
     }
 }
 
 /// Why a use may have gone on after its ending.
-const fn doubt(cause: Cause) -> &'static str {
+const fn doubt(cause: Ending) -> &'static str {
     match cause {
-        Cause::Freeze => "no software is known to enforce its freeze",
-        Cause::Revocation => "no software is known to enforce its revocation",
-        Cause::Expiry => "no software is known to enforce its expiry",
-        Cause::Parent => "no software is known to enforce the end of its delegation",
-        Cause::Rejection => "it was already in use when the board rejected it",
-        Cause::Lapse => "it was already in use, and too few members voted to approve it",
-        Cause::Withdrawal => "it was already in use, and the proposal to approve it was withdrawn",
+        Ending::Freeze => "no software is known to enforce its freeze",
+        Ending::Revocation => "no software is known to enforce its revocation",
+        Ending::Expiry => "no software is known to enforce its expiry",
+        Ending::Parent => "no software is known to enforce the end of its delegation",
+        Ending::Rejection => "it was already in use when the board rejected it",
+        Ending::Lapse => "it was already in use, and too few members voted to approve it",
+        Ending::Withdrawal => "it was already in use, and the proposal to approve it was withdrawn",
     }
 }
 
 /// For the board: that nothing is known to enforce an ending, and whom to ask.
 pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
     let name = names.grant(stop.stopped.id);
-    let doubt = doubt(stop.why());
+    let doubt = doubt(stop.cause);
     let untold = if stop.is_owner_untold {
         OWNER_UNTOLD
     } else {

@@ -16,7 +16,7 @@ use crate::model::notices::{NEWS, Notice, Topic};
 use crate::model::outcome::Outcome;
 use crate::model::review::newest_live;
 use crate::model::standing::end_of;
-use crate::model::switch_off::{Cause, Ending, StoppedUse, passed_stops};
+use crate::model::switch_off::{Ending, StoppedUse, passed_stops};
 use crate::model::system_uses::Use;
 use crate::model::timeline::system_of;
 use althing::authorization::VoteBrief;
@@ -273,12 +273,12 @@ impl<'a> Ownership<'a> {
     fn of_refusal(&self, stop: &StoppedUse, vote: &ProposalState) -> OwnerNews {
         let name = &self.name;
         let at = moment(stop.decided_at);
-        let mut text = match stop.why() {
-            Cause::Rejection if vote.ended.is_none() => {
+        let mut text = match stop.cause {
+            Ending::Rejection if vote.ended.is_none() => {
                 format!("So many members have rejected {name} that its vote can't pass.")
             }
-            Cause::Rejection => format!("The board rejected {name} on {at}."),
-            Cause::Withdrawal => format!("The proposal to approve {name} was withdrawn on {at}."),
+            Ending::Rejection => format!("The board rejected {name} on {at}."),
+            Ending::Withdrawal => format!("The proposal to approve {name} was withdrawn on {at}."),
             _ => format!("Too few members voted to approve {name}, so its vote lapsed on {at}."),
         };
 

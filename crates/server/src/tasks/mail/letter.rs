@@ -10,7 +10,7 @@ use althing_app::status::Alert;
 use althing_views::SettledState;
 use althing_views::feeds;
 use althing_views::model::notices::{NEWS, Notice, Topic, known, unsent};
-use althing_views::model::switch_off::{Cause, Ending, StoppedUse};
+use althing_views::model::switch_off::{Ending, StoppedUse};
 use althing_views::pages::LinkStyle;
 use althing_views::pages::board::switch_off;
 use althing_views::pages::card::Card;
@@ -210,12 +210,13 @@ impl News<'_> {
         for stop in self.unenforced.iter().filter(|stop| stop.needs_attention()) {
             let key = format!("switch-off:{} {}", stop.decision, stop.stopped.id);
             // A board that upgrades may have years of expired uses. The pages list those.
-            let is_old = matches!(stop.why(), Cause::Expiry | Cause::Parent)
+            let is_old = matches!(stop.cause, Ending::Expiry | Ending::Parent)
                 && stop.decided_at.saturating_add(NEWS) < self.state.at;
             if is_new(&key) && !is_old {
-                let page = match stop.cause {
-                    Ending::Expiry => switch_off::link(stop),
-                    _ => LinkStyle::Paths.proposal(stop.decision),
+                let page = if stop.cause.is_stop() {
+                    LinkStyle::Paths.proposal(stop.decision)
+                } else {
+                    switch_off::link(stop)
                 };
                 let link = self.link("When it is off, record that: ", &page);
                 let headline =

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Map, Value};
 
-use super::{Cause, StoppedUse};
+use super::{Ending, StoppedUse};
 use crate::SettledState;
 use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
@@ -32,7 +32,7 @@ pub fn is_in_use(parameters: &Map<String, Value>) -> bool {
 /// A vote that gives its use no approval.
 struct Failure<'a> {
     vote: &'a ProposalState,
-    cause: Cause,
+    cause: Ending,
     at: Timestamp,
 }
 
@@ -40,11 +40,11 @@ impl<'a> Failure<'a> {
     fn of(state: &SettledState<'_>, vote: &'a ProposalState) -> Option<Self> {
         let cause = match Outcome::of(vote) {
             // The rules keep a lost vote open until its deadline, and meanwhile nobody is asked to vote on it.
-            Outcome::Open if is_defeated(state, vote) => Cause::Rejection,
+            Outcome::Open if is_defeated(state, vote) => Ending::Rejection,
             Outcome::Open | Outcome::Passed => return None,
-            Outcome::Rejected => Cause::Rejection,
-            Outcome::Withdrawn => Cause::Withdrawal,
-            Outcome::Lapsed | Outcome::Failed | Outcome::Superseded => Cause::Lapse,
+            Outcome::Rejected => Ending::Rejection,
+            Outcome::Withdrawn => Ending::Withdrawal,
+            Outcome::Lapsed | Outcome::Failed | Outcome::Superseded => Ending::Lapse,
         };
         let at = match &vote.ended {
             Some(end) => end.at,
@@ -124,7 +124,7 @@ impl<'a> Attempts<'a> {
     fn in_force(&self, failures: &[Failure<'_>]) -> Option<usize> {
         let decided = failures
             .iter()
-            .rposition(|failure| failure.cause != Cause::Withdrawal);
+            .rposition(|failure| failure.cause != Ending::Withdrawal);
         let is_open = |vote: &&ProposalState| vote.status == ProposalStatus::Open;
         if decided.is_some() || self.votes.iter().any(is_open) {
             return decided;
@@ -165,7 +165,7 @@ impl<'a> Attempts<'a> {
                 last_said_in_use = position;
             }
             let is_in_force = in_force == Some(position);
-            if failure.cause == Cause::Withdrawal && !is_in_force {
+            if failure.cause == Ending::Withdrawal && !is_in_force {
                 continue;
             }
 

@@ -36,8 +36,3 @@ pub fn if_approved(plan: &WordedPlan) -> Markup {
 pub fn refused(cause: &str, hint: &str) -> Warning {
     Concern::Refusal.warning(format!("You can't approve this: {cause}; {hint}."))
 }
-
-#[deprecated(since = "0.1.5", note = "pass `refused` to `Card::with_warnings`")]
-pub fn refusal(cause: &str, hint: &str) -> Markup {
-    ranked(vec![refused(cause, hint)], Emphasis::Box)
-}

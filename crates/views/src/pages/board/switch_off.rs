@@ -52,7 +52,7 @@ pub(super) fn notice(
     let owner = shortened(&stop.stopped.facts.owner, 120);
     let text = html! {
         @if let Some(name) = name { b { (parts::said(name)) } br; }
-        (endings::label(stop.why())) " on " (parts::utc(stop.decided_at))
+        (endings::label(stop.cause)) " on " (parts::utc(stop.decided_at))
         @if stop.stopped.grants.is_empty() { ". It was already in use, and has no approval." }
         @else { ", but no software is known to enforce that." }
         br;

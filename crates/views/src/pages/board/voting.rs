@@ -8,8 +8,7 @@ use crate::authorizations::FreezeView;
 use crate::forms::{ProposalForm, review};
 use crate::model::timeline::system_of;
 use crate::pages::ballot::{self};
-use crate::pages::card::warnings::ranked;
-use crate::pages::card::{Card, Concern, Emphasis, Warning};
+use crate::pages::card::{Card, Concern, Warning};
 use crate::pages::decision::{self};
 use crate::pages::signing::Signing;
 use crate::pages::{LinkStyle, model_files, parts};
@@ -148,25 +147,13 @@ pub fn warnings(
     found
 }
 
-#[deprecated(since = "0.1.5", note = "pass `warnings` to `Card::with_warnings`")]
-pub fn notices(
-    state: &SettledState<'_>,
-    names: &Names<'_>,
-    proposal: &ProposalState,
-    local: LocalFacts,
-    _with_status: bool,
-) -> Markup {
-    ranked(warnings(state, names, proposal, local), Emphasis::Box)
-}
-
-/// One of several ballots. `more` follows its count.
-pub fn review_card(card: &Card, more: &Markup) -> Markup {
+/// One of several ballots.
+pub fn review_card(card: &Card) -> Markup {
     let view = &card.view;
 
     html! {
         article.card.waiting data-heading=(escaped(&card.outline.label.name)) data-bulk[card.allows_bulk_approval()] {
             (card.to_sign())
-            (more)
             (parts::change_table(&view.summary.preview))
             (decision::grounds(card))
             (model_files::brief(card))
