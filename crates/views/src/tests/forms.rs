@@ -86,7 +86,7 @@ fn each_kind_becomes_its_action_or_says_what_is_missing() {
         (
             "change-node",
             &format!("node={node}; weight=0"),
-            json!("Weight: "),
+            json!("Number of votes: "),
         ),
         (
             "remove-node",
