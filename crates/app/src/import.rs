@@ -89,10 +89,14 @@ impl PlannedRow {
 
         let mut facts = row.facts.clone();
         facts.update(SystemFacts::of(&draft.parameters));
+        let mut notes = row.notes(change, gets_default.then_some(&facts.review_date));
+        if change == Change::Facts {
+            notes.extend(history.undone_decisions(row));
+        }
         Self {
             change,
             subject: row.subject.clone(),
-            notes: row.notes(change, gets_default.then_some(&facts.review_date)),
+            notes,
             facts,
             changes: changes.to_vec(),
             draft,
@@ -322,10 +326,12 @@ impl ImportPlan {
     }
 
     /// What to know before signing. Under an unknown heading such as "Type", agents would silently become models.
-    pub fn notice(&self, terms: &ImportTerms) -> String {
+    pub fn notice(&self, terms: &ImportTerms, may_have_software: bool) -> String {
         let changes = [Change::New, Change::Again, Change::Facts, Change::Retired].into_iter();
         let present = changes.filter(|change| self.has(*change));
-        let mut sentences: Vec<String> = present.map(|change| change.effect(terms)).collect();
+        let mut sentences: Vec<String> = present
+            .map(|change| change.effect(terms, may_have_software))
+            .collect();
         sentences.push(self.reading.clone());
         sentences.join(" ")
     }

@@ -4,6 +4,7 @@
 
 pub mod abstention;
 pub(crate) mod conditions;
+pub(crate) mod defeat;
 pub mod facts;
 pub mod inventory;
 pub mod notices;

@@ -20,6 +20,7 @@ use althing_views::model::register::same_again;
 use althing_views::model::subjects::slug;
 use althing_views::model::system_uses::{Identity, Use, is_same_name};
 use althing_views::wording::names::{Names, appearance};
+use althing_views::wording::words;
 
 /// The owner of a row that needs no proposal.
 #[derive(Debug)]
@@ -146,6 +147,21 @@ impl<'a> History<'a> {
             row.facts.review_date.clear();
         }
         row
+    }
+
+    /// A note for each fact that a row would set back to what it was before a decision.
+    pub(super) fn undone_decisions(&self, row: &Row) -> Vec<String> {
+        let own = self.use_of(row);
+        let undone = own
+            .iter()
+            .flat_map(|own| own.changes_undone_by(self.state, &row.facts));
+        let notes = undone.map(|(label, at)| {
+            format!(
+                "{label}: this undoes a change that the group decided on {}",
+                words::day(at)
+            )
+        });
+        notes.collect()
     }
 
     /// The rules refuse a grant that would end before its vote does.

@@ -50,13 +50,13 @@ impl ImportTerms {
         Ok(day)
     }
 
-    fn effect(&self) -> String {
+    fn effect(&self, may_have_software: bool) -> String {
         let mut text = format!(
             "A new system, if approved, may run {}, with no end date. Unless its row has a review date, it is reviewed on {}.",
             words::limits(&self.scope),
             words::day(self.review_date)
         );
-        if !self.scope.is_unrestricted() {
+        if may_have_software && !self.scope.is_unrestricted() {
             text += " Programs must state these limits when they check.";
         }
         text
@@ -83,9 +83,9 @@ impl Change {
         }
     }
 
-    pub(super) fn effect(self, terms: &ImportTerms) -> String {
+    pub(super) fn effect(self, terms: &ImportTerms, may_have_software: bool) -> String {
         let effect = match self {
-            Self::New => return terms.effect(),
+            Self::New => return terms.effect(may_have_software),
             Self::Again => "A system whose vote ran out is proposed again on the same terms.",
             Self::Facts => "A changed system keeps its limits and its end date.",
             Self::Retired => "A retired system that is still approved is proposed for revocation.",

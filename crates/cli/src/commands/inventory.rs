@@ -202,7 +202,7 @@ fn preview(plan: &ImportPlan, terms: &ImportTerms) -> Text {
     }
 
     text.table(table).gap().append(changes);
-    text.line(escaped(&plan.notice(terms)));
+    text.line(escaped(&plan.notice(terms, true)));
     text
 }
 

@@ -219,9 +219,8 @@ def a_review_fails(board):
     for text in "It missed two infants.", "Freeze ends", "Continue", "Rejected", "Untested on infants.":
         says(page, text, "#history")
     board.inspect_wide(page, "system-revoked")
-    # The inspection has unfolded everything.
-    page.reload()
-    page.click("#software summary")
+    # Without connected software, the answer is shown only to someone who asks for it.
+    page.goto(page.url + ("&" if "?" in page.url else "?") + "context=environment=prod")
     page.select_option("select[name=context]", "environment=prod")
     for day, answer in {5: "it was approved", 10: "it was frozen", 30: "it will be revoked"}.items():
         page.fill("[name=on]", board.date(day))

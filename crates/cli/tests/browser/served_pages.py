@@ -67,7 +67,8 @@ def leads_from_question_to_answer(server, ledger):
     check("revoked" in page.inner_text("#standing").lower(), "a search: its answer")
     page.click("nav.sections >> text=Inventory")
     page.click("th a:has-text('sepsis-warning')")
-    page.click("#software summary")
+    # Without connected software, the answer is shown only to someone who asks for it.
+    page.goto(page.url + ("&" if "?" in page.url else "?") + "context=environment=prod")
     page.select_option("select[name=context]", "environment=prod")
     page.click("text=May it run?")
     page.wait_for_url("**context=environment*")

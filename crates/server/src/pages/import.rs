@@ -177,7 +177,10 @@ fn planned(source: &PageSource<'_>, choice: &Choice, register: &Register) -> Mar
         Ok(None) if plan.has(Change::New) => {
             parts::join([markup::rows(&preview), markup::unanswered()])
         }
-        Ok(_) => markup::ready(&plan.notice(&terms), &signing(source, choice, &preview)),
+        Ok(_) => markup::ready(
+            &plan.notice(&terms, source.names.may_have_software()),
+            &signing(source, choice, &preview),
+        ),
     };
     let path = |vote| match source.state.grants.get(vote) {
         Some(_) => LinkStyle::Paths.grant(vote),

@@ -12,6 +12,9 @@ use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::{GrantId, State, Subject, Timestamp};
 
+/// The part of a use's name that a title has room for.
+const NAME_CHARS: usize = 58;
+
 impl Conclusion {
     /// The proposal that concludes the review of a grant in this way; `None` if the grant has ended.
     pub fn form(
@@ -23,7 +26,7 @@ impl Conclusion {
     ) -> Option<ProposalForm> {
         state.grants.get(id).filter(|grant| grant.ended.is_none())?;
         let reviewed = names.use_of_grant(id)?;
-        let name = shortened(&names.grant(id), 50);
+        let name = shortened(reviewed.name(), NAME_CHARS);
         let title = format!("Review of {name}: {}", self.words().1.to_lowercase());
         let next_review = date(now.saturating_add(INTERVAL));
         let same_terms = ProposalForm::change_facts(state, id)?.and("review_date", next_review);
@@ -49,7 +52,8 @@ pub(crate) fn revocation_of_use(
     id: GrantId,
     now: Timestamp,
 ) -> Option<ProposalForm> {
-    let revocations = names.revocations(&names.use_of_grant(id)?, now);
+    let revoked = names.use_of_grant(id)?;
+    let revocations = names.revocations(&revoked, now);
     let (kind, terms) = revocations.first()?.revokes()?;
     let form = ProposalForm::recall(kind, &terms.subject);
     if terms.grant_id.is_none() {
@@ -58,7 +62,7 @@ pub(crate) fn revocation_of_use(
 
     let grants = revocations.iter().filter_map(|it| it.revokes()?.1.grant_id);
     let grants = Vec::from_iter(grants.map(|id| id.to_string())).join(" ");
-    let title = format!("Revoke {}", shortened(&names.grant(id), 50));
+    let title = format!("Revoke {}", shortened(revoked.name(), NAME_CHARS));
     Some(form.and("grant", grants).and("title", title))
 }
 

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value};
 
+use super::defeat::Settlement;
 use super::facts::{FactChange, SystemFacts};
 use super::system_uses::Uses;
 pub use althing::guards::same_again;
@@ -58,14 +59,17 @@ pub fn keeps_terms(state: &State, action: &Action, proposal: Option<ProposalId>)
     let replaced = action
         .grants()
         .and_then(|(_, terms)| terms.replaces.first());
-    let vote_end = proposal.and_then(|id| Some(state.proposals.get(id)?.ended.as_ref()?.at));
-    let is_later = |at| vote_end.is_some_and(|end| end < at);
+    let is_later = |by| {
+        let settled = |id| Settlement::of(state, state.proposals.get(id)?);
+        let both = proposal.and_then(settled).zip(settled(by));
+        both.is_some_and(|(own, other)| (own.at, own.entry) < (other.at, other.entry))
+    };
 
     replaced.is_some_and(|id| {
         state.grants.get(*id).is_some_and(|grant| {
             grant
                 .ended
-                .is_none_or(|(by, at)| Some(by) == proposal || is_later(at))
+                .is_none_or(|(by, _)| Some(by) == proposal || is_later(by))
                 && same_again(*id, grant) == *action
         })
     })

@@ -174,6 +174,16 @@ pub(crate) fn overlapping(state: &State, of: &Use, grant: GrantId, now: Timestam
     found
 }
 
+/// The open vote that would replace a grant and can still pass. A review can't replace that grant meanwhile.
+pub(crate) fn rival(state: &State, grant: GrantId) -> Option<&ProposalState> {
+    state.proposals.open().find(|vote| {
+        let granted = vote.content.action.grants();
+        granted.is_some_and(|(_, terms)| terms.replaces.contains(&grant))
+            && !althing::guards::is_defeated(state, vote)
+            && !althing::plan::outgrown::is_outgrown(state, vote)
+    })
+}
+
 /// The newest of a use's grants that has not ended.
 pub fn newest_live(state: &State, of: &Use, now: Timestamp) -> Option<GrantId> {
     of.approvals(state, now).pop()

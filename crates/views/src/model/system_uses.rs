@@ -16,6 +16,7 @@ use serde_json::{Map, Value};
 use self::identity::Choice;
 pub use self::identity::{Identity, identify};
 pub use self::index::UseIndex;
+use super::defeat::Settlement;
 use super::facts::{SystemFacts, system_name};
 use super::standing::ARTIFACT;
 use super::subjects::slug;
@@ -23,7 +24,7 @@ use super::subjects::{short_name, system_kind};
 use althing::rules::state::ProposalState;
 use althing::values::order::OrderBy as _;
 use althing::values::scope::ScopeDimension;
-use althing::{GrantId, GrantKind, GrantTerms, Scope, State, Subject};
+use althing::{GrantId, GrantKind, GrantTerms, Scope, State, Subject, Timestamp};
 
 /// What a model or agent is approved for, with its own facts, owner and review.
 #[derive(Debug, Clone, Serialize)]
@@ -45,6 +46,48 @@ impl Use {
         } else {
             &self.facts.name
         }
+    }
+
+    /// The use with the facts that it had when a vote was settled.
+    pub(crate) fn at_vote(mut self, state: &State, vote: &ProposalState) -> Self {
+        let Some(settled) = Settlement::of(state, vote) else {
+            return self;
+        };
+        let is_later = |id: &GrantId| deciding_entry(state, *id) > Some(settled.entry);
+        if self.grants.last().is_some_and(is_later) {
+            self.facts = SystemFacts::default();
+            let earlier = self.grants.iter().filter(|id| !is_later(id));
+            for approval in earlier.filter_map(|id| state.proposals.get(*id)) {
+                self.facts
+                    .update(SystemFacts::of(&approval.content.parameters));
+            }
+        }
+        self
+    }
+
+    /// The facts that `proposed` would set back to an earlier value, each with the date on which that was replaced.
+    pub fn changes_undone_by(
+        &self,
+        state: &State,
+        proposed: &SystemFacts,
+    ) -> Vec<(&'static str, Timestamp)> {
+        let wanted = self.facts.changes_to(proposed);
+        let mut facts = SystemFacts::default();
+        let mut undone = BTreeMap::new();
+        for approval in self.grants.iter().filter_map(|id| state.proposals.get(*id)) {
+            let stated = SystemFacts::of(&approval.content.parameters);
+            for change in facts.changes_to(&stated) {
+                if wanted
+                    .iter()
+                    .any(|it| it.label == change.label && it.new == change.old)
+                    && let Some(end) = &approval.ended
+                {
+                    undone.insert(change.label, end.at);
+                }
+            }
+            facts.update(stated);
+        }
+        Vec::from_iter(undone)
     }
 
     /// Whether it has had one owner ever since this grant of it was issued.
@@ -84,7 +127,7 @@ impl Uses {
         Self::before(state, kind, subject, None)
     }
 
-    /// The uses as they were before a grant was issued, or as they are if it never was.
+    /// The uses as they were before a vote was settled, or as they are if it is not.
     pub(crate) fn before(
         state: &State,
         kind: GrantKind,
@@ -98,10 +141,14 @@ impl Uses {
         let may_be_several =
             names.len() > 1 || stated.any(|parameters| Choice::of(parameters).is_some());
 
+        let unissued = before.filter(|id| state.grants.get(*id).is_none());
+        let settled = unissued.and_then(|id| Settlement::of(state, state.proposals.get(id)?));
+        let is_later = |id| settled.is_some_and(|it| deciding_entry(state, id) > Some(it.entry));
+
         let no_parameters = Map::new();
         let mut uses = Self::default();
         for id in in_order(state, kind, subject) {
-            if Some(id) == before {
+            if Some(id) == before || is_later(id) {
                 break;
             }
             let vote = described.get(&id).copied();

@@ -244,8 +244,15 @@ impl Notifier<'_> {
             notice.detail += &format!(" Owner: {owner}.");
         }
 
-        match self.successors.get(&id) {
-            Some(vote) => notice.offer("Go to the vote", LinkStyle::Paths.proposal(*vote)),
+        let open = self.successors.get(&id);
+        match open.and_then(|vote| self.state.proposals.get(*vote)) {
+            Some(vote) if review::is_review(self.state, vote) => {
+                notice.offer("Go to the vote", LinkStyle::Paths.proposal(vote.id));
+            }
+            Some(vote) => {
+                notice.detail += " Another vote on it is open. That comes first, and does not settle the review.";
+                notice.offer("See the other vote", LinkStyle::Paths.proposal(vote.id));
+            }
             None => notice.offer("Review it", review::link(id)),
         }
         Some(notice)

@@ -1,5 +1,6 @@
 //! *Today* on a server: what waits for the reader, and for everyone.
 
+use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
@@ -24,6 +25,7 @@ use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
 use crate::wording::words::{capitalized, shortened};
 use althing::plan::outgrown::is_outgrown;
+use althing::values::order::OrderBy as _;
 use althing::{NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -273,7 +275,8 @@ impl Today<'_> {
 
     fn decided(&self) -> Markup {
         let recent = self.timeline.recent_decisions().take(MOST);
-        let cards = Vec::from_iter(recent.filter_map(|event| self.card(event.proposal.id)));
+        let mut cards = Vec::from_iter(recent.filter_map(|event| self.card(event.proposal.id)));
+        cards.order_by(|card| Reverse(card.view.summary.ended_at));
         html! {
             div.label { h3 { "Decided" } a.link href="/proposals" { "All decisions" } }
             @if cards.is_empty() { p.card.soft { "Nothing in the last 30 days." } }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use crate::SettledState;
 use crate::model::conditions::has_conditions;
+use crate::model::defeat::decided_at;
 use crate::model::facts::{CONDITIONS, FactChange};
 use crate::model::outcome::Outcome;
 use crate::model::register::changed_facts;
@@ -93,6 +94,7 @@ impl Card {
             view.summary.preview,
             view.summary.total_weight,
         );
+        view.summary.ended_at = decided_at(state, proposal);
         view.summary.title = words::title_of(names, &proposal.content);
         let mut consequences =
             Vec::from_iter(consequences::of_failure(state, names, proposal, state.at));
@@ -116,6 +118,9 @@ impl Card {
                     .iter()
                     .map(|rule| rules::needs(state, rule)),
             );
+        }
+        if let Some(displaced) = consequences::of_correction(state, names, proposal) {
+            consequences = vec![displaced];
         }
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
         let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
@@ -174,11 +179,18 @@ impl Card {
         if !self.is_up_to_reader {
             found.extend(Concern::NotInEffect.warnings(self.status.clone()));
         }
-        found.extend(Concern::Reach.warnings(self.outline.notes.clone()));
+        if !self.has_notes_in_head() {
+            found.extend(Concern::Reach.warnings(self.outline.notes.clone()));
+        }
         found.extend(Concern::Consequence.warnings(self.consequences.clone()));
         found.extend(Concern::Mistake.warnings(self.view.summary.preview.warnings.clone()));
         found.extend(Concern::Overlap.warnings(self.overlaps.clone()));
         found
+    }
+
+    /// A shared system's freeze is headed by an identifier, so whom it stops must not be folded away.
+    fn has_notes_in_head(&self) -> bool {
+        self.outline.verb == Verb::Freeze
     }
 
     /// For a proposal that has no page, because it is not recorded yet.
@@ -345,7 +357,7 @@ fn overlaps(
     vote: &ProposalState,
     verb: Verb,
 ) -> Vec<String> {
-    if verb == Verb::Continue {
+    if verb.keeps_terms() {
         return Vec::new();
     }
     let (action, parameters) = (&vote.content.action, &vote.content.parameters);

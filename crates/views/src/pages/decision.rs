@@ -13,7 +13,6 @@ use crate::model::facts::{Citation, FactChange, SystemFacts};
 use crate::model::outcome::Outcome;
 use crate::proposals::{ProposalEnd, ProposalView};
 use crate::text::{escaped, escaped_lines};
-use crate::wording::effect::Verb;
 use crate::wording::words;
 use althing::model_files::ProposedFiles;
 use althing::rules::action::Matter;
@@ -63,8 +62,7 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
     let is_stopped = view.action.is_stop() && card.outcome() == Outcome::Passed;
     let changes =
         html! { (parts::change_table(&view.summary.preview)) (fact_changes(&card.changes)) };
-    let is_only_changes =
-        card.outline.verb == Verb::Continue || view.action.matter() == Matter::Order;
+    let is_only_changes = card.outline.verb.keeps_terms() || view.action.matter() == Matter::Order;
     let long_description = card.long_description();
     let use_facts = use_facts(card);
     let can_withdraw = view.ended.is_none() && extras.reader == Some(view.summary.proposer.id);

@@ -7,6 +7,7 @@ use maud::{DOCTYPE, Markup, PreEscaped, html};
 use super::card::{Card, NOT_ENFORCED};
 use super::table::{sort, table};
 use crate::SettledState;
+use crate::model::defeat::decided_at;
 use crate::model::inventory::{System, by_use, mark_running};
 use crate::model::outcome::Outcome;
 use crate::model::review::has_failed;
@@ -119,7 +120,7 @@ impl Report<'_> {
         let ended = state
             .proposals
             .iter()
-            .filter_map(|proposal| Some((proposal.ended.as_ref()?.at, proposal)));
+            .filter_map(|proposal| Some((decided_at(state, proposal)?, proposal)));
         let mut decided: Vec<Decided<'_>> =
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
         decided.order_by(|(at, _)| *at);

@@ -6,7 +6,7 @@ use super::icons::Icon;
 use super::{LinkStyle, decision};
 use crate::SettledState;
 use crate::model::conditions::has_conditions;
-use crate::model::review::{Conclusion, link, overlapping};
+use crate::model::review::{Conclusion, link, overlapping, rival};
 use crate::model::system_uses::Use;
 use crate::text::escaped;
 use crate::wording::words;
@@ -16,16 +16,25 @@ pub fn page(state: &SettledState<'_>, reviewed: &Use, id: GrantId) -> Markup {
     let mut others = reviewed.approvals(state, state.at);
     others.retain(|other| *other != id);
     let also_limited = overlapping(state, reviewed, id, state.at);
+    let open = rival(state, id);
+    let is_possible = |it: &Conclusion| open.is_none() || *it == Conclusion::Withdraw;
 
     html! {
         p.intro {
             "This review is about the approval that holds " (limits(state, reviewed, &[id])) ". "
             a href=(LinkStyle::Paths.grant(id)) { "See its use and history" } "."
         }
+        @if let Some(vote) = open {
+            p.notice.open {
+                "The group is already voting on a change to this approval. You can continue or limit it once that is decided. "
+                "A revocation need not wait. "
+                a href=(LinkStyle::Paths.proposal(vote.id)) { "Go to the open vote" }
+            }
+        }
         (decision::facts(&reviewed.facts))
         div.label { h3 { "What should the group decide?" } }
         div.cards #conclusions {
-            @for conclusion in Conclusion::ALL {
+            @for conclusion in Conclusion::ALL.into_iter().filter(is_possible) {
                 @let (name, label, effect) = conclusion.words();
                 article.row {
                     span.symbol { (icon(conclusion)) }

@@ -7,6 +7,7 @@ use maud::{Markup, html};
 use super::figure::{Change, figure};
 use super::icons::Icon;
 use crate::SettledState;
+use crate::model::defeat::decided_at;
 use crate::model::facts::system_name;
 use crate::model::inventory::system_kind;
 use crate::model::notices::Notice;
@@ -18,13 +19,14 @@ use crate::model::voters::Count;
 use crate::pages::{LinkStyle, effect, links, parts};
 use crate::text::{calendar_distance, escaped, shortened};
 use crate::uses::DayStanding;
-use crate::wording::consequences::prevailing_reason;
+use crate::wording::consequences::{of_correction, prevailing_reason};
 use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::words;
 use althing::authorization::{GrantStanding, LocalDenial, Standings, VoteBrief};
 use althing::records::{UseCounts, UsedName};
 use althing::rules::state::ProposalState;
+use althing::values::order::OrderBy as _;
 use althing::{Action, GrantId, GrantKind, Subject, Timestamp};
 
 const REASON_CHARS: usize = 300;
@@ -280,7 +282,10 @@ impl<'a> Story<'a> {
 
     /// What has happened, the latest event first, below a `figure`. A `link` stands beside the heading.
     pub fn history(&self, heading: &str, link: &Markup, figure: &Markup) -> Markup {
-        let events = Vec::from_iter(self.events.iter().rev().filter(|event| event.is_past));
+        let mut events = Vec::from_iter(self.events.iter().filter(|event| event.is_past));
+        // A lost vote comes before whatever else happened at the instant of its defeat.
+        events.order_by(|event| (self.date(event), event.at == self.date(event)));
+        events.reverse();
         html! {
             div.label { h3 { (heading) } (link) }
             div.cards {
@@ -291,6 +296,13 @@ impl<'a> Story<'a> {
                     p { a href=(links::query("/search", [("q", self.subject.as_str())])) { (events.len() - MOST) " earlier events" } }
                 }
             }
+        }
+    }
+
+    fn date(&self, event: &Event<'_>) -> Timestamp {
+        match event.kind {
+            EventKind::VoteEnds(_) => decided_at(self.state, event.proposal).unwrap_or(event.at),
+            _ => event.at,
         }
     }
 
@@ -365,9 +377,10 @@ impl<'a> Story<'a> {
                             q { (parts::prose(&shortened(reason, REASON_CHARS))) }
                         }
                     }
+                    @if let Some(displaced) = of_correction(self.state, self.names, vote) { p.soft { (displaced) } }
                 }
                 p.when {
-                    (parts::day(event.at))
+                    (parts::day(self.date(event)))
                     small { (verdict) ", " (approve) " for" @if reject > 0 { ", " (reject) " against" } }
                 }
             }

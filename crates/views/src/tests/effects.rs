@@ -64,7 +64,7 @@ fn the_verb_and_the_term_come_from_the_signed_terms() {
             "no end date, with limits",
         ),
         (replacing(Scope::default()), Verb::Replace, "no end date"),
-        (unchanged, Verb::Continue, ", as before"),
+        (unchanged, Verb::Change, ", as before"),
         (
             actions::revoke("gpt-4o"),
             Verb::Revoke,

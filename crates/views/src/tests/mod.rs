@@ -4,6 +4,7 @@ mod authorizations;
 mod ballots;
 mod board;
 mod cards;
+mod corrections;
 mod crossing;
 mod effects;
 mod endings;

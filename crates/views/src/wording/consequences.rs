@@ -8,6 +8,7 @@ use super::reasons::{REASON_CHARS, in_quotes};
 use super::words;
 use super::{changes, warnings};
 use crate::layout;
+use crate::model::defeat::{correction, decided_at};
 use crate::model::outcome::Outcome;
 pub(crate) use crate::model::standing::covers;
 use crate::model::standing::end_of;
@@ -120,8 +121,29 @@ pub(super) fn worded(
 pub fn of_the_past(state: &State, names: &Names<'_>, action: &Action) -> Vec<String> {
     let past = past_of(state, action);
     past.iter()
+        .filter(|vote| !is_corrected(names, vote))
         .map(|vote| past_decision(names, action, vote))
         .collect()
+}
+
+/// Whether a rejection was only of a version that has been corrected, and so is nothing to warn of.
+pub(super) fn is_corrected(names: &Names<'_>, vote: &VoteBrief) -> bool {
+    let state = names.state();
+    let vote = state.proposals.get(vote.proposal);
+    vote.is_some_and(|vote| correction(state, names, vote).is_some())
+}
+
+/// That a lost proposal was corrected and then approved, if it was.
+pub(crate) fn of_correction(
+    state: &State,
+    names: &Names<'_>,
+    lost: &ProposalState,
+) -> Option<String> {
+    let passed_at = correction(state, names, lost)?.ended.as_ref()?.at;
+    Some(format!(
+        "A corrected version took its place, and passed on {}.",
+        names.day(passed_at)
+    ))
 }
 
 /// The reason of those who prevailed in a vote: its description if it passed, or else the first of their comments.
@@ -151,7 +173,12 @@ pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief)
         "*" => "everything".to_owned(),
         _ => names.grant(vote.proposal),
     };
-    let (day, id) = (names.day(vote.ends_at), vote.proposal.short());
+    let state = names.state();
+    let at = state
+        .proposals
+        .get(vote.proposal)
+        .and_then(|it| decided_at(state, it));
+    let (day, id) = (names.day(at.unwrap_or(vote.ends_at)), vote.proposal.short());
     if is_ended_freeze(names.state(), vote) {
         return format!("An earlier freeze of {system}, from {day} ({id}), has ended");
     }

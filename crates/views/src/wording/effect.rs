@@ -6,12 +6,14 @@ use super::names::{Names, PersonName, shows_identifier};
 use super::{shared_model, words};
 use crate::layout::duration;
 use crate::model::conditions::{ConditionChange, conditions_with, has_conditions};
+use crate::model::defeat::Settlement;
 use crate::model::facts::{SystemFacts, member_name, system_name};
 use crate::model::inventory::{short_name, system_kind};
 use crate::model::register::keeps_terms;
 use crate::model::review::is_review;
 use crate::model::standing::{KINDS, covers, end_through_parent};
 use crate::model::subjects::subject_for;
+use crate::model::switch_off::is_in_use;
 use crate::model::system_uses::{Use, was_live};
 use crate::text::plural;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
@@ -24,7 +26,7 @@ pub enum Verb {
     Approve,
     /// Replaces an approval by one with the same limits and another term.
     Renew,
-    /// Changes only the facts.
+    /// Concludes a review: it keeps the terms, and moves the review date.
     Continue,
     /// Replaces an approval by a narrower one, or adds a condition.
     Limit,
@@ -35,10 +37,16 @@ pub enum Verb {
     Unfreeze,
     Admit,
     Remove,
+    /// Changes only the facts of a use, or a member or the policy.
     Change,
 }
 
 impl Verb {
+    /// Whether every approval keeps its limits and its end.
+    pub(crate) const fn keeps_terms(self) -> bool {
+        matches!(self, Self::Continue | Self::Change)
+    }
+
     pub const fn label(self) -> &'static str {
         match self {
             Self::Approve => "Approve",
@@ -144,6 +152,7 @@ impl Effect {
                 };
                 if let FreezeTarget::Subject(subject) = target {
                     effect.note(shared_model::every_use(state, names, subject, Some(vote)));
+                    effect.note(shared_model::owners(state, names, subject, vote));
                 }
                 effect
             }
@@ -237,8 +246,12 @@ impl Effect {
         let action = &vote.content.action;
         let parameters = &vote.content.parameters;
         let verb = verb_of_approval(state, vote, terms);
-        let own = names.use_of_vote(vote);
-        let mut effect = match &own {
+        let own = names.use_of_vote(vote).map(|own| own.at_vote(state, vote));
+        // A use that was approved only later had no facts yet.
+        let existed = |own: &&Use| {
+            own.facts != SystemFacts::default() || Settlement::of(state, vote).is_none()
+        };
+        let mut effect = match own.as_ref().filter(existed) {
             Some(found) => Self::on_use(names, verb, kind, found),
             None => {
                 let name = system_name(parameters).unwrap_or_default();
@@ -254,6 +267,12 @@ impl Effect {
         (effect.term, effect.sentence) =
             term_of_approval(state, vote, verb, kind, terms, is_conditional);
 
+        if is_in_use(parameters) {
+            effect.sentence.end += match vote.ended {
+                Some(_) => " It was already in use.",
+                None => " It is already in use.",
+            };
+        }
         if let Action::Delegation { parent, .. } = action {
             effect.note(format!("It acts for {}.", names.grant(*parent)));
         }
@@ -278,7 +297,7 @@ impl Effect {
         terms: &RevocationTerms,
     ) -> Self {
         let mut effect = match names.use_of_vote(vote) {
-            Some(found) => Self::on_use(names, Verb::Revoke, kind, &found),
+            Some(found) => Self::on_use(names, Verb::Revoke, kind, &found.at_vote(state, vote)),
             None => Self::on_subject(names, Verb::Revoke, &[kind], &terms.subject),
         };
 
@@ -334,11 +353,12 @@ impl Effect {
     }
 }
 
-fn verb_of_approval(state: &State, vote: &ProposalState, terms: &GrantTerms) -> Verb {
+pub(super) fn verb_of_approval(state: &State, vote: &ProposalState, terms: &GrantTerms) -> Verb {
     let content = &vote.content;
     if keeps_terms(state, &content.action, Some(vote.id)) {
         return match ConditionChange::of(state, &content.action, &content.parameters, Some(vote)) {
-            ConditionChange::Kept => Verb::Continue,
+            ConditionChange::Kept if is_review(state, vote) => Verb::Continue,
+            ConditionChange::Kept => Verb::Change,
             ConditionChange::Added => Verb::Limit,
             ConditionChange::Rewritten => Verb::Replace,
         };
@@ -432,7 +452,7 @@ fn term_of_approval(
         "act"
     };
     let mut start = format!("May {does} {link} ");
-    if verb == Verb::Continue {
+    if verb.keeps_terms() {
         term += ", as before";
         start = format!("Only the facts change. As before, it may {does} {link} ");
     } else if is_limited {

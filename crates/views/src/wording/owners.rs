@@ -3,6 +3,7 @@
 //! An owner is not a member, so nothing that goes to one names another use or links to the board's pages.
 
 use super::consequences::prevailing_reason;
+use super::effect::{Verb, verb_of_approval};
 pub use super::endings::unenforced;
 use super::mail_subjects;
 use super::names::Names;
@@ -10,6 +11,7 @@ use super::words::{self, moment};
 use crate::SettledState;
 use crate::model::abstention::brief_for_owner;
 use crate::model::conditions::has_conditions;
+use crate::model::defeat::correction;
 use crate::model::facts::{CONDITIONS, SystemFacts};
 use crate::model::inventory::Status;
 use crate::model::notices::{NEWS, Notice, Topic};
@@ -20,6 +22,7 @@ use crate::model::switch_off::{Ending, StoppedUse, passed_stops};
 use crate::model::system_uses::Use;
 use crate::model::timeline::system_of;
 use althing::authorization::VoteBrief;
+use althing::guards::is_defeated;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalStatus, Timestamp};
 
@@ -43,6 +46,7 @@ pub struct OwnerNews {
     pub heading: &'static str,
     pub text: String,
     pub is_stop: bool,
+    pub is_review_due: bool,
 }
 
 /// A use, as its owner may know it from one proposal on.
@@ -152,6 +156,11 @@ impl<'a> Ownership<'a> {
             return None;
         }
         let contact = self.names.person(vote.content.proposer);
+        if is_defeated(self.state, vote) {
+            return correction(self.state, self.names, vote).is_none().then(|| format!(
+                "The proposal can't pass as it is. If you sent it through a request link, correct it there and send it again. Otherwise, ask {contact} to propose a corrected version."
+            ));
+        }
         let whom = if contact == author {
             format!("{contact},")
         } else {
@@ -195,10 +204,14 @@ impl<'a> Ownership<'a> {
 
     fn decision(&self, vote: &ProposalState) -> String {
         // The owner of an imported use has made no request.
-        let what = if vote.id == self.request.id {
-            "the proposal to approve"
-        } else {
-            "a review or change of"
+        let terms = vote.content.action.grants();
+        let what = match terms.map(|(_, terms)| verb_of_approval(self.state, vote, terms)) {
+            _ if vote.id == self.request.id => "the proposal to approve",
+            Some(Verb::Approve) => "the proposal to approve",
+            Some(Verb::Renew) => "the renewal of",
+            Some(Verb::Continue) => "the review of",
+            Some(Verb::Limit) => "a limit on",
+            _ => "a change to",
         };
         let name = &self.name;
         match Outcome::of(vote) {
@@ -316,6 +329,7 @@ impl<'a> Ownership<'a> {
             heading,
             text,
             is_stop: true,
+            is_review_due: false,
         }
     }
 
@@ -325,6 +339,10 @@ impl<'a> Ownership<'a> {
 
     fn of_decision(&self, vote: &ProposalState) -> Option<OwnerNews> {
         vote.ended.as_ref()?;
+        // The owner has heard that the corrected version passed.
+        if correction(self.state, self.names, vote).is_some() {
+            return None;
+        }
         let mut text = self.decision(vote);
         if self.owned.is_some() {
             text += &format!(" {}", self.outcome());
@@ -335,6 +353,7 @@ impl<'a> Ownership<'a> {
             heading: "The decision",
             text,
             is_stop: false,
+            is_review_due: false,
         })
     }
 
@@ -364,6 +383,7 @@ impl<'a> Ownership<'a> {
                     heading: "Questions and objections",
                     text,
                     is_stop: false,
+                    is_review_due: false,
                 });
             }
         }
@@ -401,6 +421,7 @@ impl<'a> Ownership<'a> {
                 heading,
                 text: format!("{text} {}", self.outcome()),
                 is_stop: false,
+                is_review_due: false,
             };
         }
 
@@ -453,6 +474,7 @@ impl<'a> Ownership<'a> {
             heading: Topic::FreezeEnded.heading(),
             text: format!("{text} You may switch it on again. {}", self.outcome()),
             is_stop: false,
+            is_review_due: false,
         })
     }
 
@@ -464,6 +486,7 @@ impl<'a> Ownership<'a> {
             heading: "Blocked",
             text: format!("The operator of the board's server has blocked {}. That stops only software that is connected to this server.", self.name),
             is_stop: true,
+is_review_due: false,
         })
     }
 
@@ -500,6 +523,7 @@ impl<'a> Ownership<'a> {
             heading: notice.topic.heading(),
             text,
             is_stop: false,
+            is_review_due: notice.topic == Topic::ReviewDue,
         })
     }
 }

@@ -94,6 +94,9 @@ impl WordedPlan {
             }
         }
         for earlier in &step.past {
+            if consequences::is_corrected(names, earlier) {
+                continue;
+            }
             let line = consequences::past_decision(names, &step.action, earlier);
             if !self.background.contains(&line) {
                 self.background.push(line);

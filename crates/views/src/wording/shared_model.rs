@@ -24,15 +24,46 @@ pub(crate) fn every_use(
     subject: &Subject,
     vote: Option<&ProposalState>,
 ) -> String {
+    names_of(shared_uses(state, names, subject, vote).iter())
+        .map(|uses| format!(" This applies to every use of it: {uses}."))
+        .unwrap_or_default()
+}
+
+/// The sentence that names the owners of those uses, where their names don't.
+pub(crate) fn owners(
+    state: &State,
+    names: &Names<'_>,
+    subject: &Subject,
+    vote: &ProposalState,
+) -> String {
+    let uses = shared_uses(state, names, subject, Some(vote));
+    if uses.iter().all(|it| it.name().contains(&it.facts.owner)) {
+        return String::new();
+    }
+    let owners = BTreeSet::from_iter(uses.iter().map(|it| shortened(&it.facts.owner, 60)));
+    listed(owners.into_iter().filter(|owner| !owner.is_empty()))
+        .map(|owners| format!("It affects {owners}."))
+        .unwrap_or_default()
+}
+
+/// The uses that stood at a vote, if their subject has several.
+fn shared_uses(
+    state: &State,
+    names: &Names<'_>,
+    subject: &Subject,
+    vote: Option<&ProposalState>,
+) -> Vec<Use> {
     let all = KINDS.map(|kind| names.uses(kind, subject));
     let shared = all
         .iter()
         .filter(|uses| uses.are_several())
         .flat_map(|uses| uses.all());
     let live = shared.filter(|found| found.grants.iter().any(|id| stood(state, *id, vote)));
-    names_of(live)
-        .map(|uses| format!(" This applies to every use of it: {uses}."))
-        .unwrap_or_default()
+    let then = live.map(|found| match vote {
+        Some(vote) => found.clone().at_vote(state, vote),
+        None => found.clone(),
+    });
+    then.collect()
 }
 
 /// Checks know only limits, so one use's grant also allows another use with the same limits.

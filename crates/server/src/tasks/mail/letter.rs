@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::PublicUrl;
 use crate::board::drafts::Draft;
 use crate::pages::drafts;
+use althing::values::order::OrderBy as _;
 use althing::{NodeId, ProposalKind};
 use althing_app::status::Alert;
 use althing_views::SettledState;
@@ -51,6 +52,24 @@ pub(super) struct Recipient {
     pub(super) gets_alerts: bool,
 }
 
+/// Where an item stands in a letter and its subject line.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rank {
+    Urgent,
+    Ordinary,
+    Review,
+}
+
+impl Rank {
+    const fn of(is_urgent: bool, is_review_due: bool) -> Self {
+        match (is_urgent, is_review_due) {
+            (true, _) => Self::Urgent,
+            (_, true) => Self::Review,
+            _ => Self::Ordinary,
+        }
+    }
+}
+
 #[derive(Default)]
 pub(super) struct Letter {
     /// The keys of everything that the recipient knows once this is sent.
@@ -58,7 +77,7 @@ pub(super) struct Letter {
     /// The keys of what the recipient knew before.
     sent: BTreeSet<String>,
     pub(super) is_for_owner: bool,
-    sections: Vec<(&'static str, Vec<String>)>,
+    sections: Vec<(&'static str, Vec<(Rank, String)>)>,
     /// Each item's system and news, except for reviews.
     headlines: Vec<String>,
     /// The same for reviews. An import makes many fall due on one day, so the subject line only counts them.
@@ -102,13 +121,14 @@ impl Letter {
             }
             // Indenting keeps anyone's line breaks from passing for lines of the letter.
             let text = escaped_lines(&item.text).join("\n    ") + "\n";
-            self.add(item.heading, item.headline, text);
+            let rank = Rank::of(item.is_stop, item.is_review_due);
+            self.add(rank, item.heading, item.headline, text);
         }
         keys
     }
 
-    fn add(&mut self, heading: &'static str, headline: String, text: String) {
-        if heading == Topic::ReviewDue.heading() {
+    fn add(&mut self, rank: Rank, heading: &'static str, headline: String, text: String) {
+        if rank == Rank::Review {
             self.reviews.push(headline);
         } else {
             self.headlines.push(headline);
@@ -120,9 +140,9 @@ impl Letter {
             .find(|(known, _)| *known == heading)
         {
             // An owner can be on record for two proposals of one use.
-            Some((_, items)) if is_for_owner && items.contains(&text) => {}
-            Some((_, items)) => items.push(text),
-            None => self.sections.push((heading, vec![text])),
+            Some((_, items)) if is_for_owner && items.iter().any(|(_, it)| *it == text) => {}
+            Some((_, items)) => items.push((rank, text)),
+            None => self.sections.push((heading, vec![(rank, text)])),
         }
     }
 
@@ -158,9 +178,12 @@ impl Letter {
         // An owner has no page on which to find the rest.
         let most = if self.is_for_owner { usize::MAX } else { MOST };
         let mut text = String::new();
-        for (heading, items) in &self.sections {
+        let mut sections = self.sections.clone();
+        sections.order_by(|(_, items)| items.iter().all(|(rank, _)| *rank != Rank::Urgent));
+        for (heading, mut items) in sections {
+            items.order_by(|(rank, _)| *rank != Rank::Urgent);
             text += &format!("{heading}\n\n");
-            for item in items.iter().take(most) {
+            for (_, item) in items.iter().take(most) {
                 text += &format!("{item}\n");
             }
             if items.len() > most {
@@ -201,9 +224,11 @@ impl News<'_> {
             };
             // A card has all of a vote's objections, so one is enough.
             if shown.insert((notice.topic, notice.proposal_id)) {
-                letter.alarms.extend(self.alarm(notice));
+                let alarm = self.alarm(notice);
+                let rank = Rank::of(alarm.is_some(), notice.topic == Topic::ReviewDue);
+                letter.alarms.extend(alarm);
                 let headline = mail_subjects::of_notice(self.state, self.names, notice);
-                letter.add(heading, headline, self.describe(notice));
+                letter.add(rank, heading, headline, self.describe(notice));
             }
         }
         let is_new = |key: &String| sent.is_none_or(|sent| !sent.contains(key));
@@ -223,6 +248,7 @@ impl News<'_> {
                     format!("{} may still be running", self.names.grant(stop.stopped.id));
                 letter.alarms.push(headline.clone());
                 letter.add(
+                    Rank::Urgent,
                     "Somebody has to switch it off",
                     headline,
                     escaped(&owners::unenforced(self.names, stop)) + "\n" + &link,
@@ -243,6 +269,7 @@ impl News<'_> {
             if is_new(&key) {
                 let line = format!("“{}”, prepared by {}", draft.title, draft.prepared_by);
                 letter.add(
+                    Rank::Ordinary,
                     "Prepared for a member to sign",
                     format!("Ready to sign: {}", draft.title),
                     escaped(&line) + "\n" + &self.link("", &path),
@@ -257,6 +284,7 @@ impl News<'_> {
                     let sentence = escaped(&item.sentence);
                     let link = self.link("", &item.subject.link(LinkStyle::Paths));
                     letter.add(
+                        Rank::Ordinary,
                         section.title,
                         item.sentence.clone(),
                         format!("{sentence}\n{}\n{link}", escaped(&item.lasting_note())),
@@ -279,6 +307,7 @@ impl News<'_> {
                 let text = format!("{label} {sentence}");
                 let link = self.link("", "/");
                 letter.add(
+                    Rank::Ordinary,
                     "Needs attention",
                     text.clone(),
                     escaped(&text) + "\n" + &link,
@@ -349,5 +378,27 @@ impl News<'_> {
             .of(path)
             .map(|link| format!("{label}{link}\n"))
             .unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_urgent_opens_an_owners_letter() {
+        let mut letter = Letter::to_owner();
+        for (heading, is_stop) in [("Approved", false), ("Not approved", true)] {
+            let news = OwnerNews {
+                key: heading.to_owned(),
+                headline: heading.to_owned(),
+                heading,
+                text: String::new(),
+                is_stop,
+                is_review_due: false,
+            };
+            letter.add_use("owner", vec![news], &BTreeSet::new());
+        }
+        assert!(letter.text().starts_with("Not approved"));
     }
 }

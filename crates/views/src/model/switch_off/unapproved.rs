@@ -8,6 +8,7 @@ use serde_json::{Map, Value};
 
 use super::{Ending, StoppedUse};
 use crate::SettledState;
+use crate::model::defeat::Settlement;
 use crate::model::facts::SystemFacts;
 use crate::model::outcome::Outcome;
 use crate::model::standing::KINDS;
@@ -46,17 +47,9 @@ impl<'a> Failure<'a> {
             Outcome::Withdrawn => Ending::Withdrawal,
             Outcome::Lapsed | Outcome::Failed | Outcome::Superseded => Ending::Lapse,
         };
-        let at = match &vote.ended {
-            Some(end) => end.at,
-            None => last_ballot(vote)?.min(state.at),
-        };
+        let at = Settlement::of(state, vote)?.at.min(state.at);
         Some(Self { vote, cause, at })
     }
-}
-
-fn last_ballot(vote: &ProposalState) -> Option<Timestamp> {
-    let ballots = vote.electorate.values().flat_map(|seat| &seat.vote);
-    ballots.map(|cast| cast.ballot.content().cast_at).max()
 }
 
 /// The proposals to approve one use, the oldest first. Without an approval, only its name and owner identify it.

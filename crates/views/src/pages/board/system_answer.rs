@@ -38,6 +38,10 @@ pub(super) fn folded(state: &SettledState<'_>, names: &Names<'_>, page: &SystemP
             .system
             .is_some_and(|system| system.status == Status::Approved);
 
+    if !names.may_have_software() && !is_asked && !is_warning {
+        return Markup::default();
+    }
+
     html! {
         details #software open[is_asked || is_warning] {
             summary { span { "What software is told about " (parts::said(short_name(subject.as_str()))) } (Icon::Chevron) }

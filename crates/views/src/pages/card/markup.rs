@@ -117,6 +117,7 @@ impl Card {
                     // On its own, the term of a proposal that has not passed would read as a fact.
                     @if !matches!(outcome, Outcome::Open | Outcome::Passed) { (self.verdict()) }
                     (effect::sentence(&self.outline))
+                    @if self.has_notes_in_head() { @for note in &self.outline.notes { " " (escaped(note)) } }
                 }
                 @if let Some(conditions) = self.conditions() { p.conditions { (parts::prose(&shortened(&conditions, BRIEF_CHARS))) } }
                 @if !facts.is_empty() {
