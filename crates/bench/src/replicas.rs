@@ -22,8 +22,11 @@ use crate::{Outcome, new_dir, output};
 /// The pause between two rounds of checks.
 const BETWEEN_CHECKS: Duration = Duration::from_millis(2);
 
-/// The pause before each revocation, for each replica: half a second for 20. Passing a stop on grows with the group.
-const PACE: Duration = Duration::from_millis(25);
+/// The least pause before each revocation.
+const PACE: Duration = Duration::from_millis(500);
+
+/// A group counts as idle if its average server uses less CPU time than this during one [`PACE`].
+const IDLE: Duration = Duration::from_millis(5);
 
 /// How long the benchmark waits for any condition.
 const PATIENCE: Duration = Duration::from_secs(180);
@@ -158,9 +161,20 @@ impl Group {
         Ok(delays)
     }
 
-    /// Sends the next deciding ballot, after a pause.
+    /// Waits until the servers have finished with the last stop. They all share this machine, where confirming one stop
+    /// would otherwise delay the next.
+    fn await_idle(&self) -> Outcome {
+        let servers = u32::try_from(self.servers.len())?;
+        await_that("the servers to become idle", || {
+            let before = self.cpu_time();
+            thread::sleep(PACE);
+            self.cpu_time().saturating_sub(before) < IDLE * servers
+        })
+    }
+
+    /// Sends the next deciding ballot, once the group is idle.
     pub fn send_ballot(&mut self) -> Outcome<Revocation> {
-        thread::sleep(PACE * u32::try_from(self.servers.len() - 1)?);
+        self.await_idle()?;
         let (model, ballot) = self.ballots.pop().ok_or("no revocation is left")?;
         let (entrance, headers) = &self.entrance;
         let check = format!("GET /v1/check?kind=model&subject=urn:model:{model}");
