@@ -319,6 +319,16 @@ impl Grants {
             .flat_map(|grant| self.ancestry(grant))
     }
 
+    /// A subject, and every agent that it has ever held a delegation from, directly or not.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn holders<'a>(&'a self, subject: &'a Subject) -> BTreeSet<&'a Subject> {
+        let delegations = self.of(GrantKind::Delegation, subject).iter();
+        let lineages = delegations.flat_map(|id| self.lineage(*id));
+        let delegators = lineages.map(|grant| &grant.terms.subject);
+        delegators.chain([subject]).collect()
+    }
+
     fn ancestry<'a>(&'a self, grant: &'a Grant) -> impl Iterator<Item = &'a Grant> {
         std::iter::successors(Some(grant), |grant| self.get(grant.parent?))
     }

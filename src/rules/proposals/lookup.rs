@@ -207,6 +207,16 @@ impl Proposals {
         self.about(&target.to_string())
     }
 
+    /// The proposals about any of these subjects or about freezing everything, oldest first.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn bearing_on(&self, subjects: &BTreeSet<&Subject>) -> Vec<&ProposalState> {
+        let own = subjects.iter().flat_map(|it| self.about(it.as_str()));
+        let mut votes = Vec::from_iter(own.chain(self.about_target(&FreezeTarget::Everything)));
+        votes.sort_by_key(|vote| vote.entry);
+        votes
+    }
+
     /// The proposals with exactly this action, oldest first.
     pub fn identical<'a>(&'a self, action: &'a Action) -> impl Iterator<Item = &'a ProposalState> {
         let alike = self.tagged(action_tag(action));

@@ -234,11 +234,12 @@ impl Alert<'_> {
             Self::Blocked(block) => holders.iter().any(|it| block.subject.as_ref() == Some(*it)),
             Self::DroppedDecision(stop) => holders.iter().any(|it| stop.target.covers(it)),
             Self::PendingStop(stop) => holders.iter().any(|it| stop.covers(it)),
+            Self::StillRunning(stop) | Self::Unconfirmed(OverdueStop { stop, .. }) => {
+                holders.iter().any(|it| stop.subject.covers(it))
+            }
 
             Self::WaitingWrapper(wrapper) => wrapper.subject == *subject,
             Self::LostLease(subjects) => subjects.contains(subject),
-            Self::StillRunning(stop) => stop.subject.covers(subject),
-            Self::Unconfirmed(overdue) => overdue.stop.subject.covers(subject),
             Self::NotSwitchedOff(stop) => stop.stopped.subject == *subject,
             Self::Unauthorized(found) => found.name == subject.as_str(),
             Self::Unjudged(found) => found.name == subject.as_str(),

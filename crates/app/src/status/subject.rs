@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::alerts::AlertView;
 use super::{Alert, PendingStop, RefusalView, Status};
 use crate::situation::Situation;
-use althing::authorization::{Block, Health, Standing};
+use althing::authorization::{Block, GrantStanding, Health, Standing};
 use althing::{GrantId, GrantKind, GrantTerms, Subject, Timestamp};
 use althing_hosting::internal::{ConfirmedStop, WaitingWrapper};
 use althing_views::View;
@@ -67,7 +67,7 @@ impl Status<'_> {
             .clone()
             .filter_map(|grant| Some((grant.id, &state.grants.get(grant.id)?.terms)));
 
-        let denials = grants.flat_map(|grant| &grant.local_denials);
+        let denials = grants.flat_map(GrantStanding::denials);
         let holders = Vec::from_iter(denials.map(|cause| &cause.subject).chain([subject]));
         let mut alerts = self.alerts();
         alerts.retain(|alert| alert.concerns(subject, &holders));

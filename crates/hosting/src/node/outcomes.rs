@@ -86,7 +86,7 @@ impl EnforcementPoints<'_> {
         self.node.outcomes(Stop::recent(authorizer), authorizer)
     }
 
-    /// Those of the [recent stops](Self::recent_stops) that name a subject, or freeze everything.
+    /// Those of the [recent stops](Self::recent_stops) that cover a subject, or an agent that delegated to it.
     #[must_use]
     pub fn recent_stops_of(
         &self,

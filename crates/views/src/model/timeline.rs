@@ -81,19 +81,8 @@ impl<'a> Timeline<'a> {
     /// As much of the timeline as [`of_system`](Self::of_system) needs, which does not grow with the other systems: the
     /// votes on this one, on the agents that delegate to it, and on freezing everything.
     pub fn for_system(state: &'a SettledState<'a>, subject: &Subject) -> Self {
-        let grants = &state.future().state().grants;
-        let delegations = grants.of(GrantKind::Delegation, subject).iter();
-        let lineages = delegations.flat_map(|id| grants.lineage(*id));
-        let holders =
-            BTreeSet::from_iter(lineages.map(|grant| &grant.terms.subject).chain([subject]));
-
-        let proposals = &state.proposals;
-        let chosen = holders
-            .into_iter()
-            .flat_map(|holder| proposals.about(holder.as_str()))
-            .chain(proposals.about_target(&FreezeTarget::Everything));
-        let in_order = BTreeMap::from_iter(chosen.map(|it| (it.entry, it)));
-        Self::of_proposals(state, in_order.into_values())
+        let holders = state.future().state().grants.holders(subject);
+        Self::of_proposals(state, state.proposals.bearing_on(&holders).into_iter())
     }
 
     /// As much of the timeline as its [notices](Self::notices) follow from, which does not grow with the history: the

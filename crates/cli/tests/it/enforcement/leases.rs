@@ -157,6 +157,28 @@ fn a_stop_counts_the_revoked_version_and_delegates_and_names_its_decision() {
 }
 
 #[test]
+fn the_status_of_a_delegate_that_runs_on_names_the_stop_of_its_delegator() {
+    let group = Group::granting("authorize-agent bystander");
+    let parent = group.decide("authorize-agent booker");
+    group.decide(&format!("delegation helper --parent {parent}"));
+    let delegate = group.start(&format!("run helper --kind agent -- {SERVER}"));
+    assert_eq!(delegate.line(), "up");
+
+    group.pause_between_rounds(&delegate);
+    let revocation = group.decide("revoke-agent booker");
+    let unfinished = |name: &str| {
+        let status = group.run(&format!("status {name} --json")).exits(0).json();
+        let stops = status["unfinished_stops"].as_array().unwrap().iter();
+        json!(Vec::from_iter(stops.map(|stop| &stop["proposal"])))
+    };
+    assert_eq!(unfinished("helper"), json!([revocation]));
+    assert_eq!(unfinished("bystander"), json!([]));
+
+    delegate.signal(Signal::CONT);
+    assert_eq!(delegate.exit_code(), Some(3));
+}
+
+#[test]
 fn a_killed_wrapper_without_a_term_has_lost_contact_until_the_operator_clears_it() {
     let group = Group::granting("authorize-model triage");
     let model = group.start(&format!("run triage --tolerance 600 -- {SERVER}"));

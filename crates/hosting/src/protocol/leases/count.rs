@@ -95,16 +95,15 @@ impl Stop {
         Self::pending(authorizer).chain(recorded).collect()
     }
 
-    /// Those of the [recent](Self::recent) stops that name a subject, or freeze everything.
+    /// Those of the [recent](Self::recent) stops that [cover](Self::covers) a subject.
     pub(crate) fn recent_of(authorizer: &Authorizer, subject: &Subject) -> Vec<Self> {
         let state = &authorizer.view().state;
-        let own = state.proposals.about(subject.as_str());
-        let votes = own.chain(state.proposals.about_target(&FreezeTarget::Everything));
-        let recorded = Self::recorded_among(votes.collect());
+        let votes = state.proposals.bearing_on(&state.grants.holders(subject));
+        let recorded = Self::recorded_among(votes);
 
         let recent = recorded.filter(|stop| Self::is_recent(stop.at, state));
         let stops = Self::pending(authorizer).chain(recent);
-        stops.filter(|stop| stop.target.covers(subject)).collect()
+        stops.filter(|stop| stop.covers(subject, state)).collect()
     }
 
     /// Those of [all](Self::all) stops that have one of these ids. No other vote is read.
@@ -134,12 +133,10 @@ impl Stop {
         }
     }
 
-    /// Returns whether the stop names the lease's subject, or an agent that delegated to it.
-    fn covers(&self, lease: &Lease, state: &State) -> bool {
-        let delegations = state.grants.of(GrantKind::Delegation, &lease.subject);
-        let mut lineages = delegations.iter().flat_map(|id| state.grants.lineage(*id));
-        self.target.covers(&lease.subject)
-            || lineages.any(|grant| self.target.covers(&grant.terms.subject))
+    /// Returns whether the stop names a subject, or an agent that delegated to it.
+    fn covers(&self, subject: &Subject, state: &State) -> bool {
+        let mut holders = state.grants.holders(subject).into_iter();
+        holders.any(|holder| self.target.covers(holder))
     }
 
     /// Returns whether the lease's question is denied at `at`, by the host's clock. Another grant may still allow it.
@@ -225,7 +222,7 @@ impl Stop {
             || freezes.any(|(target, _)| *target == self.target);
         is_in_force
             && !self.predates(lease)
-            && self.covers(lease, state)
+            && self.covers(&lease.subject, state)
             && self.start(None).at <= ended_at
             && (self.possible_ends(state).into_iter())
                 .filter(|at| *at < now)
@@ -244,7 +241,7 @@ impl Stop {
             && lease.end.as_ref().is_none_or(|end| end.at >= start.at);
         self.is_named_by(lease)
             || was_running
-                && self.covers(lease, authorizer.state())
+                && self.covers(&lease.subject, authorizer.state())
                 && self.is_denied(lease, authorizer, self.at)
                 // A point whose ledger lagged may have started only after the subject was allowed again.
                 && !self.has_allowed(lease, authorizer, self.host_time(lease.started_at, start))
