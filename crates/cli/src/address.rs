@@ -18,6 +18,7 @@ pub fn url<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
         host if host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()) => "http://",
         _ => "https://",
     };
+
     let parsed = format!("{scheme}{text}").parse::<T>();
     parsed.map_err(|error| error.to_string())
 }

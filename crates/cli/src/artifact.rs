@@ -57,6 +57,7 @@ pub fn run(args: &ArtifactArgs, output: &CliOutput) -> Result<ExitReason, CliErr
         layout,
         files,
     })?;
+
     // Scripts capture standard output as the digest.
     if let Some(layout) = layout {
         output.note(layout);
@@ -70,12 +71,14 @@ pub fn run(args: &ArtifactArgs, output: &CliOutput) -> Result<ExitReason, CliErr
 /// # Errors
 /// `artifact.files` if the files can't be hashed.
 pub fn read(named: &str) -> Result<Artifact, CliError> {
-    // A content-addressed store names files by their digest, which says nothing about what they hold now.
+    // An existing file is hashed even if its name is a digest, as in a content-addressed store: the name does not prove
+    // what the file contains.
     if let Ok(digest) = named.parse::<Digest>()
         && !Path::new(named).exists()
     {
         return Ok(digest.into());
     }
+
     let (is_terminal, started) = (io::stderr().is_terminal(), Instant::now());
     if is_terminal && Path::new(named).join(".DS_Store").exists() {
         let _ = writeln!(
@@ -83,6 +86,7 @@ pub fn read(named: &str) -> Result<Artifact, CliError> {
             "note: .DS_Store changes the digest; delete it"
         );
     }
+
     let mut shown = started;
     let artifact = Artifact::read_with_progress(named, |done, total| {
         if is_terminal && shown.elapsed() > Duration::from_millis(250) {
@@ -94,6 +98,7 @@ pub fn read(named: &str) -> Result<Artifact, CliError> {
     if shown != started {
         let _ = write!(io::stderr(), "\r\x1b[K");
     }
+
     artifact.map_err(|error| {
         let message = format!("expected a model's files or their SHA-256 in {named}: {error}");
         CliError::usage("artifact.files", message)

@@ -20,8 +20,8 @@ const JOURNALS: &str = "journal";
 /// The directory of the machine keys, below [`KEYS`].
 const MACHINES: &str = "machines";
 
-/// Verifies the records in a ledger directory, and returns their number. An anchor that they don't match is only a
-/// warning: such records are still worth keeping.
+/// Verifies the records in a ledger directory, and returns their number. A mismatch with an anchor is only a warning,
+/// because such records are still worth keeping.
 pub fn verify_records(dir: &Path, state: &State, session: &CliSession) -> Result<u64, CliError> {
     match RecordLog::at(dir).verify(state, &[], None) {
         Ok(verified) => Ok(verified.head.seq),

@@ -1,4 +1,4 @@
-//! The process's arguments as plain words, for what has to be known although the parser rejects them.
+//! The raw command line, for information that is needed even if the parser rejects the arguments.
 
 use std::ffi::{OsStr, OsString};
 
@@ -57,7 +57,7 @@ impl CommandLine {
             .map(|index| self.words[index].as_os_str())
     }
 
-    /// Whatever follows `--` is not ours to interpret.
+    /// The words before `--`. Anything after it belongs to another program.
     pub fn own_words(&self) -> impl Iterator<Item = &OsString> {
         self.words.iter().take_while(|word| *word != "--")
     }

@@ -1,4 +1,4 @@
-//! What `check` and `run` add to a denial of a model's files.
+//! The explanation that `check` and `run` print when a model's files are denied.
 
 use serde::Deserialize;
 
@@ -12,9 +12,9 @@ use althing_views::wording::model_files;
 /// Why the files were denied, as far as that is known.
 #[derive(Clone, Default)]
 pub struct FilesDenial {
-    /// For the JSON output.
+    /// How the files differ from the approved ones, for the JSON output.
     pub mismatch: Option<Mismatch>,
-    /// Escaped for the terminal.
+    /// The mismatch in words, escaped for the terminal.
     pub hint: Option<String>,
     /// The digest of the denied files.
     pub denied: Option<Digest>,
@@ -36,8 +36,8 @@ impl FilesDenial {
         }
     }
 
-    /// Asks a server for the approved files, by repeating the check in `query`. They take a request of their own,
-    /// because they are long, and because an older server refuses the parameter.
+    /// Asks a server for the approved files, by repeating the check in `query`. This is a separate request because the
+    /// file lists are long, and because an older server refuses the `files` parameter.
     pub fn from_server(artifact: &Artifact, server: &Server, query: &[(&str, String)]) -> Self {
         let mut query = query.to_vec();
         query.push(("files", true.to_string()));

@@ -34,10 +34,10 @@ const FORMAT: &str = "althing/backup/v1";
 const HEADER: &str = "backup.json";
 const SUMS: &str = "SHA256SUMS";
 
-/// The most bytes of the header, and of whatever tar puts between two files, which is read into memory.
+/// The size limit for the header, and for the tar metadata between two files. Both are read into memory.
 const MAX_METADATA_BYTES: u64 = 1 << 20;
 
-/// What an archive says about itself.
+/// The contents of `backup.json`, the archive's first entry.
 #[derive(Serialize, Deserialize)]
 pub struct Header {
     format: String,
@@ -62,6 +62,7 @@ impl Header {
         struct Version {
             format: String,
         }
+
         let Version { format } = json::from_bytes(bytes).map_err(damaged)?;
         if format != FORMAT {
             let message = format!("expected a backup of the format {FORMAT}, found {format:?}");
@@ -76,7 +77,7 @@ impl Header {
 pub struct Item {
     pub name: String,
     pub mode: u32,
-    /// In POSIX seconds, if not the time of the backup.
+    /// The modification time in POSIX seconds. `None` means the time of the backup.
     pub modified: Option<u64>,
     pub content: Content,
 }
@@ -99,7 +100,9 @@ pub fn write(output: impl Write, header: &Header, items: &[Item]) -> io::Result<
         modified: created_at,
         sums: String::new(),
     };
+
     writer.add_bytes(HEADER, 0o600, &serde_json::to_vec(header)?)?;
+
     for item in items {
         writer.modified = item.modified.unwrap_or(created_at);
         match &item.content {
@@ -116,6 +119,7 @@ pub fn write(output: impl Write, header: &Header, items: &[Item]) -> io::Result<
             }
         }
     }
+
     let sums = writer.sums.clone();
     writer.add_bytes(SUMS, 0o600, sums.as_bytes())?;
     writer.tar.into_inner()?.finish()?.flush()
@@ -160,8 +164,8 @@ impl<W: Write> Writer<W> {
     }
 }
 
-/// Reads a whole archive and checks every hash. With `target`, it is unpacked into that empty directory, whose contents
-/// are worthless after an error.
+/// Reads a whole archive and checks every hash. With `target`, the archive is also unpacked into that empty directory.
+/// After an error, the directory's contents must not be used.
 pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError> {
     let allowance = Cell::new(MAX_METADATA_BYTES);
     let mut archive = tar::Archive::new(Rationed {
@@ -171,6 +175,7 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
     let mut header = None;
     let mut sums = String::new();
     let mut is_complete = false;
+
     for entry in archive.entries().map_err(damaged)? {
         let entry = entry.map_err(damaged)?;
         let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
@@ -179,6 +184,7 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
         let modified = entry.header().mtime().map_err(damaged)?;
         allowance.set(entry.size().saturating_add(MAX_METADATA_BYTES));
         let mut content = Hashed::new(entry);
+
         if header.is_none() && name == HEADER {
             header = Some(Header::parse(&read_up_to(
                 &mut content,
@@ -201,12 +207,14 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
                 set_modified(&target.join(&name), modified)?;
             }
         }
+
         io::copy(&mut content, &mut io::sink()).map_err(damaged)?;
         if kind.is_file() {
             sums += &content.sum_line(&name);
         }
         allowance.set(MAX_METADATA_BYTES);
     }
+
     // The gzip checksum, which also covers names and modes, comes last.
     io::copy(&mut archive.into_inner(), &mut io::sink()).map_err(damaged)?;
     match header {
@@ -215,7 +223,8 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Header, CliError>
     }
 }
 
-/// The time of such a file is the lease's last renewal, so a restore must not set it to the present.
+/// Returns whether `name` is the file of an open lease. Its modification time is the lease's last renewal, so a restore
+/// must preserve that time.
 pub fn is_open_lease(name: &str) -> bool {
     name.ends_with(".open") && Path::new(name).starts_with(LEASES.path(Path::new(LEDGER)))
 }
@@ -248,6 +257,7 @@ fn unpack(
     if kind.is_dir() {
         return create_dir(path, mode & 0o755 | 0o700).map_err(failed);
     }
+
     let mut file = files::create_new(path, mode & 0o644 | 0o600).map_err(failed)?;
     // Not `io::copy`, which would not tell a damaged archive from a full disk.
     let mut buffer = Zeroizing::new(vec![0; 64 << 10]);
@@ -257,16 +267,17 @@ fn unpack(
             length => file.write_all(&buffer[..length]).map_err(failed)?,
         }
     }
+
     file.sync_all().map_err(failed)?;
     files::sync_dir(files::parent_of(path)).map_err(failed)
 }
 
-/// What root creates this way goes to the owner of the directory above.
+/// Creates a directory with `mode`. If root creates it, it is given to the owner of the parent directory.
 fn create_dir(path: &Path, mode: u32) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt as _;
     files::create_state_dirs(path)?;
     let dir = File::open(path)?;
-    // On a Kubernetes volume it has inherited the setgid bit.
+    // On a Kubernetes volume, the directory inherits the setgid bit, which is kept.
     let inherited = dir.metadata()?.permissions().mode() & 0o2000;
     dir.set_permissions(std::fs::Permissions::from_mode(mode | inherited))
 }
@@ -288,7 +299,7 @@ fn damaged(problem: impl std::fmt::Display) -> CliError {
         .hint("nothing was changed; use another copy, or an earlier backup")
 }
 
-/// Hashes and counts what is read.
+/// A reader that hashes and counts the bytes passing through it.
 struct Hashed<R> {
     inner: R,
     hash: Sha256,
@@ -319,7 +330,7 @@ impl<R: Read> Read for Hashed<R> {
     }
 }
 
-/// Fails once more has been read than was allowed.
+/// A reader that fails once it has read more bytes than `allowance` permits.
 struct Rationed<'a, R> {
     inner: R,
     allowance: &'a Cell<u64>,

@@ -1,4 +1,4 @@
-//! Putting an archive's files in their places. Nothing that exists is overwritten.
+//! Installs the files of an unpacked archive. Existing files are kept, except that a journal may be extended.
 
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Read as _};
@@ -20,7 +20,7 @@ const STAGING: &str = "restore.tmp";
 pub struct Staging {
     dir: PathBuf,
     target: PathBuf,
-    /// False if the operator has prepared the directory, whose mode then stays.
+    /// False if the operator created the target directory. Its permissions are then left unchanged.
     is_new: bool,
     /// Keeps a second restore out.
     _lock: File,
@@ -34,6 +34,7 @@ impl Staging {
         let target = fs::canonicalize(target).map_err(at(target))?;
         let lock = File::open(&target).map_err(at(&target))?;
         lock.lock().map_err(at(&target))?;
+
         let others: Vec<_> = others.iter().flat_map(fs::canonicalize).collect();
         let is_in_the_way = |name: &&String| {
             let path = target.join(name);
@@ -48,11 +49,13 @@ impl Staging {
                 ),
             );
         }
+
         let dir = target.join(STAGING);
         if dir.exists() {
             fs::remove_dir_all(&dir).map_err(at(&dir))?;
         }
         files::create_state_dirs(&dir).map_err(at(&dir))?;
+
         Ok(Self {
             dir,
             target,
@@ -71,7 +74,7 @@ impl Staging {
         self.dir.join(LEDGER)
     }
 
-    /// Adds the keys that are missing. One that is there may have a newer passphrase.
+    /// Adds the keys that are missing. An existing key is kept, because it may have a newer passphrase.
     pub fn install_keys(&self, keys: &KeyStore) -> Result<(), CliError> {
         let archived = self.dir.join(KEYS);
         let mut missing = Vec::new();
@@ -90,6 +93,7 @@ impl Staging {
                 }
             }
         }
+
         for (from, to) in missing {
             let content = Zeroizing::new(fs::read(&from).map_err(at(&from))?);
             let to = private_place(&to).map_err(at(&to))?;
@@ -98,7 +102,8 @@ impl Staging {
         Ok(())
     }
 
-    /// Adds the journals that are missing, and completes those that are older, as in a copy of the key directory.
+    /// Adds the journals that are missing. An existing journal is replaced only if the archived one extends it, as when
+    /// the key directory came from an older copy.
     pub fn install_journals(&self, keys: &KeyStore) -> Result<(), CliError> {
         let archived = self.dir.join(JOURNALS);
         for name in list(&archived)? {
@@ -119,7 +124,8 @@ impl Staging {
         Ok(())
     }
 
-    /// Moves the ledger directory's contents into place. The history goes last, so that until then there is no ledger.
+    /// Moves the ledger directory's contents into place. The history is moved last, so that an interrupted restore does
+    /// not leave a usable ledger.
     pub fn finish(self) -> Result<(), CliError> {
         let from = self.ledger();
         if self.is_new {
@@ -127,6 +133,7 @@ impl Staging {
             let archived = from.metadata().map_err(at(&from))?.permissions();
             fs::set_permissions(&self.target, archived).map_err(at(&self.target))?;
         }
+
         let mut names = list(&from)?;
         names.order_by(|name| name == LEDGER);
         for name in names {
@@ -142,10 +149,10 @@ impl Staging {
 
 impl Drop for Staging {
     fn drop(&mut self) {
-        // The next restore removes what is left.
+        // If this fails, the next restore removes the leftovers.
         let _ = fs::remove_dir_all(&self.dir);
         if self.is_new {
-            // This works only after a failure, when it is empty.
+            // This removes only an empty directory, so it has no effect after a successful restore.
             let _ = fs::remove_dir(&self.target);
         }
     }
@@ -175,7 +182,7 @@ fn is_continued_by(file: &Path, longer: &Path) -> io::Result<bool> {
     }
 }
 
-/// Creates the directory of `path`, and returns the path without links to it.
+/// Creates the parent directory of `path`, and returns `path` with symbolic links to that directory resolved.
 fn private_place(path: &Path) -> io::Result<PathBuf> {
     let dir = files::parent_of(path);
     files::create_state_dirs(dir)?;

@@ -1,13 +1,13 @@
 //! A consistent list of an installation's files, taken while other processes write.
 //!
-//! Whatever refers to something else is taken first, so that no reference is left without its target:
+//! Files are captured before the files that they refer to, so that the backup has no dangling references:
 //!
 //! 1. the signing journals and the side files, which name entries of the ledger;
 //! 2. the ledger, whose entries come from a cluster's decisions and anchor records;
 //! 3. those decisions;
 //! 4. the records with their person keys and read positions, under their write lock.
 //!
-//! Long logs are only appended to, so their length is enough. They are read later, and no writer waits for that.
+//! Long logs are append-only, so only their length is noted. Their content is read later, without blocking writers.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -26,23 +26,24 @@ use althing::side_files::NODE_KEYS;
 use althing::storage::lock::{HeldLock as _, LockError, WriterLock};
 use althing::storage::{LockTimeout, OpenError, files};
 
-/// A shorter log is read at once.
+/// A log up to this size is read into memory when the snapshot is taken.
 const LONG_BYTES: u64 = 1 << 20;
 
-/// A busy writer of records lets others in four times a second, but erasures and imports take longer.
+/// How long to wait for the records' write lock. A busy writer releases it four times a second, but erasures and
+/// imports hold it longer.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(60);
 
 const DECISIONS: &str = "decisions.jsonl";
 const RECORDS: &str = "records";
 
-/// The hashes of the sealed segments, which are taken before the segments are listed.
+/// The file with the hashes of the sealed segments. It is read before the segments are listed.
 const SEALS: &str = "SHA256SUMS";
 
-/// What the top of a ledger directory has for work in progress: a history that is being fetched, and a cluster node's
-/// current height, in which a restored node must not go on.
+/// Top-level entries of a ledger directory that are not backed up. They hold work in progress: a history that is being
+/// fetched, and a cluster node's current height, which a restored node must not resume.
 const IN_PROGRESS: [&str; 4] = ["next", "undecided", "wal", "lost+found"];
 
-/// The endings of locks and of files that are being written.
+/// The name suffixes of locks and of files that are still being written.
 const TRANSIENT: [&str; 6] = ["LOCK", ".lock", ".queue", ".sock", ".tmp", ".new"];
 
 pub struct Snapshot {
@@ -56,7 +57,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Takes the ledger directory `dir`, and the journals of `keys`.
+    /// Takes a snapshot of the ledger directory `dir`, and of the journals of `keys`.
     pub fn take(dir: &Path, keys: &KeyStore, state: Option<&Path>) -> Result<Self, CliError> {
         let dir = files::resolve(dir);
         let history = dir.join(LEDGER);
@@ -68,6 +69,7 @@ impl Snapshot {
             history_inode: files::examine_dir(&history).map_err(at(&history))?.ino(),
             history,
         };
+
         snapshot.add_journals(keys)?;
         snapshot.items.push(Item {
             name: LEDGER.to_owned(),
@@ -75,6 +77,7 @@ impl Snapshot {
             modified: None,
             content: Content::Directory,
         });
+
         let later = [LEDGER, DECISIONS, RECORDS];
         for name in list(&dir)? {
             let name = name.as_str();
@@ -82,6 +85,7 @@ impl Snapshot {
                 snapshot.add(&dir.join(name), &format!("{LEDGER}/{name}"))?;
             }
         }
+
         for name in [LEDGER, DECISIONS] {
             snapshot.add(&dir.join(name), &format!("{LEDGER}/{name}"))?;
         }
@@ -97,7 +101,7 @@ impl Snapshot {
             (keys.machine_keys(), format!("{KEYS}/{MACHINES}")),
         ] {
             for name in list(&files::resolve(store.dir()))? {
-                // A secret mount consists of links.
+                // In a mounted Kubernetes secret, each file is a symbolic link.
                 let path = files::resolve(&store.dir().join(&name));
                 let is_key = [".pem", ".pub.json", ".signer.json", ".key"]
                     .iter()
@@ -111,7 +115,7 @@ impl Snapshot {
         Ok(count)
     }
 
-    /// Fails if a failover has replaced the ledger's files, so that what was read may be from two histories.
+    /// Fails if a failover has replaced the ledger's files, because the backup might then mix two histories.
     pub fn check_same_history(&self) -> io::Result<()> {
         if files::examine_dir(&self.history)?.ino() != self.history_inode {
             return Err(changed("the ledger"));
@@ -119,7 +123,8 @@ impl Snapshot {
         Ok(())
     }
 
-    /// A journal beside the keys counts until there is one of its name in the directory of `--journal`.
+    /// Adds the signing journals. A journal in the `--journal` directory overrides one of the same name in the key
+    /// directory.
     fn add_journals(&mut self, keys: &KeyStore) -> Result<(), CliError> {
         let mut journals = BTreeMap::new();
         for dir in [keys.dir(), keys.journal_dir()] {
@@ -154,11 +159,12 @@ impl Snapshot {
         added
     }
 
-    /// Adds a file, or a directory with everything in it. What is not there, or no longer, is left out.
+    /// Adds a file, or a directory with everything in it. A path that is missing, or disappears meanwhile, is skipped.
     fn add(&mut self, path: &Path, name: &str) -> Result<(), CliError> {
         if TRANSIENT.iter().any(|ending| name.ends_with(ending)) {
             return Ok(());
         }
+
         // The person keys may be on another disk.
         let path = &match name.ends_with("records/persons") {
             true => files::resolve(path),
@@ -168,6 +174,7 @@ impl Snapshot {
             Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
             found => found.map_err(at(path))?,
         };
+
         let content = if found.is_file() {
             match content_of(path, name) {
                 Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
@@ -181,12 +188,14 @@ impl Snapshot {
         } else {
             Content::Directory
         };
+
         self.items.push(Item {
             name: name.to_owned(),
             mode: own_mode(found.mode()),
             modified: is_open_lease(name).then(|| found.mtime().unsigned_abs()),
             content,
         });
+
         if found.is_dir() {
             self.add(&path.join(SEALS), &format!("{name}/{SEALS}"))?;
             for child in list(path)?.iter().filter(|child| *child != SEALS) {
@@ -204,6 +213,7 @@ fn content_of(path: &Path, name: &str) -> io::Result<Content> {
         let path = path.to_owned();
         return Ok(Content::Start { path, length });
     }
+
     // Growing the buffer would leave copies of secrets behind.
     let mut bytes = Zeroizing::new(Vec::new());
     bytes.try_reserve_exact(usize::try_from(length).unwrap_or(usize::MAX))?;

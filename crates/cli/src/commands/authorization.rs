@@ -174,7 +174,7 @@ fn title(decision: &ProposalState) -> String {
     }
 }
 
-/// What ended a grant, or what keeps it from allowing, or else how long it lasts.
+/// Describes why a grant ended, or why it does not apply at present, or else how long it lasts.
 pub fn status(state: &State, grant: &Grant, standing: &GrantStanding, times: Times) -> String {
     if standing.is_over() {
         return ending(state, grant, standing);
@@ -264,7 +264,7 @@ pub fn run(
         subject = Some(named);
     }
 
-    // "In 14 days" would be counted from the past.
+    // For a past state, a relative time such as "in 14 days" would mislead, because it would not count from today.
     let times = match args.past.is_given() {
         true => Times::Dated,
         false => Times::From(state.at),

@@ -1,4 +1,4 @@
-//! `althing backup`: write one verified archive, also while the server runs.
+//! `althing backup`: write one verified archive. The server can keep running.
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, IsTerminal as _, Read as _, Write};
@@ -153,7 +153,8 @@ fn back_up(
             "{path} is left out, because it is not a regular file"
         ));
     }
-    // Both chains only grow, so verifying them now covers what the snapshot has of them.
+
+    // The ledger and the record log are append-only, so verifying them here also covers the parts in the snapshot.
     let view = LedgerView::open(dir, &MlDsaVerifier)?;
     let records = verify_records(dir, &view.state, session)?;
 
@@ -198,7 +199,7 @@ fn check_destination(file: &Path, is_piped: bool, ledger: &Path) -> Result<(), C
     Err(CliError::usage("backup.destination", problem))
 }
 
-/// Returns whether a file has content that does not start as gzip does. It could be a key or a journal.
+/// Returns whether a file is neither empty nor gzip. Such a file could be a key or a journal, and must not be replaced.
 fn is_other_file(path: &Path) -> bool {
     let mut start = Vec::new();
     let read = File::open(path).and_then(|file| file.take(2).read_to_end(&mut start));
@@ -229,15 +230,17 @@ fn write(output: impl Write, header: &Header, snapshot: &Snapshot) -> io::Result
     snapshot.check_same_history()
 }
 
-/// The archive gets its name only after it has been read back.
+/// Writes the archive to a temporary file, and renames it to `path` only after reading it back successfully.
 fn write_file(path: &Path, header: &Header, snapshot: &Snapshot) -> Result<(), CliError> {
     let failed = |error: io::Error| CliError::file(path, &error);
     let path = files::resolve(path);
     let dir = files::parent_of(&path);
     let temporary = NamedTempFile::new_in(dir).map_err(failed)?;
+
     write(temporary.as_file(), header, snapshot).map_err(failed)?;
     temporary.as_file().sync_all().map_err(failed)?;
     archive::read(BufReader::new(temporary.reopen().map_err(failed)?), None)?;
+
     temporary
         .persist(&path)
         .map_err(|error| failed(error.error))?;

@@ -70,6 +70,7 @@ pub fn invite(
 ) -> Result<ExitReason, CliError> {
     let url = invite::parse_url(url.as_str())
         .map_err(|problem| CliError::usage("founding.malformed", format!("--url: {problem}")))?;
+
     let names = BTreeSet::from_iter(founders.iter().map(|founder| &founder.name));
     if names.len() < founders.len() || names.len() > Genesis::MAX_FOUNDERS {
         return Err(CliError::usage(
@@ -84,6 +85,7 @@ pub fn invite(
             format!("expected a founder as host: {names}"),
         ));
     }
+
     let mut founders = founders.to_vec();
     founders.order_by(|founder| Some(&founder.name) != host);
     let (dir, now) = (session.ledger_dir(), session.now());
@@ -92,9 +94,11 @@ pub fn invite(
         .map_err(|error| CliError::usage("founding.malformed", error.to_string()))?;
     let paths = PendingGroup::create(dir, session.keys(), (name.clone(), address), &founders, now)
         .map_err(|error| CliError::file(dir, &error))?;
+
     if !url.starts_with("https://") {
         session.warn("on other computers, passkeys need https and a domain name: give that address with --url");
     }
+
     let links = founders
         .into_iter()
         .zip(paths)
@@ -111,13 +115,15 @@ pub fn invite(
     Ok(ExitReason::Ok)
 }
 
-/// If founders are invited, serves their links and founds the group. Returns false if it was told to stop first.
+/// If founders have been invited, serves their links and then founds the group. Returns false if the server is stopped
+/// before all have signed.
 pub fn complete(config: &ServerConfig, session: &CliSession) -> Result<bool, CliError> {
     let dir = &config.ledger;
     // A directory that can't be read is reported when the ledger is opened.
     if !matches!(PendingGroup::read(dir), Ok(Some(_))) || session.check_vacant().is_err() {
         return Ok(true);
     }
+
     session.warn(&format!(
         "waiting on {} until all founders have signed",
         config.listen
@@ -125,6 +131,7 @@ pub fn complete(config: &ServerConfig, session: &CliSession) -> Result<bool, Cli
     let Some(genesis) = await_founders(config)? else {
         return Ok(false);
     };
+
     init::found(&genesis, false, session)?;
     PendingGroup::remove(dir).map_err(|error| CliError::file(dir, &error))?;
     Ok(true)

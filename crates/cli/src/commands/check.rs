@@ -1,4 +1,4 @@
-//! `althing check`: may this subject act, here and now? The ledger answers, or a server, or a receipt.
+//! `althing check`: check whether a model or agent is allowed, against the local ledger, a server or a receipt.
 
 mod remote;
 
@@ -108,15 +108,15 @@ impl CheckArgs {
     }
 }
 
-/// Circumstances from pairs on the command line, and the files that run.
+/// Builds a check's context from the `KEY=VALUE` pairs on the command line and the model's files.
 ///
 /// # Errors
-/// `check.context` where one of them is no circumstance.
+/// `check.context` if a pair is not a valid context entry.
 pub fn context_of(pairs: &[String], artifact: Option<&str>) -> Result<Context, CliError> {
     context_and_files(pairs, artifact).map(|(context, _)| context)
 }
 
-/// As [`context_of`], and also the files, which explain a denial.
+/// Like [`context_of`], but also returns the files, so that a denial can be explained.
 pub fn context_and_files(
     pairs: &[String],
     artifact: Option<&str>,
@@ -161,7 +161,7 @@ fn report(answer: impl View, files: &FilesDenial, text: Text, output: &CliOutput
     });
 }
 
-/// Every grant of the subject, those that have ended last, with the votes behind it.
+/// Lists every grant of the subject with the votes that decided it. Grants that have ended come last.
 pub fn origins(why: &WhyView, state: &State) -> Text {
     let mut origins = Vec::from_iter(&why.grants);
     origins.order_by(|origin| {
@@ -197,7 +197,7 @@ pub fn origins(why: &WhyView, state: &State) -> Text {
     text
 }
 
-/// The answer of a receipt: as that of a ledger, with those who vouch for it.
+/// The result of a check against a receipt: the usual answer, plus the signers and trust anchor that it relies on.
 #[derive(Serialize)]
 struct ReceiptAnswer {
     #[serde(flatten)]
@@ -227,6 +227,7 @@ pub fn run(
         report(answer, &files, text, output);
         return Ok(exit(decision.allowed));
     }
+
     if let Some(url) = asked.server() {
         return remote::check(asked, &url, &context, artifact.as_ref(), session, output);
     }
@@ -238,6 +239,7 @@ pub fn run(
     if asked.token_file.is_some() {
         return Err(token_without_server());
     }
+
     let found = moment(asked.past, asked.group, session)?;
     let (kind, subject) = match asked.kind {
         Some(kind) => (kind, asked.subject.subject(kind)),
@@ -246,6 +248,7 @@ pub fn run(
             .actor(&found.current)
             .map_err(althing_hosting::NodeError::from)?,
     };
+
     let question = Question::new(kind, &subject, &context);
     let answer = ask(
         asked.kind.map_or(question.with_delegations(), |_| question),
@@ -285,7 +288,7 @@ pub fn run(
     Ok(exit)
 }
 
-/// The state that a check is about. A check of the present waits only briefly for the host.
+/// Returns the state to check against. A check of the present first syncs, but waits only briefly for the host.
 pub fn moment(
     past: PastArgs,
     group: Option<LedgerId>,
@@ -302,7 +305,7 @@ pub fn moment(
     Ok(found)
 }
 
-/// The ledger's answer, after a warning if the installation is not healthy.
+/// Returns the ledger's answer, and prints a warning if the installation is not healthy.
 pub fn ask(
     question: Question<'_>,
     found: &Moment,
@@ -329,12 +332,14 @@ fn ask_receipt(
         CliError::usage("usage", "a receipt is for one kind of grant: add --kind")
     })?;
     let subject = asked.subject.subject(kind);
+
     let (receipt, _) = receipt::read(file)?;
     // Having once verified a stranger's receipt must not let that group authorize anything here.
     let is_named = asked.group.is_some() || asked.members.is_some();
     if !is_named && session.memory().of_ledger(receipt.ledger())?.is_none() {
         return Err(NoAnswer::NoTrust.into());
     }
+
     let proof = receipt::trust::verify(&receipt, asked.group, asked.members.as_deref(), session)?;
     let (receipt, verified) = receipt::for_grant(&receipt, &proof)?;
     if proof.trust().caveats().contains(&Caveat::Superseded) {
@@ -345,6 +350,7 @@ fn ask_receipt(
             CliError::from(too_old).hint("the members have changed since; ask for a newer one")
         );
     }
+
     let head = receipt.checkpoint.head();
     let verdict = verified.check(&ReceiptQuestion {
         kind,
@@ -353,6 +359,7 @@ fn ask_receipt(
         now: session.now(),
         max_age: asked.max_age,
     })?;
+
     let about = verified.shown_grant().map(|it| &it.terms.subject);
     let sentence = if about.is_some_and(|it| *it != subject) {
         let about = about.map_or("", Subject::as_str);
@@ -360,6 +367,7 @@ fn ask_receipt(
     } else {
         text::verdict(kind, &subject, &verdict)
     };
+
     Ok(ReceiptAnswer {
         check: CheckView {
             allowed: verdict.is_allowed(),

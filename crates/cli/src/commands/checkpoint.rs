@@ -1,4 +1,4 @@
-//! `althing checkpoint`: sign how far the ledger has grown, and hold it to that.
+//! `althing checkpoint`: create, sign and verify checkpoints.
 
 mod witness;
 
@@ -150,15 +150,17 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-/// Records the state, and signs a checkpoint that ends with it.
+/// Appends a state entry, and signs a checkpoint that ends with that entry.
 fn record_and_sign(names: &[String], session: &CliSession) -> Result<Checkpoint, CliError> {
     Replication::of(session.writable_node()?).check_not_restored()?;
     let state = session.view()?.state;
-    // Keys come first: a passphrase that is not there must not leave an entry behind.
+    // Unlock the keys first, so that a missing passphrase does not leave an unused entry in the ledger.
     let signers = names.iter().map(|name| session.head_key(name, &state));
     let mut signers = signers.collect::<Result<Vec<_>, CliError>>()?;
+
     session.submit(&[Command::RecordState])?;
     let view = session.view()?;
+
     let mut checkpoint = Checkpoint::unsigned(view.tree_head())?;
     for signer in &mut signers {
         add_signature(&mut checkpoint, signer, &view.state, session)?;
@@ -175,7 +177,7 @@ fn add_signature(
     let (files, now) = (session.files()?, session.now());
     let cosignature = signer.sign_head(checkpoint.head(), state, &files, now)?;
     let key = signer.key.public_key();
-    // A key that has signed already signs the same bytes: there is nothing to add then.
+    // Skip a cosignature that the checkpoint already has.
     if checkpoint.cosignature_of(cosignature.signer, key).as_ref() != Some(&cosignature) {
         checkpoint.sign(&cosignature, key)?;
     }
@@ -187,7 +189,8 @@ pub fn read(path: &Path) -> Result<Checkpoint, CliError> {
     Ok(Checkpoint::parse(read_text(path)?.as_bytes())?)
 }
 
-/// Reads a checkpoint and holds the ledger to it. The members of its last entry are those that count.
+/// Reads a checkpoint and verifies the ledger against it. Signatures are weighed by the membership as of the
+/// checkpoint's last entry.
 pub fn held(
     file: &Path,
     view: &LedgerView,

@@ -1,4 +1,4 @@
-//! `althing cluster`: another program's commands, and the node that `althing serve` runs.
+//! `althing cluster`, which delegates to the `althing-cluster` program, and the cluster node that `althing serve` runs.
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind};
@@ -22,7 +22,7 @@ use althing_hosting::internal::{check_room, is_node_running, link_node_keys};
 
 const POLL: Duration = Duration::from_millis(20);
 
-/// The program that has the consensus engine, which takes longer to build than everything else.
+/// The program with the consensus engine. It is separate because the engine takes longer to build than everything else.
 const PROGRAM: &str = "althing-cluster";
 
 /// Arguments of `cluster`, which are the other program's to read.
@@ -36,7 +36,7 @@ pub struct ClusterArgs {
     arguments: Vec<OsString>,
 }
 
-/// Replaces this process by `althing-cluster`. It returns only where that fails.
+/// Replaces this process with `althing-cluster`. Returns only if that fails.
 pub fn start(cluster: &ClusterArgs, global: &GlobalArgs, session: &CliSession) -> CliError {
     let mut command = Command::new(program());
     command.envs(global.ledger.iter().map(|dir| ("ALTHING_LEDGER", dir)));
@@ -46,7 +46,8 @@ pub fn start(cluster: &ClusterArgs, global: &GlobalArgs, session: &CliSession) -
     not_started(&command.args(json).args(&cluster.arguments).exec())
 }
 
-/// Lets a node start from what this user has verified before. It is not an option, which an earlier release would refuse.
+/// Passes the state directory to a node, so that it can reuse this user's earlier verification. It is passed in the
+/// environment because an earlier release would refuse an unknown option.
 fn set_state_dir(command: &mut Command, state: Option<&Path>) {
     match state {
         Some(dir) => command.env("ALTHING_STATE", dir),
@@ -70,7 +71,8 @@ pub struct NodeLog {
     pub format: &'static str,
 }
 
-/// The cluster node that a server has started. It exits when its standard input closes, so it never outlives the server.
+/// The cluster node that a server has started. It exits when its standard input closes, so it never outlives the
+/// server.
 pub struct AttachedNode {
     dir: PathBuf,
     state: Option<PathBuf>,
@@ -79,17 +81,20 @@ pub struct AttachedNode {
 }
 
 impl AttachedNode {
-    /// Starts the node, if the ledger directory is a cluster node's and none runs there, and waits until it has opened the ledger.
+    /// Starts the node and waits until it has opened the ledger. Returns `None` if the ledger directory does not belong
+    /// to a cluster node, or if a node already runs there.
     pub fn start(session: &CliSession, log: NodeLog) -> Result<Option<Self>, CliError> {
         let dir = session.ledger_dir();
         if Installation::at(dir).role() != Role::ClusterNode || is_node_running(dir) {
             return Ok(None);
         }
+
         // The link to the keys dangles after the directories were moved.
         let keys = session.keys().dir();
         if !NODE_KEYS.exists(dir) && keys.exists() {
             link_node_keys(dir, keys).map_err(|error| CliError::file(dir, &error))?;
         }
+
         let state = session.memory().dir();
         let mut node = Self {
             dir: dir.to_owned(),
@@ -97,9 +102,10 @@ impl AttachedNode {
             child: spawn_node(dir, state, &log).map_err(|error| not_started(&error))?,
             log,
         };
+
         while !is_node_running(dir) {
             match node.exit_status() {
-                // The server starts all the same, to say why nothing is allowed.
+                // On a full disk, the server starts anyway, so that it can report why nothing is allowed.
                 Some(_) if check_room(dir).is_err() => break,
                 Some(status) => return Err(exited(status)),
                 None => thread::sleep(POLL),
@@ -112,8 +118,9 @@ impl AttachedNode {
         self.child.try_wait().ok()?
     }
 
-    /// Runs `serve`, which has to end on SIGTERM once `is_listening`. It is ended if the node exits, so that the service
-    /// manager restarts both, unless that is because the directory has left the cluster or its disk is full.
+    /// Runs `serve`, which must return on SIGTERM once `is_listening` is set. If the node exits, the server is stopped
+    /// too, so that the service manager restarts both. The server keeps running if the directory has left the cluster
+    /// or its disk is full.
     pub fn supervise(
         mut self,
         is_listening: &AtomicBool,
@@ -126,8 +133,9 @@ impl AttachedNode {
             let _serving = serving;
             serve()
         });
+
         let failure = self.exit_status().filter(|status| !status.success());
-        // This closes its standard input first. The next server's node needs the ledger's lock.
+        // `wait` closes the node's standard input, which makes it exit and release the ledger's lock for the next node.
         let _ = self.child.wait();
         served.and(failure.map_or(Ok(()), |status| Err(exited(status))))
     }
@@ -158,11 +166,11 @@ impl AttachedNode {
 fn spawn_node(dir: &Path, state: Option<&Path>, log: &NodeLog) -> io::Result<Child> {
     let mut command = Command::new(program());
     command.args(["run", "--attached", "--"]).arg(dir);
-    // Not as options, which a node of an earlier release would refuse.
+    // These are environment variables because a node of an earlier release would refuse unknown options.
     command.env("ALTHING_LOG", &log.level);
     command.env("ALTHING_LOG_FORMAT", log.format);
     set_state_dir(&mut command, state);
-    // A terminal's signals are for the server, which ignores SIGHUP and needs the node while it drains.
+    // Keep terminal signals away from the node: the server ignores SIGHUP, and needs the node while it drains.
     command.process_group(0);
     command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()
 }
@@ -172,7 +180,7 @@ fn exited(status: ExitStatus) -> CliError {
     CliError::new(ExitReason::Failure, "cluster.not-running", message).hint("its log is above")
 }
 
-/// The one beside this program, else the first on the path.
+/// The path of `althing-cluster`: next to this executable if it is there, otherwise looked up in `PATH`.
 fn program() -> PathBuf {
     let beside = std::env::current_exe().map(|this| this.with_file_name(PROGRAM));
     (beside.ok())

@@ -50,6 +50,7 @@ pub fn man(man: &ManArgs, cli: &Command, output: &CliOutput) -> Result<ExitReaso
             .map_err(|error| CliError::file(dir, &error))?;
         return Ok(ExitReason::Ok);
     }
+
     let mut page = Vec::new();
     clap_mangen::Man::new(cli.clone())
         .render(&mut page)

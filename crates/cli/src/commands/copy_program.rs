@@ -1,4 +1,4 @@
-//! `althing copy-program`: the container image has no `cp`.
+//! `althing copy-program`: copy this executable, because the container image has no `cp`.
 
 use std::fs::{File, Permissions};
 use std::io;
@@ -26,11 +26,12 @@ pub fn run(args: &CopyProgramArgs) -> Result<ExitReason, CliError> {
     Ok(ExitReason::Ok)
 }
 
-/// A running program can't be written to, but it can be replaced.
+/// Copies through a temporary file, because a running executable can be replaced but not written to.
 fn copy(target: &Path) -> io::Result<()> {
     if target.metadata().is_ok_and(|found| !found.is_file()) {
         return Err(io::Error::other("expected the name of a regular file"));
     }
+
     let mut program = File::open(std::env::current_exe()?)?;
     let mut copy = NamedTempFile::new_in(parent_of(target))?;
     io::copy(&mut program, copy.as_file_mut())?;

@@ -1,4 +1,4 @@
-//! `althing demo`: the whole story on a fresh ledger, told by the commands that everybody has.
+//! `althing demo`: a narrated walkthrough that runs the ordinary commands on a fresh ledger.
 
 mod board;
 mod files;
@@ -109,17 +109,19 @@ pub fn run(
         replayed: Vec::new(),
         output,
     };
+
     stage.say(&Text::of(bold(TITLE)))?;
     for scene in STORY {
         stage.play(scene)?;
     }
+
     let mut report = stage.end()?;
     report.kept.clone_from(&demo.keep);
     output.report(&report);
     Ok(ExitReason::Ok)
 }
 
-/// The place where the story happens. Each command is a process of its own, so that the demo can shorten its output.
+/// The state of a running demo. Each command runs in its own process, so that the demo can shorten its output.
 struct DemoStage<'a> {
     dir: &'a Path,
     /// The time, while the clock is fixed.
@@ -131,7 +133,7 @@ struct DemoStage<'a> {
     output: &'a CliOutput,
 }
 
-/// What a command wrote.
+/// A command's captured output.
 struct Printed {
     stdout: String,
     stderr: String,
@@ -151,12 +153,12 @@ impl Printed {
     }
 }
 
-/// Something in the story went otherwise than told.
+/// The error for a demo step that did not go as the script expects.
 fn off_script(message: String) -> CliError {
     CliError::new(ExitReason::Failure, "demo.off-script", message)
 }
 
-/// The words of a command, as a shell would hand them over.
+/// Splits a command into words at whitespace, keeping text in single quotes together.
 fn words(command: &str) -> Vec<&str> {
     let mut words = Vec::new();
     for (index, part) in command.split('\'').enumerate() {
@@ -267,10 +269,12 @@ impl DemoStage<'_> {
             .althing(command)
             .and_then(|mut althing| althing.output());
         let ended = ended.map_err(|error| off_script(format!("{command}: {error}")))?;
+
         let printed = Printed {
             stdout: String::from_utf8_lossy(&ended.stdout).into_owned(),
             stderr: String::from_utf8_lossy(&ended.stderr).into_owned(),
         };
+
         if ended.status.code() != Some(expected.code().into()) {
             let result = strip_str(printed.result());
             return Err(off_script(format!(
@@ -281,7 +285,7 @@ impl DemoStage<'_> {
         Ok(printed)
     }
 
-    /// This program with a command's arguments, and the places that the story leaves out.
+    /// Builds an `althing` command, adding the demo's `--ledger`, `--keys` and `--state` unless `command` sets them.
     fn althing(&self, command: &str) -> io::Result<Command> {
         let words = words(command);
         let mut althing = process::althing()?;
@@ -300,7 +304,7 @@ impl DemoStage<'_> {
         Ok(althing)
     }
 
-    /// The host's ledger, for what the narrator knows of it.
+    /// Opens a session on the host's ledger, from which the narrator reads its facts.
     fn session(&self) -> Result<CliSession, CliError> {
         let mut arguments = vec!["althing".to_owned(), "status".to_owned()];
         for place in ["ledger", "keys", "state"] {
@@ -323,6 +327,7 @@ impl DemoStage<'_> {
                 "the replays arrived at different states".to_owned(),
             ));
         }
+
         Ok(DemoReport {
             ledger: state.ledger,
             entries: state.entries,

@@ -1,4 +1,4 @@
-//! `althing diff`: where two ledgers part.
+//! `althing diff`: compare two ledgers and locate a fork.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -43,10 +43,10 @@ pub struct DiffArgs {
     b: PathBuf,
 }
 
-/// Number of differing values that one report lists.
+/// The maximum number of differing values that a report lists.
 const MAX_FIELDS: usize = 50;
 
-/// Amount of a value that is shown.
+/// The maximum number of characters shown of each value.
 const MAX_VALUE_CHARS: usize = 100;
 
 #[derive(Serialize)]
@@ -71,11 +71,11 @@ struct SideView {
     head: Digest,
     state_hash: Option<Digest>,
     damage: Option<LineDamage>,
-    /// Why there is no state: the history is not what the rules give.
+    /// Why there is no state, if the history breaks the rules.
     illegal: Option<String>,
 }
 
-/// The first entry in which they differ.
+/// The first entry in which the ledgers differ.
 #[derive(Serialize)]
 struct EntryView {
     seq: u64,
@@ -85,7 +85,7 @@ struct EntryView {
     more_fields: usize,
 }
 
-/// A value in which they differ, as JSON, shortened.
+/// A field that differs between the two entries, with each value as shortened JSON.
 #[derive(Serialize)]
 struct FieldView {
     path: String,
@@ -95,11 +95,12 @@ struct FieldView {
 
 /// Runs `althing diff`.
 pub fn run(diff: &DiffArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
-    // Neither is held to what was seen: what they say is not what holds.
+    // Neither ledger is verified against a pinned head, because nothing is authorized from this comparison.
     let (a, b) = (LedgerReader::open(&diff.a)?, LedgerReader::open(&diff.b)?);
     let compared = compare(a.reader(), b.reader());
     let states = [(&a, &compared.a), (&b, &compared.b)].map(|(reader, side)| state(reader, side));
     let damaged = compared.a.damage.is_some() || compared.b.damage.is_some();
+
     let report = report(diff, compared, &states);
     output.report(&report);
     Ok(match (damaged, report.equal) {
@@ -109,7 +110,7 @@ pub fn run(diff: &DiffArgs, output: &CliOutput) -> Result<ExitReason, CliError> 
     })
 }
 
-/// The state up to any damage; the reason where there is none.
+/// Replays a ledger up to any damage. Returns the state, or the reason why the replay failed.
 fn state(reader: &LedgerReader, side: &HistorySide) -> Result<Arc<State>, String> {
     state_at(reader.reader(), &MlDsaVerifier, side.head.seq).map_err(|error| error.to_string())
 }
@@ -137,6 +138,7 @@ fn report(
             more_fields,
         }
     });
+
     DiffReport {
         equal: compared.relation == HistoryRelation::Equal,
         relation: compared.relation,
@@ -151,7 +153,7 @@ fn report(
 
 fn side_view(path: &Path, side: HistorySide, state: &Result<Arc<State>, String>) -> SideView {
     let Head { seq, hash } = side.head;
-    // Damage within the founding leaves no state, and is no fault of the rules.
+    // Damage in the founding entry also leaves no state, but that is not a rule violation.
     let illegal = state.as_ref().err().filter(|_| seq > 0);
     SideView {
         path: path.display().to_string(),
@@ -164,7 +166,7 @@ fn side_view(path: &Path, side: HistorySide, state: &Result<Arc<State>, String>)
     }
 }
 
-/// A value's JSON, cut after so many characters.
+/// A value's JSON, truncated to `MAX_VALUE_CHARS` characters.
 fn shortened(value: &Value) -> String {
     let text = value.to_string();
     match text.char_indices().nth(MAX_VALUE_CHARS) {
@@ -265,6 +267,7 @@ pub fn states_table(states: &StateDifferences, a: &str, b: &str) -> Table {
         nodes,
     } = states;
     let mut table = Table::new(["what", "which", a, b].map(Column::wrapped));
+
     // A proposal's name is its title, which proves nothing about its effect.
     add_rows(
         &mut table,
@@ -273,6 +276,7 @@ pub fn states_table(states: &StateDifferences, a: &str, b: &str) -> Table {
         |it| it.id.short(),
         ToString::to_string,
     );
+
     let grant = |it: &Difference<GrantId, _>| {
         format!("{} of {}", it.id.short(), layout::bare_name(&it.name))
     };
@@ -283,6 +287,7 @@ pub fn states_table(states: &StateDifferences, a: &str, b: &str) -> Table {
         grant,
         ToString::to_string,
     );
+
     add_rows(
         &mut table,
         "member",

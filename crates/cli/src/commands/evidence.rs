@@ -1,4 +1,4 @@
-//! `althing evidence`: contradictions of members, which people judge.
+//! `althing evidence`: show and submit evidence of equivocation. The group decides on any sanction.
 
 use std::path::PathBuf;
 
@@ -163,6 +163,7 @@ fn find(state: &State, text: &str, session: &CliSession) -> Result<Evidence, Cli
         }
     };
     let seq = found.ok_or_else(|| unknown(text))?.entry;
+
     let mut evidence = None;
     each_line(&session.reader()?, |raw| {
         let line = Line::decode(raw).ok().filter(|line| line.seq == seq);
@@ -186,11 +187,13 @@ fn contradiction(
     if origin != other.head().origin {
         return Err(Refusal::NoContradiction.into());
     }
+
     let (first, second) = if one.head().tree.size <= other.head().tree.size {
         (one, other)
     } else {
         (other, one)
     };
+
     let heads = ContradictingHeads {
         divergence: divergence(first.head().tree, second.head().tree, options, session)?,
         first: signed_by_host(&first, &state)?,
@@ -215,7 +218,8 @@ fn signed_by_host(checkpoint: &Checkpoint, state: &State) -> Result<SignedHead, 
     })
 }
 
-/// Returns what shows that the larger tree does not continue the smaller one; none for equal sizes.
+/// Returns the proof with which to show that the larger tree does not extend the smaller one. Trees of equal size need
+/// no proof.
 fn divergence(
     smaller: TreeRoot,
     larger: TreeRoot,
@@ -225,11 +229,13 @@ fn divergence(
     if smaller.size == larger.size {
         return Ok(None);
     }
+
     let mut ledgers = vec![session.files()?];
     if let Some(dir) = &options.other_ledger {
         check_exists(dir)?;
         ledgers.push(LedgerFiles::of_dir(dir));
     }
+
     for ledger in &ledgers {
         // Either ledger may supply the hashes, because they are verified against the larger root.
         let Ok(began) = root_at(ledger, smaller.size) else {
@@ -243,6 +249,7 @@ fn divergence(
             }));
         }
     }
+
     let message = format!(
         "the history of the checkpoint with {} entries is not available here",
         larger.size

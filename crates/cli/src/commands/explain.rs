@@ -1,4 +1,4 @@
-//! `althing verify --explain`: every hash of one entry, with commands that redo it.
+//! `althing verify --explain`: every hash of one entry, with shell commands that recompute it.
 
 use serde::Serialize;
 
@@ -25,22 +25,22 @@ struct ExplainReport {
     file: String,
     /// The line's number in its file.
     line: u64,
-    /// The start of the line, from the ledger's first byte.
+    /// The line's byte offset from the start of the ledger.
     offset: u64,
-    /// Its length, the line feed not counted.
+    /// The line's length, without the line feed.
     bytes: usize,
-    /// Number of its first bytes that are hashed.
+    /// The number of leading bytes that the entry's hash covers.
     hashed_bytes: usize,
     operation: Option<String>,
     timestamp: Option<String>,
-    /// Why the chain does not hold up to this entry.
+    /// The chain's first problem, if it is at or before this entry.
     problem: Option<VerifyFinding>,
     steps: Vec<Step>,
-    /// The tree that the last steps lead to the root of; `None` where the entry is in none.
+    /// The Merkle tree whose root the last steps compute. `None` if the entry is not in the tree.
     merkle: Option<Merkle>,
 }
 
-/// A value that must be found, and how.
+/// One step of the verification: a shell command, with its expected and actual output.
 #[derive(Serialize)]
 struct Step {
     what: String,
@@ -80,18 +80,18 @@ pub fn run(
     })
 }
 
-/// Findings of a reading of the whole ledger.
+/// The result of reading the whole ledger.
 #[derive(Default)]
 struct Scan {
-    /// Number that lines there are, whatever they are worth.
+    /// The number of lines, valid or not.
     lines: u64,
     /// The hashes of the entries of complete batches before any damage.
     entries: Vec<Digest>,
     problem: Option<VerifyFinding>,
-    /// The hash that the line before the wanted one states.
+    /// The `entry_hash` stated by the line before the wanted one.
     previous: Option<Digest>,
     wanted: Option<(u64, Vec<u8>)>,
-    /// The hash that the line after it states for the line before.
+    /// The `prev_hash` stated by the line after the wanted one.
     next: Option<Digest>,
 }
 
@@ -101,12 +101,14 @@ fn scan(reader: &LedgerReader, wanted: u64) -> Result<Scan, CliError> {
     let mut scan = Scan::default();
     let mut last = Some(Digest::ZERO);
     let mut open = Vec::new();
+
     while let Some(raw) = lines
         .next_line()
         .map_err(|error| CliError::new(ExitReason::ChainBroken, error.code(), error.to_string()))?
     {
         scan.lines += 1;
         let stated = stated_hash(raw.bytes);
+
         if scan.lines == wanted {
             scan.previous = last;
             scan.wanted = Some((raw.offset, raw.bytes.to_vec()));
@@ -114,6 +116,7 @@ fn scan(reader: &LedgerReader, wanted: u64) -> Result<Scan, CliError> {
             scan.next = Line::decode(raw.bytes).ok().map(|line| line.prev_hash);
         }
         last = stated;
+
         if scan.problem.is_none() {
             match follow(&mut chain, raw.bytes, raw.ending) {
                 Ok(hash) => open.push(hash),
@@ -129,7 +132,7 @@ fn scan(reader: &LedgerReader, wanted: u64) -> Result<Scan, CliError> {
     Ok(scan)
 }
 
-/// Takes the next line of the chain and returns its hash.
+/// Verifies the next line of the chain and returns its hash.
 fn follow(
     chain: &mut ChainVerifier,
     raw: &[u8],
@@ -142,7 +145,7 @@ fn follow(
     chain.read(raw).map(|line| line.entry_hash).map_err(refused)
 }
 
-/// The hash in the place where a line states its own.
+/// Reads a line's `entry_hash` from its fixed position at the end, without parsing the line.
 fn stated_hash(raw: &[u8]) -> Option<Digest> {
     let hex = raw.get(raw.len().checked_sub(66)?..raw.len() - 2)?;
     Digest::from_hex(hex).ok()
@@ -157,6 +160,7 @@ fn explain(reader: &LedgerReader, scan: Scan, seq: u64) -> Result<ExplainReport,
             format!("there is no entry {seq}, the last one is {}", scan.lines),
         ));
     };
+
     let place = Place {
         file: shell_quoted(&file.display().to_string()),
         line: seq - first + 1,
@@ -164,6 +168,7 @@ fn explain(reader: &LedgerReader, scan: Scan, seq: u64) -> Result<ExplainReport,
     let decoded = Line::decode(&raw).ok();
     let hashed_bytes = raw.len().saturating_sub(UNCOVERED_BYTES);
     let computed = Digest::of(raw.get(..hashed_bytes).unwrap_or_default());
+
     let mut steps = own_steps(&place, &raw, computed);
     steps.extend(link_steps(&place, &scan.previous, &decoded));
     if let Some(next) = scan.next {
@@ -178,9 +183,11 @@ fn explain(reader: &LedgerReader, scan: Scan, seq: u64) -> Result<ExplainReport,
             Some(next.to_string()),
         ));
     }
+
     let merkle = tree_steps(&scan.entries, seq, &mut steps);
-    // Behind damage nothing is known to belong to the chain.
+    // Damage at or before this entry means that it can't be shown to belong to the chain. Later damage is irrelevant.
     let problem = scan.problem.filter(|problem| problem.seq <= seq);
+
     Ok(ExplainReport {
         ok: problem.is_none() && steps.iter().all(|step| step.ok),
         seq,
@@ -197,7 +204,7 @@ fn explain(reader: &LedgerReader, scan: Scan, seq: u64) -> Result<ExplainReport,
     })
 }
 
-/// The place of a line; the file's name is quoted for a shell.
+/// The location of a line. The file name is quoted for a shell.
 struct Place {
     file: String,
     line: u64,
@@ -252,17 +259,19 @@ fn link_steps(place: &Place, previous: &Option<Digest>, line: &Option<Line<'_>>)
     vec![Step::new(what, command, expected, found)]
 }
 
-/// The way from the entry's hash to the root of the tree over all good entries.
+/// Adds the steps from the entry's hash to the root of the Merkle tree over all intact entries.
 fn tree_steps(entries: &[Digest], seq: u64, steps: &mut Vec<Step>) -> Option<Merkle> {
     let leaf_index = seq - 1;
     let index = usize::try_from(leaf_index).ok()?;
     let hash = entries.get(index)?;
     let mut node = *LeafHash::of_entry(hash).digest();
+
     steps.push(computed(
         format!("leaf {leaf_index} of the Merkle tree: SHA-256 of a zero byte and the entry_hash"),
         &format!("00{hash}"),
         node,
     ));
+
     let tree = WholeTree::over(entries.iter().map(LeafHash::of_entry));
     let (proof, root) = (tree.prove(leaf_index).ok()?, tree.tree_root().root);
     for (side, sibling) in proof.way() {
@@ -277,6 +286,7 @@ fn tree_steps(entries: &[Digest], seq: u64, steps: &mut Vec<Step>) -> Option<Mer
             node,
         ));
     }
+
     let tree_size = entries.len() as u64;
     if let Some(last) = steps.last_mut() {
         last.what
@@ -290,7 +300,7 @@ fn tree_steps(entries: &[Digest], seq: u64, steps: &mut Vec<Step>) -> Option<Mer
     })
 }
 
-/// A hash of bytes that are given in hexadecimal.
+/// A step that hashes the bytes given in `hex`.
 fn computed(what: String, hex: &str, hash: Digest) -> Step {
     let command =
         format!("printf {hex} | tr a-f A-F | basenc -d --base16 | sha256sum | head -c 64");

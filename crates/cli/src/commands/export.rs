@@ -1,4 +1,4 @@
-//! `althing export`: the history in another form.
+//! `althing export`: export the history as JSON, HTML or segment files.
 
 mod html;
 mod records;
@@ -71,6 +71,7 @@ pub fn run(
         let message = "--records writes segments to a directory; leave out --format";
         return Err(CliError::usage("export.option", message));
     }
+
     let write = match export.format {
         Format::Html => return html::run(export, session, output),
         Format::Segments => return segments::run(export, session, output),
@@ -84,14 +85,14 @@ pub fn run(
              standard output",
         ));
     }
+
     check(session, output)?;
     let entries = write(&session.reader()?, output)?;
     output.note(&format!("exported {entries} entries"));
     Ok(ExitReason::Ok)
 }
 
-/// Nothing is exported of a ledger that does not verify, but operations of a newer version are passed
-/// on as they are.
+/// Refuses to export a ledger that does not verify. An unknown operation from a newer version only produces a note.
 fn check(session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
     match session.view() {
         Ok(_) => Ok(()),
@@ -117,12 +118,13 @@ fn audit_json(reader: &LedgerReader, output: &CliOutput) -> Result<u64, CliError
     let mut entries = 0;
     let mut log = AuditLog::default();
     let mut separator = "[\n";
+
     each_line(reader, |raw| {
         let line = Line::decode(raw).map_err(|error| {
             CliError::new(ExitReason::ChainBroken, error.code(), error.to_string())
         })?;
         entries = line.seq;
-        // That log has no operation for what a newer version wrote.
+        // Entries written by a newer version are skipped, because the audit log has no operation for them.
         let audited = Entry::read(&line).map(|entry| log.read(&entry));
         for entry in audited.unwrap_or_default() {
             let text = serde_json::to_string(&entry).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! `althing founding`: what founders sign, on the way from one to the other.
+//! `althing founding`: review and sign the founding file that the founders pass around.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -79,7 +79,7 @@ impl FoundingFile {
         })
     }
 
-    /// Reads files that founders signed apart from each other, in any order.
+    /// Merges files that founders signed separately, in any order.
     pub fn merge(paths: &[PathBuf]) -> Result<Self, CliError> {
         let mut files = paths.iter().map(|path| Self::read(path));
         let missing = || CliError::usage("founding.missing", "expected a founding, found none");
@@ -155,6 +155,7 @@ impl FoundingFile {
                  signed files to `althing init --from FILE…`",
             ));
         }
+
         let founders = self.statement.content().founders.iter();
         let signatures = founders.filter_map(|it| self.signatures.get(&it.node()).cloned());
         Ok(Genesis {
@@ -211,7 +212,7 @@ pub struct FoundingReport {
 }
 
 impl FoundingReport {
-    /// The rest of the text, for a reader who was shown the terms, or was not.
+    /// Sets whether the user has already seen the terms. If so, the text leaves them out.
     pub fn after(self, is_known: bool) -> Self {
         Self { is_known, ..self }
     }
@@ -242,7 +243,8 @@ impl FoundingReport {
         text
     }
 
-    /// A member's id covers only its voting key, but its machine key cosigns in its name. So founders compare both.
+    /// The table of founders. It shows both keys for comparison, because a member's id covers only its voting key, but
+    /// its machine key cosigns in its name.
     fn founders(&self) -> Table {
         let mut table = Table::new([
             Column::fixed("member"),
@@ -253,6 +255,7 @@ impl FoundingReport {
             Column::fixed("roles"),
             Column::fixed("domain"),
         ]);
+
         let total = self.members.total_weight;
         for founder in &self.founders {
             let machine_key = founder.machine_key.as_ref().map(fingerprint);
@@ -280,6 +283,7 @@ impl CommandReport for FoundingReport {
         } else {
             ""
         };
+
         let signed = match self.missing.as_slice() {
             // `init --from` would found it without the old ledger's predictions and tokens.
             [] if self.is_migration => {
@@ -294,6 +298,7 @@ impl CommandReport for FoundingReport {
                 missing.join(", ")
             ),
         };
+
         let mut text = Text::new();
         if !self.is_known {
             text = self.terms("This founds");

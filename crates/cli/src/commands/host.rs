@@ -1,4 +1,4 @@
-//! `althing host`: let another member write the ledger.
+//! `althing host`: fail over to another host, and related maintenance.
 
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -85,7 +85,7 @@ struct HostReport {
     host: String,
     url: String,
     term: u64,
-    /// The last entry that stays.
+    /// The number of entries that the new host keeps.
     entries: u64,
     signed_weight: u64,
     total_weight: u64,
@@ -135,6 +135,7 @@ impl CommandReport for HostReport {
                 format!("{signed_weight} of {total_weight} by weight"),
             ),
         ]);
+
         let next = if self.has_begun {
             "That is more than half, so that member is now the host at that address.".to_owned()
         } else {
@@ -206,6 +207,7 @@ fn resume(session: &CliSession) -> Result<String, CliError> {
     session.confirm_loss(
         "If another machine is hosting, or a replica has later entries, this forks the ledger. Resume?",
     )?;
+
     let node = session.unsynced_node()?;
     let is_waiting = Replication::of(node).check_not_restored().is_err();
     let resumed = if is_waiting {
@@ -219,6 +221,7 @@ fn resume(session: &CliSession) -> Result<String, CliError> {
             .hint("fetch the missing entries with `althing join MEMBER-URL`, or have another member run `althing host stand`"),
         error => error.into(),
     })?;
+
     let entries = node.ledger().view().map_err(NodeError::from)?.head.seq;
     let hosts = format!("This machine hosts the ledger after entry {entries}.");
     if is_waiting {
@@ -238,6 +241,7 @@ fn offer(stand: &StandArgs, session: &CliSession) -> Result<HostReport, CliError
         "if elected, it goes on waiting until every other member has reported, or until you run `althing restore \
          --discard-history`; a member that was not restored should stand instead",
     )?;
+
     let terms = format!(
         "You stand for host at {}, after entry {count}.",
         escaped(url.as_str())
@@ -259,7 +263,7 @@ fn warn_if_restored(session: &CliSession, advice: &str) -> Result<(), CliError> 
 }
 
 fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliError> {
-    // No sync comes first: cosigning a later head of the old host would rule this signature out.
+    // Don't sync first: after cosigning a later head of the old host, this member could not sign the election.
     let node = session.unsynced_node()?;
     node.pin().or_else(|error| {
         if error.is_mismatch() {
@@ -268,11 +272,14 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
             Ok(())
         }
     })?;
+
     let state = std::sync::Arc::clone(&node.ledger().view().map_err(NodeError::from)?.state);
     let mut key = session.election_key(sign.signer.as_deref(), &state)?;
+
     let election = Elections::of(node).candidacy_at(&sign.url)?;
     let change = election.statement.content();
     let host = state.members.name_of(change.host.node);
+
     let effect = match node.role() {
         Role::ClusterNode => "Your node leaves the cluster now",
         _ => "You will no longer cosign for the current host",
@@ -288,11 +295,13 @@ fn agree(sign: &SignHostArgs, session: &CliSession) -> Result<HostReport, CliErr
         change.size
     ));
     session.confirm(&format!("{terms}\n"))?;
+
     let election = Elections::of(node).support(&sign.url, election, &mut key).map_err(|error| match error {
         NodeError::Copy(CopyError::Sign(_)) => CliError::from(error)
             .hint("the candidate catches up with `althing join MEMBER-URL` and runs `althing host stand` again; or stand yourself"),
         error => error.into(),
     })?;
+
     if let Some(synced) = &election.synced {
         session.report_sync(node, synced);
         let _ = node.pin();

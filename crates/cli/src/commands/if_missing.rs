@@ -1,4 +1,4 @@
-//! `--if-missing`, for a command that sets an installation up at every start of its container.
+//! `--if-missing`, for setup commands that run every time a container starts.
 
 use serde::Serialize;
 
@@ -30,7 +30,7 @@ impl CommandReport for ExistingLedger {
     }
 }
 
-/// Finds the session's ledger without contacting anyone. Fails if it is another one than `group`.
+/// Finds the session's ledger without contacting anyone. Fails if its id differs from `group`.
 pub(super) fn existing(
     session: &CliSession,
     group: Option<LedgerId>,

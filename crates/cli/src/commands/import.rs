@@ -1,4 +1,4 @@
-//! `althing import`: a ledger from its files.
+//! `althing import`: import a ledger from a directory.
 
 use std::path::PathBuf;
 
@@ -57,7 +57,7 @@ impl CommandReport for ImportReport {
     }
 }
 
-/// Runs `althing import`. Nothing is imported of a ledger that the rules refuse.
+/// Runs `althing import`. A ledger that breaks the rules is refused before anything is imported.
 pub fn run(
     import: &ImportArgs,
     session: &CliSession,
@@ -71,16 +71,19 @@ pub fn run(
         .map_err(|failure| {
             failure.hint("import a ledger that contains the pinned head, or choose an empty location with --ledger")
         })?;
+
     let mut ledger = session.open_or_create_ledger()?;
     let begun = *ledger.head();
     if begun.seq > view.head.seq {
         return Err(other_history(&begun));
     }
+
     if begun.seq == 0 {
         session.mark_copy(session.ledger_dir(), Some(&view.state))?;
     }
     append_all(&source, &mut ledger)?;
     session.pin_created(&view);
+
     output.report(&ImportReport {
         entries: ledger.head().seq,
         imported: ledger.head().seq - begun.seq,
@@ -90,12 +93,13 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-/// Appends what `source` holds and `ledger` lacks, batch by batch as it is.
+/// Appends the batches of `source` that `ledger` lacks, unchanged.
 pub(super) fn append_all(source: &LedgerReader, ledger: &mut FileStore) -> Result<(), CliError> {
     let begun = *ledger.head();
     let broken = |error: VerifyError| {
         CliError::new(ExitReason::ChainBroken, error.code(), error.to_string())
     };
+
     let mut lines = LineReader::new(source.reader());
     let mut batches = BatchAssembler::after(DatedHead::default());
     while let Some(line) = lines

@@ -91,7 +91,7 @@ pub(super) struct InitReport {
     members: usize,
     total_weight: u64,
     directory: String,
-    /// The address at which the others will find it.
+    /// The URL at which the host will serve the ledger.
     url: Option<String>,
     /// True if this command has already shown the ledger id, with the terms.
     #[serde(skip)]
@@ -145,9 +145,11 @@ pub fn run(
             return Ok(ExitReason::Ok);
         }
     }
+
     if init.out.is_none() {
         session.check_vacant()?;
     }
+
     let unusable = init
         .url
         .iter()
@@ -157,8 +159,9 @@ pub fn run(
             "members will not be able to join: {error}"
         )));
     }
+
     if let (Some(name), Some(url), [_, ..]) = (&init.name, &init.url, &init.invited[..]) {
-        // Founders should not learn only after signing that this place is taken.
+        // Check the location here, so that founders don't learn only after signing that it can't be used.
         if init.forget {
             session.forget(None)?
         } else {
@@ -172,6 +175,7 @@ pub fn run(
             output,
         );
     }
+
     let file = if init.from.is_empty() {
         let mut file = FoundingFile::unsigned(draw_up(init, session)?);
         file.confirm(session)?;
@@ -180,11 +184,13 @@ pub fn run(
     } else {
         FoundingFile::merge(&init.from)?
     };
+
     if let Some(path) = &init.out {
         file.write(path, output)?;
         output.report(&file.report().after(session.has_shown()));
         return Ok(ExitReason::Ok);
     }
+
     let mut report = found(&file.complete()?, init.forget, session)?;
     report.has_shown_id = init.from.is_empty();
     output.report(&report);
@@ -199,12 +205,14 @@ fn draw_up(init: &InitArgs, session: &CliSession) -> Result<Statement<Founding>,
     for role in &init.roles {
         give_role(role, &mut founders)?;
     }
+
     let host = match &init.host {
         Some(name) => founders.iter().find(|it| it.name == *name),
         None => founders.first(),
     };
     let host =
         host.ok_or_else(|| CliError::usage("founding.host", "expected a founder as host"))?;
+
     let nonce = Uuid::new_v4().to_string().parse();
     let founding = Founding {
         created_at: session.now(),
@@ -224,7 +232,7 @@ fn draw_up(init: &InitArgs, session: &CliSession) -> Result<Statement<Founding>,
     Statement::new(founding).map_err(|it| CliError::usage("founding.malformed", it.to_string()))
 }
 
-/// Reads `FILE[:WEIGHT]`. A file of that whole name comes first, so that colons are no trouble.
+/// Parses `FILE[:WEIGHT]`. If a file is named like the whole argument, that file is used, so names may contain colons.
 fn founder(argument: &str, session: &CliSession) -> Result<Founder, CliError> {
     let usage = |code: &str, problem: String| {
         CliError::usage(code, format!("--founder {argument}: {problem}"))
@@ -280,15 +288,18 @@ pub(super) fn found(
     forget: bool,
     session: &CliSession,
 ) -> Result<InitReport, CliError> {
-    // Nothing is left behind by a founding that the rules refuse.
+    // Validate first, so that an invalid founding leaves no files behind.
     genesis.validate(&MlDsaVerifier)?;
+
     let store = session.create_ledger(forget)?;
     let writer = LedgerWriter::found(store, genesis, session.now(), Arc::new(MlDsaVerifier))?;
     session.pin_created(&LedgerView::of(&writer));
-    // Otherwise it would begin with its first `status`, which may be after the first stop.
+    // Start confirming stops at once. Otherwise that would begin with the first `status`, possibly after the first
+    // stop.
     if let Ok(node) = session.builder().open() {
         EnforcementPoints::of(&node).begin_confirming();
     }
+
     let state = writer.state();
     Ok(InitReport {
         ledger: state.ledger,

@@ -24,7 +24,7 @@ use althing_views::model::facts::{FactChange, SystemFacts};
 use althing_views::uses::date;
 use althing_views::wording::words::shortened;
 
-/// The rows that text output lists of each sort. JSON has all of them.
+/// The maximum number of rows that text output lists in each category. JSON output has all of them.
 const LISTED: usize = 10;
 
 pub const EXAMPLES: &str = help!(
@@ -228,8 +228,10 @@ fn read(import: &InventoryImportArgs) -> Result<Register, CliError> {
             "the file is larger than 16 MiB: split it",
         ));
     }
+
     let workbook = Workbook::read(&bytes)
         .map_err(|error| CliError::usage(error.code(), format!("{}: {error}", path.display())))?;
+
     let mapping = Mapping {
         sheet: import.sheet.clone(),
         columns: import.columns.iter().cloned().collect(),
@@ -238,6 +240,7 @@ fn read(import: &InventoryImportArgs) -> Result<Register, CliError> {
     let unusable =
         |problem: String| CliError::usage("inventory.rows", problem.replace(['\r', '\n'], " "));
     let register = Register::find(workbook.into_sheets(), &mapping).map_err(unusable)?;
+
     register.check(&mapping).map_err(|problem| {
         let hint = match register.header.unclear.keys().next() {
             Some(field) => format!(
@@ -251,7 +254,7 @@ fn read(import: &InventoryImportArgs) -> Result<Register, CliError> {
     Ok(register)
 }
 
-/// Asks until the answer can be read. An empty line means `usual`.
+/// Prompts until `read` accepts the answer. An empty line selects the default, `usual`.
 fn ask<T>(
     question: &str,
     usual: &str,
@@ -269,6 +272,7 @@ fn ask<T>(
                 )
             })
             .and_then(|()| io::stdin().read_line(&mut answer));
+
         if asked.unwrap_or(0) == 0 {
             return Err(CliError::new(
                 ExitReason::Failure,
@@ -276,6 +280,7 @@ fn ask<T>(
                 "nothing was signed",
             ));
         }
+
         match read(if answer.trim().is_empty() {
             usual
         } else {
@@ -301,7 +306,8 @@ fn given_terms(import: &InventoryImportArgs, now: Timestamp) -> Result<ImportTer
     Ok(terms)
 }
 
-/// Asks for the terms of new systems that no option gave. Scripts from before these options keep working.
+/// Prompts for the terms of new systems that no option has set. Without a terminal, the defaults apply, so that scripts
+/// that don't pass these options keep working.
 fn complete_terms(
     terms: &mut ImportTerms,
     import: &InventoryImportArgs,
@@ -313,11 +319,13 @@ fn complete_terms(
         }
         return Ok(());
     }
+
     if import.scope.is_empty() {
         let question =
             "Where may the new systems run? Type limits such as environment=prod, or everywhere:";
         terms.scope = ask(question, "", ImportTerms::read_scope)?;
     }
+
     if import.review_by.is_none() {
         let usual = date(terms.review_date);
         let question = format!("When are those without a review date reviewed? [{usual}]");
@@ -337,6 +345,7 @@ pub fn run(
     let mut signer = session.signer(&session.key_name(import.signer.as_deref())?)?;
     let view = session.view()?;
     let member = signer.member(&view.state)?;
+
     let plan_in = |state: &althing::State, terms: &ImportTerms| {
         let now = session.now();
         ImportPlan::new(&state.settled(now), Some(member), now, &register, terms).without_totals()
@@ -347,10 +356,12 @@ pub fn run(
         return Err(CliError::usage("inventory.rows", listed(&plan.problems).join("; "))
             .hint("nothing was proposed: correct the file, or import the other rows with --skip-invalid"));
     }
+
     if plan.has(Change::New) {
         complete_terms(&mut terms, import, session)?;
         plan = plan_in(&view.state, &terms);
     }
+
     if !import.dry_run && !plan.today.is_empty() {
         session.confirm(&preview(&plan, &terms).to_string())?;
         session.writable_node()?;
@@ -358,6 +369,7 @@ pub fn run(
         let current = plan_in(&session.view()?.state, &terms);
         plan.today.retain(|system| current.today.contains(system));
     }
+
     if !import.dry_run {
         let (dir, state) = (
             session.dir()?,
@@ -373,6 +385,7 @@ pub fn run(
             sign_unasked(&mut signer, &intent, session)?;
         }
     }
+
     let rows = plan.today.iter().map(|system| ImportedRow {
         subject: &system.subject,
         change: system.change.name(),

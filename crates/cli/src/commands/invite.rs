@@ -97,12 +97,14 @@ pub fn run(
     if let Some(fingerprint) = &invite.confirm {
         return confirm(invite, fingerprint, session, output);
     }
+
     let (state, now) = (session.view()?.state, session.now());
     let expires_at = now.saturating_add(invite.valid_for);
     let invitations = Invitations::new(session.dir()?, &state, now);
     let person = invitations.identify(&invite.person, invite.replace_key)?;
     let earlier = invitations.open_vote(&person.name)?;
     let path = invitations.invite(&person, invite.replace_key, expires_at)?;
+
     if let Some(vote) = earlier {
         session.warn(&format!(
             "vote {} on the earlier key is still open, but this server no longer accepts votes to approve it: \
@@ -113,6 +115,7 @@ pub fn run(
     if !invite.url.starts_with("https://") {
         session.warn("on other computers, passkeys need https and a domain name: give that address with --url");
     }
+
     output.show(&InviteReport {
         name: person.name,
         link: format!("{}{path}", invite.url),
@@ -138,7 +141,7 @@ fn confirm(
             new.weight = invite.weight.unwrap_or(new.weight);
             new.roles.extend(invite.roles.iter().cloned());
         }
-        // A file holds one statement.
+        // A file holds only one statement, so with `--out` the approval is left out.
         Ok(match invite.signing.out {
             Some(_) => Intent::propose(draft),
             None => Intent::propose_and_approve(draft, Default::default()),

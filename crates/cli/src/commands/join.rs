@@ -103,7 +103,7 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    // A first join that was interrupted leaves a copy.
+    // An interrupted first join leaves the directory in `Role::Copy`, which does not count as joined.
     if join.if_missing
         && Installation::at(session.ledger_dir()).role() != Role::Copy
         && let Some(existing) = super::if_missing::existing(session, join.group)?
@@ -111,12 +111,14 @@ pub fn run(
         output.report(&existing);
         return Ok(ExitReason::Ok);
     }
+
     if join.discard_history {
         session.confirm_loss(
             "Replace this replica's history with the host's, even if it lacks signed entries? Whatever they revoked \
              is allowed again.",
         )?;
     }
+
     let from_file = join.token_file.as_deref().map(read_token).transpose()?;
     let token = from_file
         .as_deref()
@@ -130,6 +132,7 @@ pub fn run(
             .map(|name| MachineKey::named(session.keys(), name)),
         discards_history: join.discard_history,
     };
+
     let (node, synced) = session
         .builder()
         .group(join.group)
@@ -138,12 +141,14 @@ pub fn run(
             NodeError::Copy(error) => explain(error),
             error => error.into(),
         })?;
+
     session.report_sync(&node, &synced);
     let points = EnforcementPoints::of(&node);
     points.begin_confirming();
     let view = node.ledger().view().map_err(NodeError::from)?;
     let state = &view.state;
     session.pin_created(&view);
+
     output.report(&JoinReport {
         ledger: state.ledger,
         name: state.name.to_string(),

@@ -257,9 +257,11 @@ fn import(args: &ImportKeyArgs, session: &CliSession, output: &CliOutput) -> Res
         passphrase = given.map_err(|error| std::io::Error::other(error.message.clone()))?;
         Ok(passphrase.clone())
     })?;
+
     if args.passphrase {
         passphrase = Some(ask_for_passphrase(session)?);
     }
+
     let (name, passphrase) = (
         args.name.as_str(),
         passphrase.as_ref().map(|text| text.as_str()),
@@ -333,12 +335,13 @@ fn write_claim(
             (group.unwrap_or(state.ledger), node.transpose()?)
         }
     };
+
     let claimed = claim_own(&arguments.name, node, ledger, session)?;
     let text = serde_json::to_string(&claimed).unwrap_or_default();
     write_text(&arguments.out, &(text + "\n"), output)
 }
 
-/// A newcomer can't fetch the ledger before the admission, so the usual hint to join would lead in a circle.
+/// Replaces the usual hint to join, because a newcomer can't fetch the ledger before being admitted.
 fn without_ledger(failure: CliError, arguments: &ClaimArgs) -> CliError {
     if failure.code != "ledger.not-found" {
         return failure;
@@ -377,8 +380,8 @@ fn holder(name: &str) -> Result<Slug, CliError> {
         .map_err(|error| CliError::usage("member.name", format!("{name:?}: {error}")))
 }
 
-/// A claim in a file, or one that is made on the spot with a key of the user's. `node` is the member that takes the key;
-/// none for a newcomer.
+/// Reads a key claim from `file`. If no such file exists, creates a claim with the user's key of that name. `node` is
+/// the member that will use the key, or `None` for a newcomer.
 pub fn claimed(
     file: &str,
     node: Option<NodeId>,
@@ -390,6 +393,7 @@ pub fn claimed(
         own_key(file, session)?;
         return claim_own(file, node, state.ledger, session);
     }
+
     let text = read_text(path)?;
     serde_json::from_str(&text).map_err(|error| {
         let problem = match PublicKeyExport::read(text.as_bytes()) {
@@ -406,7 +410,7 @@ pub fn claimed(
     })
 }
 
-/// The public part of a key of the user's, where no file has the name.
+/// Returns the user's public key with this name, for an argument that does not name a file.
 fn own_key(name: &str, session: &CliSession) -> Result<PublicKeyExport, CliError> {
     session.keys().public(name).map_err(|error| {
         if !matches!(error.code(), "key.not-found" | "key.name") {
@@ -418,7 +422,7 @@ fn own_key(name: &str, session: &CliSession) -> Result<PublicKeyExport, CliError
     })
 }
 
-/// A public key in a file, or that of a key of the user's.
+/// Reads a public key from `file`. If no such file exists, returns the user's public key of that name.
 pub fn public_key(file: &str, session: &CliSession) -> Result<PublicKeyExport, CliError> {
     let path = Path::new(file);
     if !path.exists() || path.is_dir() {

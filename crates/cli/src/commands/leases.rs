@@ -1,4 +1,4 @@
-//! `althing leases`: the enforcement points of this installation, and the operator's word on those that are gone.
+//! `althing leases`: list this installation's enforcement points, and let the operator clear those that are gone.
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
@@ -63,9 +63,11 @@ impl CommandReport for LeasesReport {
         if self.leases.is_empty() {
             text.line("No model or agent is running under Althing here.");
         }
+
         text.table(table(&self.leases));
         text.append(advice_on_lost(&self.leases));
         text.append(waiting(&self.waiting_wrappers));
+
         if let Some(id) = self.this_machine {
             text.gap()
                 .line(format!("This machine's id is {:.8}.", id.to_string()));
@@ -89,10 +91,11 @@ fn table(leases: &[OpenLease]) -> Table {
         Column::wrapped("status"),
         Column::wrapped("context"),
     ]);
+
     for lease in leases {
         let mut context = Context::default();
         for (key, value) in &lease.context {
-            // A pair that no check would take played no part in the decision.
+            // An invalid pair can't have affected the decision, so it is left out.
             let _ = context.set(key, value);
         }
         table.row([
@@ -224,7 +227,7 @@ fn advice_on_overdue(machines: &[OtherMachine]) -> Text {
     text
 }
 
-/// The first `most` leases as a section of a status. The status of one `subject` does not repeat its name.
+/// The first `most` leases, as a section of `althing status`. The name of `subject` is left out of its own leases.
 pub fn running_here(leases: &[OpenLease], most: usize, subject: Option<&Subject>) -> Text {
     let mut text = Text::new();
     if leases.is_empty() {
@@ -272,17 +275,21 @@ pub fn run(
     if let Some(outage) = session.fetch_database_if_reachable()? {
         session.warn(&format!("{}; using the local cache", escaped(&outage)));
     }
+
     let node = session.node()?;
     if let Some(is_on) = args.confirm {
         session.expect_online()?;
         EnforcementPoints::of(node).set_confirming(is_on)?;
     }
+
     let mut cleared = 0;
     if let Some(id) = &args.clear {
         session.expect_online()?;
-        // After a restore, the original becomes another machine only once this one has confirmed.
+        // After a restore, the original installation is listed as another machine only once this one has confirmed
+        // stops.
         cleared = clear(session.confirming_node()?, id)?;
     }
+
     session.confirming_node()?;
     let machines = EnforcementPoints::of(node).other_machines()?;
     let installations = machines.iter().filter(|machine| machine.signs);
@@ -302,12 +309,14 @@ fn clear(node: &Node, wanted: &str) -> Result<usize, CliError> {
     if wanted == "lost" {
         return Ok(EnforcementPoints::of(node).clear_leases(|_| true)?);
     }
+
     let is_meant = |id: &str| wanted.len() >= 8 && id.starts_with(wanted);
     let mut others = EnforcementPoints::of(node).other_machines()?;
     others.retain(|machine| is_meant(&machine.id.to_string()));
     for machine in &others {
         EnforcementPoints::of(node).retire(machine.id)?;
     }
+
     match others.len() + EnforcementPoints::of(node).clear_leases(is_meant)? {
         0 => {
             let message = format!("'{wanted}' is the id of no lost point and no other machine");

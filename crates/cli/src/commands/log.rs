@@ -65,7 +65,7 @@ pub struct LogArgs {
     follow: bool,
 }
 
-/// Time between two looks of `--follow`.
+/// How often `--follow` checks for new entries.
 const POLL: Duration = Duration::from_millis(500);
 
 /// Runs `althing log`.
@@ -82,6 +82,7 @@ pub fn run(
     if let Some(member) = &log.actor {
         history.filter.actor = Some(actor::id_of(member, session)?);
     }
+
     let mut entries = VecDeque::new();
     history.read(session, |text| {
         if log.reverse {
@@ -91,6 +92,7 @@ pub fn run(
             entries.push_back(text);
         }
     })?;
+
     if entries.is_empty() {
         // A misspelt filter looks like an empty history.
         output.note("no entry matches");
@@ -100,6 +102,7 @@ pub fn run(
     for text in &entries {
         output.text(text)?;
     }
+
     while log.follow && !output.is_cut_off() {
         session.wait_for_more(POLL)?;
         let mut news = String::new();
@@ -109,15 +112,15 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-/// A history as it is read for the log.
+/// Reads the ledger incrementally, and filters and formats its entries for the log.
 struct LoggedHistory {
     filter: EntryFilter,
     subject: Option<Subject>,
     is_json: bool,
-    /// The hashes of the entries that were read. After a failover, a number may stand for another entry.
+    /// The hashes of the entries read so far. A failover can replace entries, so sequence numbers are not enough.
     seen: Vec<althing::Digest>,
-    /// The state, which knows names and proposals. Opening a ledger checks its chain, so that nothing tampered with is
-    /// shown as history; whether it is legal, `verify` says.
+    /// The state, for looking up names and proposals. Opening a ledger checks its hash chain, so tampered entries are
+    /// never shown. Checking the entries against the rules is left to `verify`.
     state: Option<State>,
 }
 
@@ -139,7 +142,7 @@ impl LoggedHistory {
         }
     }
 
-    /// Passes every wanted entry behind the last one that was read to `print`, as text.
+    /// Formats each matching entry after the last one that was read, and passes it to `print`.
     fn read(
         &mut self,
         session: &CliSession,
@@ -164,9 +167,11 @@ impl LoggedHistory {
                 index += usize::from(!is_replaced);
                 Ok(!is_replaced)
             })?;
+
             if !is_replaced {
                 return Ok(());
             }
+
             session.warn(&format!(
                 "a failover has replaced the entries after {index}"
             ));
@@ -174,7 +179,7 @@ impl LoggedHistory {
         }
     }
 
-    /// The entry in a line, where it is wanted. What a newer version wrote always is.
+    /// Formats an entry if it matches the filters. An entry written by a newer version always matches.
     fn describe(&mut self, line: &Line<'_>) -> Option<String> {
         let Ok(entry) = Entry::read(line) else {
             return Some(row(line, Text::of("written by a newer version")));

@@ -1,4 +1,4 @@
-//! One file a command.
+//! The commands, with one module for each.
 
 pub mod authorization;
 pub mod backup;

@@ -94,6 +94,7 @@ impl CommandReport for NodeView {
         for found in &self.evidence {
             lines.push(("evidence", escaped(&found.sentence)));
         }
+
         lines.retain(|(_, value)| !value.is_empty());
         fields(&lines).to_string()
     }

@@ -79,7 +79,7 @@ pub struct OverrideArgs {
 struct BlockReport {
     #[serde(flatten)]
     change: BlockChange,
-    /// As the operator typed it, because a block needs no ledger to look it up in.
+    /// The name as the operator typed it, because a block must work without a ledger to look it up in.
     #[serde(skip)]
     name: String,
 }
@@ -150,7 +150,7 @@ impl CommandReport for OverrideReport {
     }
 }
 
-/// One action of the operator.
+/// The context of one operator action: who acts, why and when.
 struct Operator<'a> {
     session: &'a CliSession,
     local: Installation,
@@ -196,7 +196,8 @@ impl<'a> Operator<'a> {
         resolved.map_err(|error| CliError::usage(error.code(), error.to_string()))
     }
 
-    /// The one blocked subject that has this short name. A mistyped block is not in the ledger.
+    /// Returns the only blocked subject with this short name. A mistyped name can be blocked although the ledger does
+    /// not know it, so `unblock` looks here too.
     fn blocked_as(&self, name: &SubjectName) -> Option<Subject> {
         let readings = [GrantKind::Model, GrantKind::Agent].map(|kind| name.subject(kind));
         let blocks = self.local.blocks().ok()?.into_iter();
@@ -211,7 +212,8 @@ impl<'a> Operator<'a> {
         result.map_err(|error| CliError::file(self.session.ledger_dir(), &error))
     }
 
-    /// Records an action that has taken effect, and returns whether that worked. A full disk must not undo it.
+    /// Records an action that has already taken effect, and returns whether that worked. A failure is only a warning,
+    /// because a full disk must not undo the action.
     fn record(&self, kind: EventKind, extra: &str) -> bool {
         let event = RecordEvent::new(kind, self.now)
             .with_detail(format!("{}{extra}: {}", self.name, self.reason));
@@ -249,6 +251,7 @@ impl<'a> Operator<'a> {
         dismissed.retain(|dropped| {
             !proposal.is_empty() && dropped.proposal.to_string().starts_with(proposal)
         });
+
         let id = dismissed.first().map(|dropped| dropped.proposal);
         let Some(id) = id.filter(|id| dismissed.iter().all(|dropped| dropped.proposal == *id))
         else {
@@ -257,9 +260,11 @@ impl<'a> Operator<'a> {
                 CliError::usage("dropped.unknown", message).hint("`althing status` lists them")
             );
         };
+
         dismissed
             .iter()
             .try_for_each(|dropped| node.dismiss(dropped))?;
+
         let recorded = self.record(
             EventKind::Unblocked,
             &format!(", dismissing the dropped decision {id}"),
@@ -280,6 +285,7 @@ pub fn block(
     let operator = Operator::new(session, args.reason.as_deref())?;
     let subject = operator.resolve(&args.subject)?;
     let mut change = operator.set_block(&subject, true)?;
+
     if std::env::var_os("ALTHING_URL").is_some_and(|url| !url.is_empty()) {
         session.warn(
             "programs that use ALTHING_URL obey that server's blocks; if it serves another directory, \
@@ -292,6 +298,7 @@ pub fn block(
     for warning in &change.warnings {
         session.warn(warning);
     }
+
     output.report(&BlockReport::new(change, &args.subject));
     Ok(ExitReason::Ok)
 }
@@ -334,6 +341,7 @@ pub fn set_override(
         });
         return Ok(ExitReason::Ok);
     };
+
     let until =
         match operator
             .local
@@ -344,6 +352,7 @@ pub fn set_override(
             }
             started => operator.saved(started)?,
         };
+
     let recorded = operator.record(EventKind::OverrideStarted, &format!(", until {until}"));
     output.report(&OverrideReport {
         until: Some(until),

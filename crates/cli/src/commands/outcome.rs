@@ -1,4 +1,4 @@
-//! What became of a vote, for the member who has just signed something about it.
+//! Describes a vote's outcome to the member who has just signed a statement about it.
 
 use althing::authorization::{Permission, Standings};
 use althing::plan::Prospect;
@@ -23,7 +23,7 @@ pub fn verb(kind: GrantKind) -> &'static str {
     }
 }
 
-/// The result first, and then the next step. `recorded` are the numbers of the entries that the command added.
+/// Describes the result, and then the next step. `recorded` has the numbers of the entries that the command added.
 pub fn text(
     state: &SettledState<'_>,
     vote: &ProposalState,
@@ -55,7 +55,7 @@ pub fn text(
     }
 }
 
-/// Where the vote stands that a proposal has repeated.
+/// Describes the existing vote that a new proposal would have duplicated.
 pub fn repeated(state: &SettledState<'_>, vote: &ProposalState) -> Text {
     let id = layout::id(state, vote.id);
     if let Some(end) = &vote.ended {
@@ -90,7 +90,7 @@ fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
         return text;
     }
 
-    // "Passes on…" could be taken for a permission.
+    // On its own, "Passes on…" could be misread as permission to run already.
     let will_pass = matches!(Prospect::of(state, vote), Prospect::PassesAtDeadline { .. });
     let is_denied = |kind, terms: &GrantTerms| {
         Standings::of(state).permission(kind, &terms.subject, state.now) == Permission::Denied
@@ -109,7 +109,7 @@ fn open(state: &SettledState<'_>, vote: &ProposalState, is_new: bool) -> Text {
     text
 }
 
-/// What holds now that a vote has passed.
+/// Describes the effect of a vote that has passed.
 fn passed(state: &State, vote: &ProposalState) -> String {
     let action = &vote.content.action;
     if let Some((kind, terms)) = action.grants() {

@@ -1,4 +1,4 @@
-//! The terminal's way through a plan: prepare it, show it, ask, and commit it.
+//! The signing flow in a terminal: prepare a plan, show it, ask for confirmation, and commit it.
 
 use clap::Args;
 use serde::Serialize;
@@ -96,9 +96,10 @@ pub fn dry_run(
     let public = session.keys().public(key_name)?;
     let member = match present_state(session)?.members.with_key(&public.key) {
         Some((member, _)) => member,
-        // This fails, and says why the key is no member's.
+        // This fails, with an error that explains why the key does not belong to a member.
         None => Plans::of(node).member_of(&session.signer(key_name)?)?,
     };
+
     output.show(&ShownPlan::of(
         &node.prepare(member, intent)?,
         session,
@@ -127,14 +128,14 @@ pub fn agree(
 
     let gap = if asks { "\n" } else { "" };
     session.confirm(&format!("{}{gap}", shown.text))?;
-    // Others may have voted while the member was reading. A stop does not wait to find out.
+    // Others may have voted while the member was reading, so sync again. A stop is urgent and skips this.
     if asks && !intent.is_stop() {
         session.sync_again()?;
     }
     Ok(shown.plan)
 }
 
-/// Starts over whenever the plan has changed between preparing and signing it.
+/// Retries `attempt` whenever the plan has changed between preparing and signing it.
 fn until_unchanged<T>(
     session: &CliSession,
     mut attempt: impl FnMut() -> Result<T, CliError>,
@@ -157,7 +158,7 @@ pub fn sign(
     let mut key = session.signer(&signing.key_name(session)?)?;
     let node = signing.node(session)?;
     let state = present_state(session)?;
-    // Someone who can't sign need not hear what else is wrong.
+    // Check membership first, because other errors are irrelevant to someone who can't sign.
     key.member(&state)?;
 
     let mut intent = intent(&state)?;
@@ -203,7 +204,7 @@ pub fn sign_unasked(
     })
 }
 
-/// Statements that are only kept for the host fail the command, so that a script does not take them for decided.
+/// Fails if the statements are only queued for the host, so that a script does not mistake them for recorded ones.
 fn recorded(mut committed: Committed, session: &CliSession) -> Result<Committed, CliError> {
     let Some(error) = committed.kept.take() else {
         return Ok(committed);

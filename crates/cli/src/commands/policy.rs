@@ -1,4 +1,4 @@
-//! `althing policy`: the requirements for grants beyond those that every group has, and what they mean.
+//! `althing policy`: show the group's additional requirements for grants, and explain their effect.
 
 use std::path::{Path, PathBuf};
 
@@ -43,7 +43,7 @@ pub struct LintArgs {
     file: Option<PathBuf>,
 }
 
-/// Reads a policy, and checks that it can stand.
+/// Reads and validates a policy.
 pub fn read_policy(path: &Path) -> Result<Policy, CliError> {
     let malformed = |problem: String| {
         CliError::usage("policy.invalid", format!("{}: {problem}", path.display()))
@@ -175,6 +175,7 @@ pub fn run(
                 }
                 (found, _) => found?.current.as_ref().clone(),
             };
+
             let mut changes = String::new();
             let mut shown_warnings = Vec::new();
             if let Some(file) = &lint.file {
@@ -186,6 +187,7 @@ pub fn run(
                 shown_warnings = state.preview(&action).warnings;
                 state.policy = policy;
             }
+
             output.show(&LintReport::new(&state, changes, shown_warnings))?;
         }
     }

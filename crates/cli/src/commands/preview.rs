@@ -1,4 +1,4 @@
-//! An action as text, for the commands that sign one without a plan, or only judge it.
+//! Describes an action for commands that sign it without a plan, or only evaluate it.
 
 use althing::{Action, State};
 use althing_views::layout::{Text, bold, escaped};

@@ -88,6 +88,7 @@ impl CommandReport for ListedProposals<'_> {
         if self.list.proposals.is_empty() {
             return "No proposals.\n".to_owned();
         }
+
         let mut table = Table::new([
             Column::fixed("proposal"),
             Column::fixed("status"),
@@ -95,6 +96,7 @@ impl CommandReport for ListedProposals<'_> {
             Column::number("against"),
             Column::wrapped("effect"),
         ]);
+
         for summary in &self.list.proposals {
             let Some(vote) = self.state.proposals.get(summary.proposal_id) else {
                 continue;
@@ -170,11 +172,13 @@ pub fn run(
             let found = session.state(show.past)?;
             let state = found.settled();
             let proposal = resolve::proposal(&state, &show.proposal)?;
+
             let local = found.authorizer().map(|(authorizer, _)| authorizer);
             let names = Names::of(&state);
             let view = ProposalView::of(&state, proposal);
             let content = &proposal.content;
             let files = ProposedFiles::of(&state, &content.action, &content.parameters);
+
             output.show(&ShownProposal {
                 text: details::text(&state, proposal, &view, &files, local),
                 next_step: progress::next_step(&state, &names, proposal),

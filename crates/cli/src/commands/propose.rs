@@ -1,4 +1,4 @@
-//! `althing propose`: put something to the vote. Each kind has a form of its own.
+//! `althing propose`: put something to the vote. Each kind of proposal has its own arguments.
 
 mod files;
 mod group;
@@ -260,7 +260,8 @@ impl Desk<'_> {
                 true => Intent::propose_and_approve(draft, Prose::default()),
                 false => Intent::propose(draft),
             };
-            // An older stop may miss the latest grant, and approving the new one approves its twins anyway.
+            // A stop is proposed even if it repeats an older one, which may not cover the latest grant. Approving the
+            // new stop also approves its duplicates.
             Ok(if is_stop {
                 intent
             } else {

@@ -1,4 +1,4 @@
-//! `althing receipt`: show to others, who have no ledger, who may act.
+//! `althing receipt`: create and verify signed receipts, which prove a grant, a record or a stop without the ledger.
 
 mod disclosure;
 mod stop;
@@ -43,7 +43,7 @@ use althing::values::time::{Seconds, Timestamp};
 use althing_hosting::internal::{CompletedReceipt, CompletionError, Receipts};
 use althing_views::layout::{self, escaped, fields};
 
-/// A stop or a record stays true, so any state record after it will do.
+/// A stop or a record does not go stale, so any state entry after it will do, however old.
 const ANY_AGE: Seconds = Seconds::days(u32::MAX);
 
 /// Prove a grant, a record or a stop to someone who has no ledger.
@@ -124,12 +124,12 @@ struct ShownReceipt {
     kind: GrantKind,
     terms: GrantTerms,
     granted_at: Timestamp,
-    /// `granted`, or why it did not hold by then.
+    /// `granted`, or the reason why the grant did not apply at `as_of`.
     status: CheckReason,
     record: Option<RecordView>,
 }
 
-/// One record, and who signed when that it was there.
+/// One record, with the member who anchored it and the time of that anchor.
 #[derive(Serialize)]
 struct RecordView {
     number: u64,
@@ -160,6 +160,7 @@ impl CommandReport for ShownReceipt {
             lines.insert(1, ("limits", layout::scope(&self.terms.scope)));
         }
         lines.extend(self.trust.fields());
+
         if let Some(it) = &self.record {
             let anchored = format!("by {}, {}", it.anchored_by, layout::time(it.anchored_at));
             let marks = it.data["context"]["althing.ext"]
@@ -174,6 +175,7 @@ impl CommandReport for ShownReceipt {
                 }
                 reason => format!("NOT allowed: {}", escaped(reason.unwrap_or("not judged"))),
             };
+
             lines.extend([
                 (
                     "record",
@@ -224,6 +226,7 @@ fn create(
         Some(named) => stop::create(named, checkpoint, session)?,
         None => create_for_grant(options, checkpoint, session)?,
     };
+
     let completed = Receipts::of(session.node()?).complete(receipt, &session.reader()?);
     let CompletedReceipt {
         file: receipt,
@@ -238,6 +241,7 @@ fn create(
             "earlier checkpoints were not fetched: {error}"
         )));
     }
+
     let text = disclosure::write(&receipt, &RecordLog::at(session.dir()?))?;
     write_text(&options.out, &text, output)?;
 
@@ -272,10 +276,10 @@ fn collect_signatures(
 ) -> Result<Checkpoint, CliError> {
     let node = session.writable_node()?;
     let state = session.view()?.state;
-    // Keys come first: a missing passphrase must not leave an entry behind.
+    // Unlock the keys first, so that a missing passphrase does not leave an unused entry in the ledger.
     let signers = names.iter().map(|name| session.head_key(name, &state));
     let mut signers = signers.collect::<Result<Vec<_>, CliError>>()?;
-    // With several members' keys at hand, a new record costs nobody a signature.
+    // With several members' keys at hand, signing a new state entry is cheap, so an older one is not reused.
     let max_age = if signers.len() > 1 {
         Seconds::ZERO
     } else {
@@ -326,9 +330,11 @@ fn create_for_grant(
     let record = shown
         .as_ref()
         .map(|(_, line, anchor)| (line.clone(), anchor));
+
     if record.is_none() {
         Receipts::of(session.node()?).check_provable(grant)?;
     }
+
     let needs_fresh = state
         .grants
         .lineage(grant)
@@ -338,6 +344,7 @@ fn create_for_grant(
         None if needs_fresh => Seconds::ZERO,
         None => Seconds::HOUR,
     })?;
+
     // The session has just checked every signature.
     let reader = session.reader()?;
     let receipt = Receipt::create(
@@ -350,7 +357,7 @@ fn create_for_grant(
     Ok(receipt.into())
 }
 
-/// One of the member's records, with the grant that it ran under, and the anchor that shows it.
+/// Returns the grant that a record ran under, the record with its inclusion proof, and the earliest anchor covering it.
 fn record(
     number: u64,
     session: &CliSession,
@@ -360,6 +367,7 @@ fn record(
     let missing = |code: &str, message: &str, hint: &str| {
         CliError::new(ExitReason::Refused, code, message).hint(hint)
     };
+
     let verified = records::verify(dir, state)?;
     if number <= verified.deleted {
         let message = format!(
@@ -372,6 +380,7 @@ fn record(
             "pruned records have no receipts",
         ));
     }
+
     let anchors = verified.anchors.into_iter();
     let anchor = anchors
         .filter(|it| it.size >= number)
@@ -384,6 +393,7 @@ fn record(
             "run `althing records anchor`",
         )
     })?;
+
     let shown = records::prove(dir, number, anchor.size)?;
     let stored = records::StoredRecord::read(shown.line.as_bytes())?;
     let grant = stored.grant().or_else(|| stored.event()?.grant());
@@ -412,6 +422,7 @@ pub fn show(
     if let Some(stop) = verified.stop() {
         return stop::show(stop, trust, output);
     }
+
     let (receipt, verified) = for_grant(receipt, &verified)?;
     let grant = verified
         .shown_grant()
@@ -422,11 +433,13 @@ pub fn show(
         CheckReason::Granted if is_frozen => CheckReason::Frozen,
         status => status,
     };
+
     let name = |node| {
         let mut members = receipt.group.members.iter();
         let found = members.find(|it| it.node == node);
         found.map_or_else(|| node.to_string(), |it| it.name.to_string())
     };
+
     let opened = key.map(|key| disclosure::open(receipt, &key)).transpose()?;
     let record = verified.record.as_ref().map(|it| RecordView {
         number: it.seq,
@@ -435,6 +448,7 @@ pub fn show(
         anchored_by: name(it.anchor.node),
         data: opened.unwrap_or_else(|| serde_json::from_str(&it.data).unwrap_or_default()),
     });
+
     output.report(&ShownReceipt {
         ledger: receipt.checkpoint.head().origin.ledger,
         as_of: verified.as_of,
@@ -473,7 +487,8 @@ pub fn read(path: &Path) -> Result<(ReceiptFile, Option<RecordKey>), CliError> {
     })
 }
 
-/// Undoes what editors, shells and mail do to a JSON file. Everything signed is canonical JSON, so no signature suffers.
+/// Restores a receipt that an editor, shell or mail program has re-encoded or reformatted. Signatures are unaffected,
+/// because everything signed is canonical JSON.
 fn as_written(bytes: &[u8]) -> Option<String> {
     if bytes.len() > MAX_RECEIPT_BYTES {
         return None;
@@ -484,7 +499,7 @@ fn as_written(bytes: &[u8]) -> Option<String> {
 
 fn read_bytes(path: &Path) -> Result<Vec<u8>, CliError> {
     let mut bytes = Vec::new();
-    // One byte more than a receipt may have, so that a longer one is refused and not cut.
+    // Read one byte past the limit, so that an oversized receipt is refused instead of truncated.
     let most = MAX_RECEIPT_BYTES as u64 + 1;
     let read = if path == Path::new("-") {
         std::io::stdin().take(most).read_to_end(&mut bytes)
@@ -512,7 +527,7 @@ impl From<NoAnswer> for CliError {
             NoAnswer::FromTheFuture { .. } => "set this machine's clock",
             NoAnswer::TooOld { .. } => "ask for a newer one, or allow more with --max-age",
         };
-        // What may have been ended since is a no, as from the ledger.
+        // The grant may have ended since an old receipt was made, so that exits like a denial from the ledger.
         let exit = match error {
             NoAnswer::TooOld { .. } => ExitReason::Refused,
             _ => ExitReason::Mismatch,

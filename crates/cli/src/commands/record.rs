@@ -1,4 +1,5 @@
-//! `althing record`: put a log of what models and agents did on a chain of its own, judged by the ledger.
+//! `althing record`: import logs of what models and agents did into a separate hash chain, and check each call against
+//! the ledger.
 
 mod dry_run;
 mod options;
@@ -119,6 +120,7 @@ impl CommandReport for ImportReport {
                 lines.push((name, count.to_string()));
             }
         }
+
         if self.assumed_utc > 0 {
             let dependent = plural(self.zone_dependent as usize, "verdict");
             lines.push((
@@ -129,6 +131,7 @@ impl CommandReport for ImportReport {
                 ),
             ));
         }
+
         let reasons = counts.reasons.iter();
         let reasons = reasons.map(|(reason, count)| ("not allowed", format!("{count}, {reason}")));
         lines.extend(reasons);
@@ -156,17 +159,20 @@ pub fn run(
         RecordCommand::FollowUp(log) => (RecordKind::FollowUp, log),
         RecordCommand::OlderLog(log) => return anchor_older(log, session, output),
     };
+
     let mut files: Vec<_> = log.files.iter().chain(&log.follow).cloned().collect();
     if files.is_empty() {
         files.push("-".into());
     }
+
     if log.dry_run {
         dry_run::run(&files, kind, log, session, output)?;
         return Ok(ExitReason::Ok);
     }
+
     let options = Arc::new(log.rows.options(kind)?);
     let node = session.node_for_records()?;
-    // A replica without a server would otherwise never hear of a revocation.
+    // Follow the host during a live import. A replica without a server would otherwise never learn of a revocation.
     let is_live = log.follow.is_some() || !files.iter().all(|path| path.is_file());
     let _follower = is_live
         .then(|| Replication::follow_after_sync(node).map_err(CliError::from))
@@ -177,15 +183,17 @@ pub fn run(
                 })
                 .ok()
         });
+
     let importer = log.importer(&options, node.ledger(), output)?;
     for signal in [SIGTERM, SIGINT] {
         signal_hook::flag::register(signal, importer.stop_flag()).map_err(LogError::from)?;
     }
+
     let report = match &log.follow {
         Some(path) => importer.follow(path),
         None => importer.import(&files),
     };
-    // This ends the writer, which shares ownership of its error.
+    // Drop the importer first: its writer shares the error's `Arc`, which the conversion to `CliError` must unwrap.
     drop(importer);
     output.report(&report?);
     Ok(ExitReason::Ok)
@@ -230,7 +238,7 @@ impl From<LogError> for CliError {
     }
 }
 
-/// Records a log that was kept before.
+/// Verifies an existing audit log and records its hash.
 fn anchor_older(
     log: &OlderLogArgs,
     session: &CliSession,
@@ -245,6 +253,7 @@ fn anchor_older(
         CliError::new(ExitReason::ChainBroken, "record.broken-chain", message).hint(hint)
     }
 })?;
+
     session.view()?;
     let name = log.file.file_name().unwrap_or_default().to_string_lossy();
     found.record(&name, session.dir()?, session.wait(), session.now())?;
@@ -252,7 +261,7 @@ fn anchor_older(
     Ok(ExitReason::Ok)
 }
 
-/// Everything that was found of an older log.
+/// The result of examining an older log.
 #[derive(Serialize)]
 #[serde(transparent)]
 struct OlderLogReport(OlderLog);

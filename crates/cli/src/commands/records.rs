@@ -122,10 +122,11 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-/// Deletes old files, once somebody has agreed.
+/// Deletes old record files, after the user has confirmed.
 fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
-    // Deleting must not hide that they were changed.
+    // Verify first, so that pruning can't hide tampering.
     verify_all(&[session.dir()?.to_owned()], &prune.owner, session)?;
+
     let (dir, now) = (session.dir()?, session.now());
     if prune.before > now {
         let message = format!(
@@ -134,6 +135,7 @@ fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result
         );
         return Err(CliError::usage("records.before", message));
     }
+
     let found = RecordDeletion::find(dir, prune.before, now, session.wait())?;
     let report = PruneReport {
         deleted: found.records,
@@ -145,6 +147,7 @@ fn delete(prune: &PruneArgs, session: &CliSession, output: &CliOutput) -> Result
         session.confirm_loss(&format!("Permanently delete {records}, up to {until}?"))?;
         found.carry_out(now)?;
     }
+
     output.report(&report);
     Ok(())
 }

@@ -55,6 +55,7 @@ pub(super) fn check(
         "host.silent" => error,
         _ => error.hint("check ALTHING_URL, the token (scope check) and the server's /readyz"),
     })?;
+
     if let Some(warning) = json["warning"].as_str() {
         session.warn(&escaped(&format!("{url} says: {warning}")));
     }
@@ -65,6 +66,7 @@ pub(super) fn check(
     {
         denial = FilesDenial::from_server(artifact, &server, &decision.query);
     }
+
     let text = Verdict::new(&decision, context, None, &denial).text(Text::new());
     report(ServerAnswer(json), &denial, text, output);
     Ok(exit(decision.allowed))

@@ -63,6 +63,7 @@ pub(super) fn submit(
 ) -> Result<(), CliError> {
     let (checkpoint, view) = (read(&args.file)?, session.view()?);
     check_head(checkpoint.head(), &view, session)?;
+
     let (files, size) = (session.files()?, checkpoint.head().tree.size);
     let then = session.state(PastArgs {
         at: Some(HistoryPoint::Seq(size)),
@@ -77,12 +78,14 @@ pub(super) fn submit(
                 .hint("have the host run `althing checkpoint sign FILE --as NAME`"),
         );
     }
+
     let witness = HttpHost::new(&args.url, Vec::new()).map_err(CopyError::from)?;
     let witnessed = Cell::new(0);
     let signed = witness.witness_for_host(&checkpoint, host, |from| {
         witnessed.set(from);
         consistency(&files, from, size)
     });
+
     let signed = signed.map_err(|error| {
         let (witnessed, entries) = (witnessed.get(), view.head.seq);
         let compare = "compare this ledger with the other members' using `althing diff`";
@@ -99,5 +102,6 @@ pub(super) fn submit(
             })
         }
     })?;
+
     write_text(&args.file, &signed.to_string(), output)
 }

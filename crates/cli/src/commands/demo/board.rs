@@ -41,7 +41,7 @@ const PASSES: &[Vote] = &[
     ("privacy", Approve, ""),
 ];
 
-/// Name, owner, purpose and risk class.
+/// The approved systems, each as `name|owner|purpose|risk class`.
 const APPROVED: [(ProposalKind, &str); 5] = [
     (
         AuthorizeModel,
@@ -117,7 +117,7 @@ pub(super) fn serve(
     board.decide_history()?;
     board.record_use()?;
 
-    // From here on the clock runs, or the stop would seem to take as long as the visitor did.
+    // Use the real clock from here on. Otherwise the time that the visitor takes to vote would count as stop latency.
     let mut global = board.arguments(0, &["status"])?.global;
     global.now = None;
     let session = CliSession::new(&global)?;
@@ -131,6 +131,7 @@ pub(super) fn serve(
         None,
         operator,
     )?;
+
     let config = ServerConfig {
         listen: SocketAddr::from(([127, 0, 0, 1], 0)),
         machine: session.machine_key()?,
@@ -171,7 +172,7 @@ pub(super) fn serve(
             live.map(drop)
         });
         althing_server::serve_node(config, Default::default(), open, move |address| {
-            // The receiver waits for nothing else, so it is there.
+            // The receiver is blocked on this message, so the send can't fail.
             let _ = listening.send(address);
         })?;
         drop(serving);
@@ -182,7 +183,7 @@ pub(super) fn serve(
     })
 }
 
-/// A server ignores a closed terminal, but the demo must not stay behind unseen.
+/// Turns SIGHUP into SIGTERM. A server ignores SIGHUP, but the demo must not keep running after its terminal closes.
 fn end_on_hangup() -> io::Result<()> {
     let (mut hangups, handler) = UnixStream::pair()?;
     pipe::register(SIGHUP, handler)?;
@@ -244,8 +245,10 @@ impl Board<'_> {
             kind,
             fields.map(|(name, value)| (name.to_owned(), value.to_owned())),
         );
+
         let intent = Intent::propose(form.draft().map_err(failed)?);
         let opened = sign_unasked(&mut session.signer("medicine")?, &intent, &session)?;
+
         for proposal in opened.proposals {
             for (member, decision, reason) in votes {
                 let intent = Intent::vote(proposal, *decision, reason.parse().map_err(failed)?);
@@ -262,6 +265,7 @@ impl Board<'_> {
             init.extend(["--founder", member]);
         }
         self.run(60, &init)?;
+
         for (system, days_ago) in APPROVED.into_iter().zip([59, 52, 45, 40, 33]) {
             self.decide(
                 days_ago,
@@ -270,6 +274,7 @@ impl Board<'_> {
                 PASSES,
             )?;
         }
+
         let screening = (
             AuthorizeModel,
             "Applicant screening|Human resources|Ranks job applications|high",
@@ -374,6 +379,7 @@ impl Board<'_> {
                 ],
             )?;
         }
+
         let session = self.session(0)?;
         let stopped = self
             .ago(6)

@@ -1,4 +1,4 @@
-//! What the story's people do to files without Althing.
+//! File operations that the demo performs directly, without Althing.
 
 use std::fs;
 use std::io;

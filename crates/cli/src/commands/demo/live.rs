@@ -1,5 +1,5 @@
-//! What really runs behind `althing demo --serve`: a process under `althing run`, and the other members' servers,
-//! which confirm its stop and cosign the proof.
+//! The processes behind `althing demo --serve`: a stand-in model under `althing run`, and the other members' servers,
+//! which confirm its stop and cosign the receipt.
 
 use std::io::{self, BufRead as _, BufReader};
 use std::path::Path;
@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use super::members::{Host, hand_over_machine_key};
 
-/// The processes, which end when this is dropped, or with the thread that started them.
+/// The child processes. They end when this value is dropped, or when the thread that started them ends.
 pub(super) struct Live {
     /// The process that stands in for the model.
     pub(super) model: u32,
@@ -34,7 +34,7 @@ impl Live {
             processes.push(server);
         }
 
-        // It reads from a pipe, so it ends with the demo whatever happens.
+        // The stand-in model reads from a pipe, so it exits when the demo does, even after a crash.
         let run = [
             "run",
             subject,

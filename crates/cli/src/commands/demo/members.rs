@@ -32,11 +32,12 @@ fn at_member(name: &str, command: &str) -> String {
 }
 
 impl DemoStage<'_> {
-    /// A server takes only the real time, so a demo with `--now` has no other members.
+    /// Starts the host's server and lets these members join. A server needs the real clock, so `--now` skips this.
     pub(super) fn join(&mut self, names: &[&str]) -> Result<(), CliError> {
         if self.now.is_some() {
             return Ok(());
         }
+
         let serve = self.althing("serve --listen 127.0.0.1:0 --log off --grace 1 --json");
         let mut serve = serve.map_err(failed)?;
         let mut host = Host(serve.stdout(Stdio::piped()).spawn().map_err(failed)?);
@@ -47,10 +48,12 @@ impl DemoStage<'_> {
                 .map_err(failed)?;
         }
         self.host = Some(host);
+
         let report: serde_json::Value = serde_json::from_str(&line).unwrap_or_default();
         let url = report["url"].as_str();
         let url =
             url.ok_or_else(|| off_script(format!("the host's server did not start: {line}")))?;
+
         for name in names {
             hand_over_machine_key(self.dir, name).map_err(failed)?;
             self.run(&at_member(name, &format!("join {url}")), ExitReason::Ok)?;

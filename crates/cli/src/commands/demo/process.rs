@@ -20,7 +20,7 @@ pub(super) fn althing() -> io::Result<Command> {
     let mut althing = tied_to_this_thread()?;
     althing.arg(std::env::current_exe()?);
 
-    // The user's own settings are for another ledger, and their paths would start from another directory.
+    // The user's `ALTHING_*` settings are for another ledger, and relative paths in them would resolve differently.
     for (name, _) in std::env::vars_os() {
         if name.to_string_lossy().starts_with("ALTHING_") {
             althing.env_remove(name);
@@ -39,16 +39,18 @@ impl DemoStage<'_> {
     pub(super) fn start_process(&mut self, command: &str) -> Result<(), CliError> {
         self.prompt(&format!("althing {command} &"))?;
         let mut althing = self.althing(command).map_err(failed)?;
-        // It reads from this pipe, so it ends with the demo whatever happens.
+        // The stand-in model reads from this pipe, so it exits when the demo does, even after a crash.
         althing.stdin(Stdio::piped()).stdout(Stdio::piped());
         althing.stderr(Stdio::null());
         let mut process = althing.spawn().map_err(failed)?;
+
         let mut line = String::new();
         if let Some(stdout) = &mut process.stdout {
             BufReader::new(stdout)
                 .read_line(&mut line)
                 .map_err(failed)?;
         }
+
         let id = line.split_whitespace().last();
         self.process = id.map(|id| Model {
             wrapper: process,
@@ -61,6 +63,7 @@ impl DemoStage<'_> {
         let process = self.process.take();
         let mut process =
             process.ok_or_else(|| off_script("the model did not start".to_owned()))?;
+
         let started = Instant::now();
         while process.wrapper.try_wait().map_err(failed)?.is_none() && started.elapsed() < TIMEOUT {
             std::thread::sleep(Duration::from_millis(5));
@@ -68,6 +71,7 @@ impl DemoStage<'_> {
         if process.wrapper.wait().map_err(failed)?.code() != Some(3) {
             return Err(off_script("the vote did not stop the model".to_owned()));
         }
+
         let millis = started.elapsed().as_millis();
         self.remark(format!(
             "Process {} was gone {millis} ms after the vote, and `althing run` exited with 3.",

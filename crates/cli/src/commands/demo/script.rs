@@ -8,7 +8,7 @@ pub(super) enum DemoScene {
     Says(&'static str),
     /// These people make their keys.
     MakeKeys(&'static [&'static str]),
-    /// Somebody runs a command, which ends like this. The first line of its result is shown.
+    /// Somebody runs a command, which must exit for the given reason. The first line of its result is shown.
     Runs(&'static str, ExitReason),
     /// Somebody signs, and the whole plan is shown.
     Reviews(&'static str),
@@ -69,7 +69,8 @@ pub(super) const STORY: &[DemoScene] = &[
         Ok,
     ),
     CopiesKey("lab"),
-    // The copy signs first. Once the ledger has a ballot, the next is dated after it, and only changes the vote.
+    // The copied key signs first. Otherwise its ballot would be dated after the recorded one, and would count as a
+    // changed vote instead of equivocation.
     SignsAtOnce([
         "vote pharmacy approve --as lab --keys copied --out ballot.json",
         "vote pharmacy reject --as lab",
@@ -108,7 +109,7 @@ pub(super) const STORY: &[DemoScene] = &[
 ];
 
 impl DemoScene {
-    /// How many commands of `althing` it shows.
+    /// The number of `althing` commands that this scene shows.
     pub(super) const fn commands(&self) -> usize {
         match self {
             SignsAtOnce(commands) => commands.len(),

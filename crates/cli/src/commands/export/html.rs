@@ -20,7 +20,7 @@ use althing_views::layout::escaped;
 use althing_views::pages::{self, LedgerDocument};
 use althing_views::timeline::TimelineReader;
 
-/// A page holds the ledger's lines up to so many bytes; a browser has to hold all of them at once.
+/// The largest ledger whose lines are embedded in the page. The browser has to keep all of them in memory.
 const MAX_EMBEDDED_BYTES: u64 = 32 << 20;
 
 /// The page's file name in a directory.
@@ -38,6 +38,7 @@ pub(super) fn run(
     let checkpoint = checkpoint
         .map(|file| held(file, view, session))
         .transpose()?;
+
     let reader = session.reader()?;
     let keeps_lines = reader.bytes() <= MAX_EMBEDDED_BYTES;
     if !keeps_lines {
@@ -46,6 +47,7 @@ pub(super) fn run(
             MAX_EMBEDDED_BYTES >> 20
         ));
     }
+
     let timeline = TimelineReader {
         state: &view.state,
         filter: &EntryFilter::default(),
@@ -61,6 +63,7 @@ pub(super) fn run(
         history.extend(timeline.row(seq, raw));
         Ok(true)
     })?;
+
     let state = SettledState::at_hand(&view.state, authorizer.state(), authorizer.now())
         .with_denials(&authorizer);
     let mut document = LedgerDocument::of(
@@ -70,6 +73,7 @@ pub(super) fn run(
         history,
         checkpoint,
     );
+
     for why in &mut document.authorizations {
         let (subject, context) = (why.check.subject.clone(), Context::default());
         let question = Question::new(why.check.kind, &subject, &context);
@@ -83,6 +87,7 @@ pub(super) fn run(
             }
         }
     }
+
     let page = pages::file(&document);
     match export.out.as_deref() {
         Some(dir) if dir.is_dir() => write_into(dir, &page, output)?,
@@ -92,7 +97,7 @@ pub(super) fn run(
     Ok(ExitReason::Ok)
 }
 
-/// Writes the page under its own name, in the place of an older one but never through a link.
+/// Writes the page as `audit.html` in `dir`. An older file is replaced, but a symbolic link is never followed.
 fn write_into(dir: &Path, page: &str, output: &CliOutput) -> Result<(), CliError> {
     let path = files::resolve(dir).join(FILE_NAME);
     files::remove_if_there(&path)

@@ -50,7 +50,7 @@ impl CommandReport for ExportReport {
 }
 
 pub(super) fn run(dir: &Path, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
-    // Files that are there already would be handed over too, and might be an installation's own.
+    // Existing files would be handed to the auditor too, and might belong to an installation.
     if dir.read_dir().is_ok_and(|mut names| names.next().is_some()) {
         let message = format!("{} is not empty", dir.display());
         return Err(CliError::usage("export.not-empty", message).hint("name a new directory"));
@@ -63,7 +63,7 @@ pub(super) fn run(dir: &Path, session: &CliSession, output: &CliOutput) -> Resul
     let log = RecordLog::at(source);
     log.export(dir)?;
 
-    // The log may have grown meanwhile, so the account is that of the copy.
+    // The log may have grown meanwhile, so completeness is computed from the exported copy.
     let state = LedgerView::open(dir, &MlDsaVerifier)?.state;
     let owners = Vec::from_iter(verified.iter().filter_map(|log| log.audit.member));
     let copy = RecordLog::at(dir);

@@ -31,11 +31,12 @@ pub(super) fn run(
     Ok(ExitReason::Ok)
 }
 
-/// Writes the files of a ledger that verifies, as if it had always been kept there. Returns the number of entries.
+/// Verifies the ledger and writes its segment files to `dir`. Returns the number of entries.
 pub(super) fn write(dir: &Path, session: &CliSession, output: &CliOutput) -> Result<u64, CliError> {
     check(session, output)?;
     let source = session.reader()?;
     let mut copy = open_copy(dir, OpenOptions::default())?;
+
     // Marked first, so that an interrupted export can't pass for the host's ledger.
     let state = session.view().ok().map(|view| view.state);
     if !session.mark_copy(dir, state.as_deref())? {
@@ -44,6 +45,7 @@ pub(super) fn write(dir: &Path, session: &CliSession, output: &CliOutput) -> Res
             .mark_export(entries)
             .map_err(|error| CliError::file(dir, &error))?;
     }
+
     append_all(&source, &mut copy)?;
     Ok(copy.head().seq)
 }

@@ -35,6 +35,7 @@ pub(super) fn run(
     let new = (!args.remove)
         .then(|| new_passphrase(args, session))
         .transpose()?;
+
     keys.set_passphrase(name, &key, new.as_ref().map(|text| text.as_str()))?;
     let export = keys.public(name)?;
     if new.is_some() && export.machine_key.is_none() {
@@ -43,6 +44,7 @@ pub(super) fn run(
              `althing key new` and `althing rotate-key` replace it with one that has",
         );
     }
+
     output.note("backups of the key file are unchanged");
     output.report(&KeyReport::new(name, &export, new.is_some(), session));
     Ok(())
@@ -60,6 +62,7 @@ fn new_passphrase(
         return Err(failed("no new passphrase was given")
             .hint("use --new-passphrase-file FILE, or --remove"));
     }
+
     let ask = |prompt| {
         let typed = rpassword::prompt_password(prompt).map(Zeroizing::new);
         typed.map_err(|error| failed(&error.to_string()))

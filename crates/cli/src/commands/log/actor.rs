@@ -1,4 +1,4 @@
-//! The member that `log --actor` or `replay --without` means.
+//! Resolves the member named by `log --actor` or `replay --without`.
 
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -12,7 +12,7 @@ use althing_views::moment::MomentViews as _;
 /// The id of the only member that ever had this name, so that a filter also finds its entries under other names. An id
 /// or id prefix is returned as it is.
 ///
-/// This reads the entries instead of asking the rules, because the log also shows ledgers that they refuse.
+/// This reads the entries directly instead of replaying them, because the log also shows ledgers that break the rules.
 pub fn id_of(text: &str, session: &CliSession) -> Result<String, CliError> {
     let mut names = Vec::new();
     each_line(&session.reader()?, |raw| {

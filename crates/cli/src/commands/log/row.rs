@@ -37,7 +37,8 @@ pub(super) fn row(line: &Line<'_>, happened: Text) -> String {
     text.to_string()
 }
 
-/// Terms appear where they are proposed and where they take effect. Other entries refer to the proposal.
+/// Describes an event. Terms are spelled out where they are proposed and where they take effect; other entries only
+/// refer to the proposal.
 pub(super) fn what_happened(event: &Event, state: &State) -> Text {
     let Some(vote) = event.proposal().and_then(|id| state.proposals.get(id)) else {
         return Text::of(escaped(&EventSummary::of(event, state).to_string()));

@@ -25,12 +25,12 @@ const SHORT_DIGEST: usize = 8;
 pub struct NamedFiles {
     /// The paths and whole digests, each as it was typed.
     pub read: Vec<(String, Artifact)>,
-    /// The beginnings of digests, which the ledger has to complete.
+    /// Digest prefixes, which are looked up in the ledger.
     prefixes: Vec<String>,
 }
 
 impl NamedFiles {
-    /// Hashing can take minutes, so it comes before the proposal is dated.
+    /// Hashes the named files. That can take minutes, so it is done before the proposal gets its timestamp.
     pub fn read(values: &[String]) -> Result<Self, CliError> {
         let mut read = Vec::new();
         let mut prefixes = Vec::new();
@@ -99,7 +99,8 @@ impl NamedFiles {
 
 /// The only digest in the ledger that begins with `prefix`, and the values that bind its file names.
 fn known_values<'a>(state: &'a State, prefix: &str) -> Result<BTreeSet<&'a str>, CliError> {
-    // The newest grant says how the files are named. A mere proposal does so only if there is no grant.
+    // Later scopes overwrite earlier ones, so the newest grant supplies the layout. A proposal that has not passed
+    // supplies it only if there is no grant.
     let (passed, others): (Vec<_>, Vec<_>) = state
         .proposals
         .iter()
@@ -113,7 +114,7 @@ fn known_values<'a>(state: &'a State, prefix: &str) -> Result<BTreeSet<&'a str>,
         }
     }
 
-    // Eight digits can be forged, so none of several matches is preferred.
+    // An attacker can find a digest with the same eight-digit prefix, so an ambiguous prefix is refused.
     let (digest, scope) = match (scopes.pop_first(), scopes.len()) {
         (Some(only), 0) => only,
         (found, _) => {

@@ -1,4 +1,4 @@
-//! Forms of proposals about members, keys and the policy.
+//! The arguments of proposals about members, keys and the policy.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,4 @@
-//! `althing propose renew`: the same grant again, or the same limits for another version, in place of the old one.
+//! `althing propose renew`: replace a grant with one that has the same limits, optionally for another version.
 
 use std::collections::BTreeSet;
 
@@ -139,6 +139,7 @@ impl RenewalArgs {
             (None, None, Some(_)) => (None, old.expires_at),
             (duration, end, _) => (duration, end),
         };
+
         let terms = GrantTerms {
             duration_seconds,
             expires_at,
@@ -174,11 +175,12 @@ impl RenewalArgs {
         Ok((grant.terms.subject.clone(), Some(id)))
     }
 
-    /// Expired grants are considered only if no other is left, and revoked ones never.
+    /// Finds the grant to renew. Expired grants are considered only if there is no current one, and revoked ones never.
     fn old_grant<'a>(&self, state: &'a State) -> Result<(GrantId, &'a Grant), CliError> {
         let (subject, chosen) = self.subject_and_grant(state)?;
         let kinds = GrantKind::ALL.iter();
         let standing = kinds.flat_map(|kind| state.grants.standing(*kind, &subject));
+
         let settled = SettledState::new(state, state.now);
         let (expired, current): (Vec<_>, Vec<_>) = standing
             .filter(|id| chosen.is_none_or(|chosen| chosen == *id))
@@ -186,6 +188,7 @@ impl RenewalArgs {
             .filter(|(id, grant)| GrantView::of(&settled, *id, grant).ended_by.is_none())
             .partition(|(_, grant)| grant.state(state.now) == CheckReason::Expired);
         let candidates = if current.is_empty() { expired } else { current };
+
         let subject = layout::name(state, &subject);
         let (code, message, hint) = match candidates[..] {
             [only] => return Ok(only),
@@ -207,7 +210,8 @@ impl RenewalArgs {
     }
 }
 
-/// Whether a grant's folder was proposed without its list. The ledger is permanent, so an upgrade lists no names either.
+/// Returns whether a grant's folder was proposed without its file list. An upgrade then omits the list too, because
+/// names can't be removed from the ledger later.
 fn hides_file_names(state: &State, grant: GrantId) -> bool {
     state.proposals.get(grant).is_some_and(|vote| {
         let known = ProposedFiles::of(state, &vote.content.action, &vote.content.parameters);
@@ -216,7 +220,7 @@ fn hides_file_names(state: &State, grant: GrantId) -> bool {
     })
 }
 
-/// Keeps the old title, by which lists tell a subject's grants apart.
+/// Derives the title from the old one, because lists use titles to tell a subject's grants apart.
 fn default_title(state: &State, id: GrantId, old: &Grant) -> Result<Title, CliError> {
     const PREFIX: &str = "Renewal: ";
     let content = state.proposals.get(id).map(|vote| &vote.content);
@@ -231,7 +235,7 @@ fn default_title(state: &State, id: GrantId, old: &Grant) -> Result<Title, CliEr
     suggested.map_err(|error| CliError::usage("usage", error.to_string()))
 }
 
-/// A delegation follows its parent through that agent's own renewals.
+/// Follows a grant's renewals to the newest one, so that a renewed delegation gets its parent's current grant.
 fn latest_renewal(state: &State, grant: GrantId) -> GrantId {
     let renewals = std::iter::successors(Some(grant), |id| {
         let old = state.grants.get(*id)?;

@@ -1,4 +1,4 @@
-//! Forms of proposals about grants and freezes.
+//! The arguments of proposals about grants and freezes.
 
 use std::collections::BTreeSet;
 
@@ -88,6 +88,7 @@ impl GrantArgs {
             let typed = input::pairs(option).map_err(invalid)?;
             pairs.extend(typed.iter().map(|(key, value)| format!("{key}={value}")));
         }
+
         files.add_to_scope(state, &mut scope)?;
         each_pair("proposal.scope", "--scope", &pairs, |key, value| {
             scope.allow(key, value)
@@ -112,6 +113,7 @@ impl DelegationArgs {
         let scope = state.grants.get(parent).map(|grant| &grant.terms.scope);
         let mut dimensions = scope.into_iter().flat_map(Scope::dimensions);
         let listed = dimensions.find(|(key, _)| key.as_str() == ARTIFACT);
+
         // A delegation may list only values that its parent lists, and the parent may have no layout.
         let mut files = files.clone();
         for (_, artifact) in &mut files.read {
@@ -122,6 +124,7 @@ impl DelegationArgs {
                 *artifact = artifact.digest().into();
             }
         }
+
         let terms = self.terms.terms(state, GrantKind::Delegation, &files)?;
         Ok(Action::Delegation { parent, terms })
     }

@@ -31,6 +31,7 @@ pub fn write(receipt: &ReceiptFile, log: &RecordLog) -> Result<String, CliError>
     let Some(entry) = receipt.grant_receipt().and_then(|it| it.record.as_ref()) else {
         return Ok(text);
     };
+
     let Some(key) = log
         .open(&StoredRecord::read(entry.line.as_bytes())?)?
         .key()
@@ -38,6 +39,7 @@ pub fn write(receipt: &ReceiptFile, log: &RecordLog) -> Result<String, CliError>
     else {
         return Ok(text);
     };
+
     let wrapped = serde_json::from_str(&text).and_then(|receipt| {
         serde_json::to_string(&Disclosure {
             format: Format::First,

@@ -46,6 +46,7 @@ impl CommandReport for ShownStop<'_> {
                 Vec::from_iter(grants.iter().map(|grant| grant.short())).join(", ")
             ),
         };
+
         let mut lines = vec![("decision", decision)];
         for (subject, digests) in &self.stop.artifacts {
             let weights = digests
@@ -58,6 +59,7 @@ impl CommandReport for ShownStop<'_> {
             ("members as of", layout::time(self.stop.as_of)),
         ]);
         lines.extend(self.trust.fields());
+
         fields(&lines)
             .line(CAVEAT)
             .line(COVERAGE)
@@ -82,9 +84,11 @@ pub fn create(
         Some(stop) => stop.proposal,
         None => resolve::stop(authorizer.state(), named)?.id,
     };
+
     let stop = Receipts::of(node).await_stop(proposal)?;
     let checkpoint = checkpoint(super::ANY_AGE)?;
     let confirmations = stop.await_confirmations()?;
+
     // The session has just checked every signature.
     let reader = session.reader()?;
     let receipt = StopReceipt::create(

@@ -1,4 +1,4 @@
-//! Whom the reader of a receipt trusts: the options, or what this machine remembers.
+//! Chooses the trust anchor for a receipt, from the options or from the groups that this machine remembers.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -19,7 +19,7 @@ use althing::storage::files;
 use althing::{LedgerId, MlDsaVerifier};
 use althing_views::layout::{Text, dim, escaped};
 
-/// Room for the keys of the largest group.
+/// The size limit for a remembered group's file, enough for the keys of the largest group.
 const MAX_GROUP_BYTES: u64 = 128 << 20;
 
 /// The fields that say what a verified receipt rests on.
@@ -68,8 +68,8 @@ impl TrustView {
     }
 }
 
-/// Verifies a receipt from `members`, or else from the newest group that is known of the ledger `group`, and remembers
-/// the group that it leads to.
+/// Verifies a receipt against `members`, or else against the newest known membership of the ledger `group`. If the
+/// receipt proves a newer membership, that is remembered.
 pub fn verify(
     receipt: &ReceiptFile,
     group: Option<LedgerId>,
@@ -83,6 +83,7 @@ pub fn verify(
         Some(own) => Some(own),
         None => memory.as_deref().map(load).transpose()?.flatten(),
     };
+
     let anchor = match (members, remembered.clone()) {
         (Some(file), _) => TrustAnchor::Members(read_members(file)?),
         (None, Some(known)) => TrustAnchor::Remembered(known),
@@ -91,11 +92,12 @@ pub fn verify(
         }
         (None, None) => return Err(NoAnswer::NoTrust.into()),
     };
+
     let verified = receipt.verify(&anchor, &MlDsaVerifier);
     let verified = verified.map_err(|error| explain(error, &anchor, memory.as_deref()))?;
 
     if let (TrustAnchor::Members(_), Some(known)) = (&anchor, &remembered) {
-        // The list decides, but an outdated one must not replace what is remembered.
+        // The `--members` list decides the result, but an outdated list must not replace the remembered group.
         let known = TrustAnchor::Remembered(known.clone());
         if let Err(error) = receipt.verify(&known, &MlDsaVerifier) {
             let error = explain(error, &known, memory.as_deref());
@@ -104,6 +106,7 @@ pub fn verify(
             return Ok(verified);
         }
     }
+
     if let Some(newest) = verified.trust().newest_group()
         && remembered.is_none_or(|known| newest.is_newer_than(&known))
         && let Err(error) = store(newest, memory)
@@ -115,7 +118,7 @@ pub fn verify(
     Ok(verified)
 }
 
-/// The members in this machine's own copy of the ledger, which no receipt can overrule.
+/// The members according to this machine's own replica of the ledger, which no receipt can overrule.
 fn own_group(ledger: LedgerId, session: &CliSession) -> Result<Option<KnownGroup>, CliError> {
     let dir = session.ledger_dir();
     let pinned = session.memory().of_path(dir)?;
@@ -137,7 +140,7 @@ fn read_members(file: &Path) -> Result<KnownGroup, CliError> {
     })
 }
 
-/// A file that can't be read is an error, because it might contradict the receipt.
+/// Loads a remembered group. An unreadable file is an error, because it might contradict the receipt.
 fn load(file: &Path) -> Result<Option<KnownGroup>, CliError> {
     let text = files::read_if_there(file, MAX_GROUP_BYTES);
     let text = text.map_err(|error| CliError::file(file, &error))?;
@@ -155,7 +158,7 @@ fn store(group: &KnownGroup, file: Option<PathBuf>) -> io::Result<()> {
     files::replace(&file, 0o600, &serde_json::to_vec(group)?)
 }
 
-/// Adds the way out, which depends on the anchor.
+/// Adds a hint on how to proceed, which depends on the trust anchor.
 fn explain(error: ReceiptFileError, anchor: &TrustAnchor, memory: Option<&Path>) -> CliError {
     let hint = match (&error, anchor, memory) {
         (ReceiptFileError::Conflict { .. }, _, Some(file)) => format!(

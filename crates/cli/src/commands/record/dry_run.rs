@@ -20,7 +20,7 @@ const SHOWN_CALLS: usize = 5;
 const SHOWN_PATHS: usize = 40;
 const SHOWN_CHARS: usize = 300;
 
-/// The rows of a file among which the first calls are looked for.
+/// How many rows at the start of a file are searched for calls to preview.
 const SEARCHED_ROWS: usize = 200;
 
 #[derive(Serialize)]
@@ -34,7 +34,7 @@ struct Total {
 struct CallPreview {
     #[serde(flatten)]
     fields: IndexMap<&'static str, Option<String>>,
-    /// Only the last preview has the totals of all files, and what they leave out.
+    /// The verdict totals of all files. Only the last preview has these and `unmapped`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     verdicts: Vec<Total>,
     #[serde(flatten)]
@@ -105,6 +105,7 @@ impl CommandReport for CallPreview {
             }
             table
         }
+
         if self.verdicts.is_empty() {
             // The next call follows.
             return format!("{text}\n");
@@ -129,9 +130,11 @@ pub(super) fn run(
     let draft = draft
         .map(|path| write_draft(path, paths, kind, log, session, output))
         .transpose()?;
+
     let (options, placeholder) = log.rows.options_for_preview(kind)?;
     let options = &Arc::new(options);
     let files = Vec::from_iter(paths.iter().filter(|path| path.is_file()).cloned());
+
     let mut previews = Vec::new();
     let mut total = LogReport::default();
     let mut refusal = placeholder.map_or(Ok(()), Err);
@@ -153,12 +156,14 @@ pub(super) fn run(
         )?);
         Ok(())
     });
+
     let mut unmapped = None;
     if !files.is_empty() && session.view().is_ok() {
         let importer = log.importer(options, session.node_for_records()?.ledger(), output)?;
-        // A file that can't be read has its error from `judge`.
+        // `judge` has already produced the error for a file that can't be read.
         unmapped = importer.lenient(true).unmapped(&files).ok();
     }
+
     let count = previews.len();
     for (index, fields) in previews.into_iter().enumerate() {
         let is_last = index + 1 == count;
@@ -174,6 +179,7 @@ pub(super) fn run(
             unmapped: unmapped.take_if(|_| is_last),
         })?;
     }
+
     draft.inspect(|summary| output.note(summary.trim_end()));
     refusal.and(judged)
 }
@@ -199,11 +205,13 @@ fn write_draft(
         )
         .hint("save a part of the log to a file"));
     }
+
     let options = Arc::new(log.rows.without_mapping(kind)?);
     let importer = log.importer(&options, session.node_for_records()?.ledger(), output)?;
     let text = importer.draft_mapping(logs)?;
     let written = File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes()));
     written.map_err(|error| CliError::file(path, &error))?;
+
     let open = text
         .lines()
         .enumerate()
@@ -256,6 +264,7 @@ fn judge(
         session.warn(&format!("the rows were not checked: {}", error.message));
         return Ok(LogReport::default());
     }
+
     let ledger = session.node_for_records()?.ledger().clone();
     if path.is_file() {
         let importer = log.importer(options, &ledger, output)?;
@@ -266,7 +275,8 @@ fn judge(
         }
         return Ok(report?);
     }
-    // A stream may never end.
+
+    // A stream may never end, so only its first rows are judged.
     let authorizer = ledger
         .authorizer()
         .map_err(|error| RecordsError::Ledger(error.into()))?;

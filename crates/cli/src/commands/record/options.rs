@@ -111,7 +111,8 @@ impl RowArgs {
         }
     }
 
-    /// Also accepts a draft that still has placeholders, and returns the error for the first of them.
+    /// Builds the options, accepting a draft mapping that still has placeholders. The error for the first placeholder
+    /// is returned alongside them.
     pub fn options_for_preview(
         &self,
         kind: RecordKind,
@@ -165,6 +166,7 @@ impl RowArgs {
             })?,
             None => BTreeMap::new(),
         };
+
         let fields = [
             (LogMember::About, &self.about),
             (LogMember::Model, &self.model),
@@ -179,6 +181,7 @@ impl RowArgs {
         } else {
             GrantKind::Model
         };
+
         Ok(LogForm {
             context: context_of(&self.context, self.artifact.as_deref())?,
             subjects: subjects

@@ -10,7 +10,7 @@ use althing_views::layout::escaped;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 
-/// Returns to the start of the line and clears it. It is empty unless writing to a terminal.
+/// Clears the progress line when dropped. The escape sequence is empty unless standard error is a terminal.
 struct Eraser(&'static str);
 
 impl Drop for Eraser {

@@ -16,7 +16,7 @@ use althing::values::slug::Slug;
 use althing::{Digest, GrantKind, SubjectName, Timestamp};
 use althing_views::text::csv_line;
 
-/// The most columns of a table: as many as a spreadsheet has.
+/// The maximum number of CSV columns, which is the limit of common spreadsheets.
 const MAX_COLUMNS: usize = 16_384;
 
 /// Arguments of `records find`.
@@ -101,7 +101,7 @@ pub fn export(
     }
 }
 
-/// The records that somebody asks for.
+/// The records that match the command's filters.
 struct Selection<'a> {
     logs: Vec<SelectedLog>,
     query: RecordQuery,
@@ -113,7 +113,7 @@ struct SelectedLog {
     log: RecordLog,
     /// Shown with each record if there are several logs.
     name: Option<Slug>,
-    /// The last record that counts: more may come meanwhile.
+    /// The number of the last record to include. An export sets this, to skip records appended after the verification.
     last: u64,
     /// The last record that an anchor covers, if the log was verified.
     anchored: Option<u64>,
@@ -146,6 +146,7 @@ impl<'a> Selection<'a> {
                 "no person has this name; they may be spelled differently or already forgotten",
             );
         }
+
         let grant = match &find.grant {
             Some(id) => Some(resolve::grant(
                 &session.state(PastArgs::default())?.current,
@@ -153,6 +154,7 @@ impl<'a> Selection<'a> {
             )?),
             None => None,
         };
+
         let subject = match &find.subject {
             // A bare name is a model, unless the group knows it only as an agent.
             Some(name) if name.subject(GrantKind::Model) != name.subject(GrantKind::Agent) => Some(
@@ -163,6 +165,7 @@ impl<'a> Selection<'a> {
             ),
             name => name.as_ref().map(|name| name.subject(GrantKind::Model)),
         };
+
         let query = RecordQuery {
             request: find.request.clone(),
             person: None,
@@ -173,6 +176,7 @@ impl<'a> Selection<'a> {
             since: find.since,
             until: find.until,
         };
+
         Ok(Self {
             logs,
             query,
@@ -259,6 +263,7 @@ impl<'a> Selection<'a> {
             Err(CliError::usage("records.columns", message)
                 .hint("ask for fewer records, or for --format jsonl"))
         })?;
+
         output.text(&csv_line(columns.iter().map(String::as_str)))?;
         self.print(output, |json, record| {
             let cells: BTreeMap<String, String> = cells(&json, record).collect();
@@ -268,7 +273,7 @@ impl<'a> Selection<'a> {
     }
 }
 
-/// The cells of a record by their columns: its own members, then those of its output. A second cell of one name is in `NAME#2`.
+/// A record's cells by column name: its own fields, then those of its output. A repeated name becomes `NAME#2`.
 fn cells(json: &str, record: &OpenedRecord<'_>) -> impl Iterator<Item = (String, String)> {
     let own = flat("", json).into_iter();
     let own = own.filter(|(name, _)| name != "output");

@@ -75,7 +75,8 @@ impl CommandReport for ForgetReport {
 pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
     let (dirs, person) = (args.logs.dirs(session)?, args.person.as_str());
     let (mut report, mut is_known) = (ForgetReport::default(), false);
-    // The request may come before the first record. Any other directory without records is a mistake.
+    // An erasure request may arrive before this ledger has any records. Any other directory without records is an
+    // error.
     let is_unused =
         |dir: &Path| dir == session.ledger_dir() && dir.join("records").symlink_metadata().is_err();
     for log in dirs.iter().filter(|dir| !is_unused(dir)).map(RecordLog::at) {
@@ -83,7 +84,7 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
         is_known |= !pseudonyms.is_empty();
         log.search::<RecordsError>(&RecordQuery::default(), Some(person), |record| {
             report.unlinked += 1;
-            // A follow-up may be found through its request, and yet be under its author's key.
+            // A follow-up can match through its request but be encrypted with its author's key, so it is not erased.
             let stored = record.stored();
             let is_own = !stored.has(RecordMark::Authored)
                 || (pseudonyms.iter()).any(|own| stored.line.data.contains(&own.to_string()));
@@ -91,6 +92,7 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             Ok(())
         })?;
     }
+
     session.confirm_loss(&if is_known {
         format!(
             "Permanently unlink {} from this person?",
@@ -99,6 +101,7 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
     } else {
         "No record is about this person. Erase their earlier rows if any arrive?".to_owned()
     })?;
+
     for dir in &dirs {
         let forgotten = RecordLog::at(dir).forget(person, session.wait(), session.now());
         forgotten.map_err(|error| {
@@ -108,10 +111,12 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             ))
         })?;
     }
+
     for dir in &dirs {
         report.in_clear += count_mentions(&RecordLog::at(dir), person.trim())
             .map_err(|error| error.hint("the person's keys were destroyed before this error"))?;
     }
+
     if !is_known && report.in_clear > 0 {
         let message = format!(
             "no record is linked to this person, but the name is readable in {}, and can't be erased there",
@@ -127,6 +132,7 @@ pub fn run(args: &ForgetArgs, session: &CliSession, output: &CliOutput) -> Resul
             "check the spelling; earlier rows with this name will be erased if they arrive",
         ));
     }
+
     output.report(&report);
     Ok(())
 }

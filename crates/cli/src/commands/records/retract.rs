@@ -77,6 +77,7 @@ pub fn run(asked: &RetractArgs, session: &CliSession, output: &CliOutput) -> Res
         other => CliError::usage("records.range", other.to_string())
             .hint("`althing records find` shows each record's number and mapping"),
     })?;
+
     let records = plural(retraction.count() as usize, "record");
     session.confirm_loss(&format!("Permanently mark {records} as mistaken?"))?;
     log.retract(&retraction, session.wait())?;

@@ -174,7 +174,7 @@ fn check_keys(dir: &Path, session: &CliSession) -> Vec<String> {
         Err(error) => vec![error.to_string()],
     };
     for finding in &findings {
-        // Even under --quiet, since the records would otherwise pass for sound.
+        // Printed even under `--quiet`, because the records would otherwise appear to be fine.
         let finding = escaped(&format!("{}: {finding}", dir.display()));
         let _ = write!(io::stderr(), "{}", warning(&finding));
     }
@@ -254,7 +254,7 @@ fn verify(
     })
 }
 
-/// Adds the account to a failed verification.
+/// Converts a failed verification to an error, with a completeness summary where that is reliable.
 fn explain(
     error: VerifyLogError,
     dir: &Path,
@@ -287,7 +287,7 @@ fn explain(
         VerifyLogError::Records(RecordsError::None(_) | RecordsError::Missing { .. }) => {
             error.into()
         }
-        // The account reads only the ends of the files, and would call an edited record anchored.
+        // The summary reads only the ends of the files, so it would count an edited record as anchored.
         error => return error.into(),
     };
     if account != Completeness::default() {
