@@ -1,4 +1,4 @@
-//! A log that fits into memory, such as an HTTP body.
+//! Converts a log that fits in memory, such as an HTTP body.
 
 use std::io::Read;
 use std::path::Path;
@@ -51,7 +51,7 @@ impl Rows {
         })
     }
 
-    /// Converts the first `count` rows of a log, for a preview. `name` is that of its file.
+    /// Converts the first `count` rows of a log, for a preview. `name` is the log's file name, if it has one.
     ///
     /// # Errors
     /// [`LogError`] for unreadable, binary or malformed input.
@@ -75,6 +75,7 @@ impl Rows {
                 Ok(())
             })?;
         }
+
         Ok(Self {
             lines,
             format: decoder.format(),
@@ -104,7 +105,7 @@ impl Rows {
         require_subject(options, &self.lines, state, now)
     }
 
-    /// Takes the rows out.
+    /// Takes the converted rows, leaving this value empty.
     pub fn take_lines(&mut self) -> Vec<u8> {
         std::mem::take(&mut self.lines)
     }
@@ -131,7 +132,7 @@ pub fn record_export(
     options: &Arc<LogOptions>,
 ) -> Result<LogReport> {
     const PART_BYTES: usize = 4 << 20;
-    // Each call repeats the names of its resource and ancestors, so an enormous name could cause endless work.
+    // Each call repeats the names of its resource and ancestors, so cap the output in case a name is enormous.
     let mut budget = MAX_BYTES + 16 * json.len();
 
     let mut report = LogReport::default();

@@ -10,7 +10,7 @@ use althing::rules::State;
 
 use crate::{Importer, LogError, Result};
 
-/// The rows that one thread checks at a time.
+/// The number of bytes of rows that one thread checks at a time.
 const BLOCK_BYTES: usize = 2 << 20;
 const MAX_THREADS: usize = 8;
 
@@ -23,7 +23,7 @@ pub(crate) fn refuse(report: &LogReport, is_complete: bool) -> Result {
     })
 }
 
-/// Refuses even live output if it has no subject and none of these rows names one.
+/// Refuses a log if neither the options nor any of these rows name a subject. This also applies to live output.
 pub(crate) fn require_subject(
     options: &LogOptions,
     lines: &[u8],
@@ -59,7 +59,8 @@ impl Checker {
     pub(crate) fn new(importer: &Importer) -> Result<Self> {
         let (options, now) = (Arc::clone(&importer.options), importer.ledger.now());
         let state = importer.ledger.state().map_err(RecordsError::Ledger)?;
-        // A file can wait until its calls can be judged. Only judging them shows whether they are affected.
+        // If the authorizer is unhealthy, a file can be imported later. Only judging its calls shows whether they are
+        // affected.
         if let Ok(authorizer) = importer.ledger.authorizer_or_last()
             && authorizer.health().problem().is_some()
         {
@@ -72,7 +73,7 @@ impl Checker {
         ))
     }
 
-    /// Also totals the verdicts.
+    /// Creates a checker that also judges the calls and totals their verdicts.
     pub(crate) fn judging(importer: &Importer) -> Result<Self> {
         let (options, authorizer) = (Arc::clone(&importer.options), importer.ledger.authorizer());
         let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;

@@ -31,7 +31,7 @@ struct Splitter {
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct SkippedRow {
     pub(crate) line: u64,
-    /// It has more cells than the header has columns.
+    /// Whether the row has more cells than the header has columns.
     pub(crate) is_too_wide: bool,
 }
 
@@ -48,7 +48,7 @@ impl Splitter {
         }
     }
 
-    /// Goes on after a row that cannot be read, if the reader tolerates that.
+    /// Skips an unreadable row if the tolerance allows that, and otherwise returns the error.
     fn skip(&mut self, line: u64, error: LogError) -> Result {
         if !self.tolerance.skips(&error) {
             return Err(error);
@@ -69,6 +69,7 @@ impl Splitter {
             );
             let line = self.reader.line() - u64::from(input[..read].ends_with(b"\n"));
             (input, self.used) = (&input[read..], (self.used.0 + bytes, self.used.1 + ends));
+
             match result {
                 _ if self.is_skipping => {
                     (self.used, self.is_skipping) = ((0, 0), result != ReadRecordResult::Record);
@@ -119,7 +120,7 @@ pub(crate) struct Dialect {
     /// The number of non-empty rows above the header.
     pub(crate) titles: usize,
     pub(crate) header: Vec<String>,
-    /// The number of column names that have a meaning.
+    /// The number of column names that the importer recognizes.
     pub(crate) known: usize,
     /// The rows below the header look like a table's rather than like prose with commas.
     pub(crate) is_regular: bool,
@@ -127,7 +128,7 @@ pub(crate) struct Dialect {
 }
 
 impl Dialect {
-    /// The sample ends with a line break.
+    /// Guesses the dialect of a sample, which must end with a line break.
     pub(crate) fn guess(sample: &[u8], is_known: &dyn Fn(&str) -> bool) -> Option<Self> {
         let delimiters = b"|,;\t"
             .iter()
@@ -157,13 +158,15 @@ impl Dialect {
             Ok(())
         };
         Splitter::new(delimiter).push(sample, &mut collect).ok()?;
+
         let filled = |row: &[String]| row.iter().filter(|cell| !cell.is_empty()).count();
         let count_known = |row: &[String]| {
             row.iter()
                 .filter(|cell| !cell.is_empty() && is_known(cell))
                 .count()
         };
-        // A title fills few cells. Anything wider must be the header, or a row would be lost.
+
+        // A title row fills few cells. The first wider row must be the header, or a row of data would be lost.
         let widest = rows.iter().map(|row| filled(row)).max()?;
         let first_wide = rows
             .iter()
@@ -174,12 +177,14 @@ impl Dialect {
             .filter(|(index, row)| *index == first_wide || count_known(row) > 0);
         let (titles, header) = candidates
             .max_by_key(|(index, row)| (count_known(row), filled(row), Reverse(*index)))?;
+
         let (known, data) = (count_known(header), &rows[titles + 1..]);
         let is_number = |cell: &String| cell.starts_with(|first: char| first.is_ascii_digit());
         let is_label = |cell: &String| !is_number(cell) && !cell.contains(['{', '"', '=']);
         if known < 2 && !header.iter().all(is_label) {
             return None;
         }
+
         let fitting_rows = data.iter().filter(|row| row.len() == header.len()).count();
         let is_spaced = sample
             .split(|byte| *byte == delimiter)
@@ -194,6 +199,7 @@ impl Dialect {
             && (fitting_rows * 2 > data.len() || has_grown)
             && (known > 0 && !is_spaced
                 || (known > 0 || !is_spaced) && data.iter().flatten().any(is_number));
+
         Some(Self {
             delimiter,
             titles,
@@ -258,6 +264,7 @@ impl CsvReader {
                 self.to_skip -= 1;
                 return Ok(());
             }
+
             let filled = || {
                 cells
                     .iter()
@@ -267,12 +274,13 @@ impl CsvReader {
             let is_name = |cell: &&[u8]| {
                 self.names.contains(*cell) || str::from_utf8(cell).is_ok_and(is_known)
             };
-            // Most rows have a time or a number, and need no closer look.
+            // A row with a time or a number is not a header, so most rows skip the search for column names.
             let named =
                 match filled().any(|cell| cell[0].is_ascii_digit() && !self.names.contains(cell)) {
                     true => 0,
                     false => filled().filter(is_name).count(),
                 };
+
             let (cells, extra) = cells.split_at(cells.len().min(self.header.len()));
             let has_extra = extra.iter().any(|cell| !cell.is_empty());
             let names = self.header.iter().map(String::as_bytes);
@@ -300,6 +308,7 @@ impl CsvReader {
                 row(line, cells)
             }
         };
+
         self.splitter.push(input, &mut check)?;
         if is_last {
             self.splitter.push(b"\n", &mut check)?;
@@ -334,6 +343,7 @@ impl JsonRows {
                 format!("the table has two columns named {name:?}; rename one"),
             ));
         }
+
         let names = dialect
             .header
             .iter()
@@ -342,6 +352,7 @@ impl JsonRows {
                 "" => (format!("\"column_{number}\":"), false),
                 name => (format!("{}:", serde_json::Value::from(name)), true),
             });
+
         Ok(Self {
             names: names.collect(),
             has_decimal_comma: dialect.delimiter != b',',
@@ -349,7 +360,7 @@ impl JsonRows {
         })
     }
 
-    /// Cells keep their encoding.
+    /// Returns a row as a JSON object. Cells keep their original encoding.
     pub(crate) fn write(&mut self, line: u64, cells: &[&[u8]]) -> Result<&[u8]> {
         let is_total = ["total", "totals", "sum", "grand total"]
             .iter()
@@ -388,6 +399,7 @@ fn write_cell(cell: &[u8], has_decimal_comma: bool, json: &mut Vec<u8>) {
                 .map(|byte| if *byte == b',' { b'.' } else { *byte }),
         );
     }
+
     json.push(b'"');
     for piece in cell.split_inclusive(|byte| matches!(byte, ..b' ' | b'"' | b'\\')) {
         match piece {

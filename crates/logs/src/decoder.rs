@@ -24,13 +24,13 @@ pub(crate) type Sink<'a> = &'a mut dyn FnMut(Format, &[u8]) -> Result;
 pub(crate) struct Notes {
     pub(crate) windows_1252: u64,
     pub(crate) titles: u64,
-    /// Spans that are no calls.
+    /// The number of spans that are not calls.
     pub(crate) spans: u64,
     /// Spans that may stand for the same call as another one.
     pub(crate) doubled: u64,
     /// Rows that were skipped under the reader's [`Tolerance`].
     pub(crate) unreadable: u64,
-    /// The last of them, in a table.
+    /// The last skipped row, if the log is a table.
     pub(crate) unreadable_row: Option<SkippedRow>,
     /// Rows do not correspond to lines.
     pub(crate) is_reshaped: bool,
@@ -40,14 +40,14 @@ pub(crate) struct Notes {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tolerance {
     Strict,
-    /// Oversized rows and broken exports of spans.
+    /// Skips oversized rows and broken span exports.
     Lenient,
-    /// Also rows that do not fit their table: a follower would stop there after every restart.
+    /// Also skips rows that don't fit their table, because a follower would stop at them again after every restart.
     Following,
 }
 
 impl Tolerance {
-    /// A failed write is never skipped.
+    /// Returns whether a row with this error is skipped. A failed write is never skipped.
     pub(crate) fn skips(self, error: &LogError) -> bool {
         match error.code() {
             "record.log" | "record.json" => self != Self::Strict,
@@ -73,7 +73,7 @@ impl Output<'_> {
         text
     }
 
-    /// Goes on after a row that cannot be read, if the reader tolerates that.
+    /// Skips an unreadable row if the tolerance allows that, and otherwise returns the error.
     pub(crate) fn skip(&mut self, error: LogError) -> Result {
         if !self.tolerance.skips(&error) {
             return Err(error);
@@ -208,7 +208,7 @@ impl Decoder {
         Ok(())
     }
 
-    /// Nothing may be pushed after [`Flow::End`].
+    /// Decodes more input and passes the complete rows to `sink`. Nothing may be pushed after [`Flow::End`].
     pub(crate) fn push(&mut self, bytes: &[u8], flow: Flow, sink: Sink<'_>) -> Result {
         self.text.push(bytes, flow == Flow::End, &mut |text| {
             self.rows.push(text, Flow::More, sink)
@@ -254,6 +254,7 @@ impl RowSplitter {
             traces: &mut self.traces,
             sink: &mut *sink,
         };
+
         let split = match &mut self.stage {
             Stage::Lines(lines) => lines.push(text, is_last, &mut output),
             Stage::Documents(documents) => documents.push(text, is_last, &mut output),
@@ -277,11 +278,13 @@ impl RowSplitter {
                     held.len() < SAMPLE_BYTES && held.len() + text.len() >= SAMPLE_BYTES;
                 let is_worthwhile = flow != Flow::More || is_filled || text.contains(&b'\n');
                 held.extend_from_slice(text);
+
                 if self.tolerance != Tolerance::Strict && held.len() > MAX_ROW_BYTES {
                     (self.format, self.stage) = (Format::JsonLines, Stage::Lines(Lines::default()));
                     return self.push(&held, flow, sink);
                 }
                 LogError::check_row_length(held.len())?;
+
                 if is_worthwhile && self.detect(without_bom(&held), flow)? {
                     return self.push(without_bom(&held), flow, sink);
                 }
@@ -289,6 +292,7 @@ impl RowSplitter {
                 return Ok(());
             }
         };
+
         split.and_then(|()| output.release(flow))
     }
 
@@ -300,6 +304,7 @@ impl RowSplitter {
             origin: self.origin,
             is_known,
         };
+
         (self.format, self.stage) = match sample.shape(self.format)? {
             None => return Ok(false),
             Some(Shape::Lines) if self.format == Format::Lines => {

@@ -52,7 +52,7 @@ impl FromStr for Format {
 }
 
 impl Format {
-    /// Returns the preset to use if none is named. Literal lines are never taken for a platform's.
+    /// Returns the preset to use if none is named. Literal lines get none, so they are never read as a platform's log.
     #[must_use]
     pub const fn default_preset(self) -> Preset {
         if matches!(self, Self::Lines) {
@@ -62,7 +62,7 @@ impl Format {
         }
     }
 
-    /// Returns whether a stream in this format is live output, which is marked instead of refused.
+    /// Returns whether a stream in this format is live output, whose doubtful rows are marked instead of refused.
     pub(crate) const fn is_live(self) -> bool {
         matches!(self, Self::JsonLines | Self::Lines)
     }
@@ -72,12 +72,12 @@ impl Format {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Flow {
     More,
-    /// Not for now, so decide with what there is.
+    /// No more input for now, so decide with what has arrived.
     Idle,
     End,
 }
 
-/// Where input comes from. A file's name settles only what its content leaves open.
+/// Where input comes from. A file's name affects detection only if its content is ambiguous.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Origin {
     Stream,
@@ -118,12 +118,13 @@ pub(crate) struct Sample<'a> {
 }
 
 impl Sample<'_> {
-    /// Returns `None` if more input is needed.
+    /// Detects how the sample is split into rows. Returns `None` if more input is needed.
     pub(crate) fn shape(&self, format: Format) -> Result<Option<Shape>> {
         if format == Format::Lines {
             return Ok(Some(Shape::Lines));
         }
         refuse_binary(self.bytes)?;
+
         let text = self.bytes.trim_ascii_start();
         let (line, rest) = text.split_at(memchr::memchr(b'\n', text).unwrap_or(text.len()));
         let is_whole = !rest.is_empty() || self.flow == Flow::End;
@@ -131,6 +132,7 @@ impl Sample<'_> {
         let opens_list = text
             .strip_prefix(b"[")
             .is_some_and(|rest| matches!(rest.trim_ascii_start(), [] | [b'{' | b'[' | b']', ..]));
+
         Ok(match format {
             _ if text.is_empty() => (self.flow == Flow::End).then_some(Shape::Lines),
             Format::JsonLines => Some(Shape::Lines),
@@ -176,6 +178,7 @@ impl Sample<'_> {
                  `jq -c 'select(.type | endswith(\"response\"))'` and pass --request id --model inferenceservicename",
             ));
         }
+
         if serde_json::from_str::<IgnoredAny>(line).is_err() {
             // Either objects that are not one per line, or a broken first line.
             let text = repair(self.bytes);
@@ -192,6 +195,7 @@ impl Sample<'_> {
                 Shape::Lines
             }));
         }
+
         let may_be_frame = is_alone && line.trim_end().trim_end_matches('}').contains([']', '}']);
         let frame = may_be_frame
             .then(|| Frame::read(line, self.is_known))
@@ -209,6 +213,7 @@ impl Sample<'_> {
         let is_final = self.flow == Flow::End || self.is_full();
         let mut sample = self.bytes[..self.bytes.len().min(16 * SAMPLE_BYTES)].to_vec();
         sample.extend((self.flow == Flow::End).then_some(b'\n'));
+
         // A service often prints a banner before its first JSON line.
         let is_log_line = |line: &[u8]| {
             Piece::read(line).is_some()
@@ -222,9 +227,11 @@ impl Sample<'_> {
         {
             return Ok(Some(Shape::Lines));
         }
+
         if !is_final && (self.flow == Flow::More || !sample.contains(&b'\n')) {
             return Ok(None);
         }
+
         let is_expected = is_forced || self.origin == Origin::TableFile;
         Ok(match Dialect::guess(&sample, self.is_known) {
             Some(dialect) if dialect.known > 1 || dialect.is_regular || is_expected && is_final => {

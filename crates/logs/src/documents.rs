@@ -52,9 +52,11 @@ impl Documents {
                 self.is_escaped = !self.is_escaped && byte == b'\\';
             }
         }
+
         if is_last && (self.is_in_array || self.depth > 0) {
             return Err(self.malformed("the input is cut off"));
         }
+
         if self.is_skipping {
             self.value.clear();
         }
@@ -64,6 +66,7 @@ impl Documents {
                 .push(&self.value, output)?;
             self.value.clear();
         }
+
         LogError::check_row_length(self.value.len()).or_else(|error| {
             self.is_skipping = true;
             output.skip(error)
@@ -164,10 +167,11 @@ pub(crate) struct Split<'a> {
 
 impl<'a> Frame<'a> {
     pub(crate) fn read(text: &'a str, is_known: &dyn Fn(&str) -> bool) -> Option<Self> {
-        // It is then refused as a row with too many values.
+        // Too large to parse as a frame. The caller then refuses it as a row with too many values.
         if parsed_bytes(text.as_bytes()) > MAX_PARSED_BYTES {
             return None;
         }
+
         if let Ok(split) = serde_json::from_str::<Split<'a>>(text) {
             return split
                 .data
@@ -175,6 +179,7 @@ impl<'a> Frame<'a> {
                 .all(|row| row.len() == split.columns.len())
                 .then_some(Self::Split(split));
         }
+
         if let Ok(outer) = serde_json::from_str::<IndexMap<String, Object<'a>>>(text) {
             let is_integer = |key: &String| key.parse::<u64>().is_ok();
             let first = outer.values().next().filter(|first| !first.is_empty())?;
@@ -188,6 +193,7 @@ impl<'a> Frame<'a> {
                 _ => None,
             };
         }
+
         let object: Object<'a> = serde_json::from_str(text).ok()?;
         let rows: Vec<&RawValue> = WRAPPERS
             .iter()
@@ -265,7 +271,7 @@ fn emit_row(index: &str, row: Object<'_>, output: &mut Output<'_>) -> Result {
         .filter(|_| index.parse::<u32>().is_err() || index.len() > 9);
     let mut row: Object<'_> = row;
     if let Some(index) = &kept {
-        // As pandas names it when a column is already called `index`.
+        // pandas also uses `level_0` when a column is already called `index`.
         let name = if row.contains_key("index") {
             "level_0"
         } else {

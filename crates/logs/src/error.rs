@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use althing::records::RecordsError;
 
-/// Why a log was refused or could not be recorded. The message names the cause and a way out.
+/// Why a log was refused or could not be recorded. The message names the cause and how to fix it.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("{message}")]
 pub struct LogError {
@@ -48,7 +48,8 @@ impl LogError {
         Ok(())
     }
 
-    /// A parsed value takes far more memory than its text. Strings are searched too, because paths enter JSON in them.
+    /// Refuses a row with too many values, because a parsed value takes far more memory than its text. Strings are
+    /// counted too, because a mapping's paths can reach into JSON that is embedded in a string.
     #[inline]
     pub(crate) fn check_value_count(row: &[u8]) -> crate::Result {
         const MAX_VALUES: usize = 2_000_000;
@@ -64,8 +65,8 @@ impl LogError {
         Self::check_memory(row)
     }
 
-    /// Asks once for the memory that a large row will need, because an allocation that fails later aborts the process.
-    /// Such a row is never skipped: a saved position must not depend on the free memory.
+    /// Tests whether the memory for a large row can be allocated, because a later allocation failure would abort the
+    /// process. A row that fails is never skipped: a saved position must not depend on how much memory was free.
     #[inline]
     pub(crate) fn check_memory(row: &[u8]) -> crate::Result {
         if row.len() < 1 << 20 {

@@ -8,7 +8,7 @@ use crate::decoder::{Decoder, Sink, Tolerance};
 use crate::detect::{Flow, Origin};
 use crate::{CHUNK_BYTES, Importer, LogError, Result};
 
-/// This many of the bytes read last must still be in place after each read.
+/// After each read, this many previously read bytes are compared with the file, to detect a truncation or rewrite.
 const OVERLAP_BYTES: usize = 1_024;
 
 /// An open log file and how to read it.
@@ -23,7 +23,7 @@ pub(crate) struct LogFile<'a> {
 }
 
 impl<'a> LogFile<'a> {
-    /// Refers to all that a finished file holds now.
+    /// Covers the whole current content of a finished file.
     pub(crate) fn whole(file: &'a File, path: &'a Path) -> Result<Self> {
         Ok(Self {
             file,
@@ -75,12 +75,14 @@ impl<'a> FileReader<'a> {
                 "interrupted; run the same command again to continue",
             ));
         }
+
         let wanted = usize::try_from(self.log.length - self.offset)
             .map_or(CHUNK_BYTES, |left| left.min(CHUNK_BYTES));
         let read = self
             .log
             .file
             .read_at(&mut self.chunk[..wanted], self.offset)?;
+
         let mut present = vec![0; self.overlap.len()];
         let compared = self
             .log
@@ -89,16 +91,19 @@ impl<'a> FileReader<'a> {
         if compared.is_err() || present != self.overlap {
             return Err(LogError::truncated());
         }
+
         self.offset += read as u64;
         let mut bytes = &self.chunk[..read];
         // A writer that keeps its offset after a truncation leaves a hole at the start.
         if self.overlap.is_empty() && self.log.length == u64::MAX && bytes.starts_with(&[0; 2]) {
             bytes = &bytes[bytes.iter().take_while(|byte| **byte == 0).count()..];
         }
+
         self.overlap
             .extend_from_slice(&bytes[bytes.len().saturating_sub(OVERLAP_BYTES)..]);
         self.overlap
             .drain(..self.overlap.len().saturating_sub(OVERLAP_BYTES));
+
         let flow = match read {
             0 if self.log.is_final => Flow::End,
             0 => Flow::Idle,

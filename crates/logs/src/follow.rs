@@ -26,12 +26,12 @@ const POLL: Duration = Duration::from_millis(100);
 /// Allows for coarse file times, and for the time between copying a file and truncating it.
 const SLACK: Duration = Duration::from_secs(2);
 
-/// What is remembered about a followed path.
+/// The saved state of a followed path.
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
 struct Memory {
     /// Rotated files that were last modified before this are done, or predate the first run.
     since: SystemTime,
-    /// The position of the file that was followed last.
+    /// The name of the saved position of the file that was followed last.
     current: Option<String>,
 }
 
@@ -87,7 +87,7 @@ impl Entry {
 struct Listing {
     current: Option<Entry>,
     rotated: Vec<Entry>,
-    /// A copy of the current file is waiting for the truncation, and is not in `rotated`.
+    /// A copy of the current file exists, but the original has not been truncated yet. The copy is not in `rotated`.
     has_copy: bool,
     /// It is too early to tell such a copy from a rotated file with identical lines.
     is_undecided: bool,
@@ -101,6 +101,7 @@ impl Listing {
             has_copy: false,
             is_undecided: false,
         };
+
         // Kubernetes links to the log from another directory.
         let path = &path.canonicalize().unwrap_or_else(|_| path.to_owned());
         let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -109,6 +110,7 @@ impl Listing {
             if !is_rotation(&name, &sibling.file_name().to_string_lossy()) {
                 continue;
             }
+
             let is_gzip = sibling
                 .path()
                 .extension()
@@ -123,6 +125,7 @@ impl Listing {
                 Entry::open(sibling.path())?.map_or(Ok(()), |entry| listing.add(entry))?;
             }
         }
+
         listing
             .rotated
             .sort_by(|one, other| (one.modified, &other.path).cmp(&(other.modified, &one.path)));
@@ -217,11 +220,13 @@ impl Importer {
         if modified.is_none() {
             (self.warn)(&format!("waiting for {} to appear", path.display()));
         }
+
         let memory = memory.unwrap_or(Memory {
             since: modified.unwrap_or_else(|| SystemTime::now() - SLACK),
             current: None,
         });
         lock.set(serde_json::to_string(&memory).map_err(LogError::unreadable)?)?;
+
         let mut follower = Follower {
             importer: self,
             path,
@@ -230,6 +235,7 @@ impl Importer {
             memory,
             report: ImportReport::default(),
         };
+
         while !self.is_stopped() {
             match follower.scan() {
                 Err(error) if [LogError::TRUNCATED, Self::INTERRUPTED].contains(&error.code()) => {}
@@ -252,7 +258,7 @@ fn await_ancestors(
         while reader.decoder.is_waiting() {
             let has_more = match next.advance(&mut |_, _| Ok(())) {
                 Err(error) if error.code() == Importer::INTERRUPTED => return Err(error),
-                // The error comes up again when that file is recorded.
+                // The same error is reported later, when that file is recorded.
                 Err(_) => break,
                 Ok(has_more) => has_more,
             };
@@ -260,6 +266,7 @@ fn await_ancestors(
             if has_more {
                 continue;
             }
+
             // Counting from the last write keeps a restart from waiting again.
             if !modified.elapsed().is_ok_and(|age| age < MAX_WAIT) {
                 break;
@@ -268,6 +275,7 @@ fn await_ancestors(
             sleep(POLL);
         }
     }
+
     (reader.decoder).continue_in(None, &mut |_, row| queue.push(row))
 }
 
@@ -297,6 +305,7 @@ impl Follower<'_> {
             sleep(POLL);
             return Ok(());
         }
+
         self.sources.claimed.clear();
         for entry in &listing.rotated {
             // Until the writer has moved on to the new file, it may finish a line in the old one.
@@ -307,6 +316,7 @@ impl Follower<'_> {
                 expect_no_rows(importer, log).map_err(|error| error.in_file(&entry.path))?;
             }
         }
+
         let current = listing
             .current
             .as_ref()
@@ -326,6 +336,7 @@ impl Follower<'_> {
             }
             return Ok(());
         };
+
         if (self.memory.current.as_ref()).is_some_and(|name| !self.sources.claimed.contains(name)) {
             source.set_rewritten()?;
             (importer.warn)(
@@ -333,6 +344,7 @@ impl Follower<'_> {
                  request id are recorded again. If it was moved, import it by name to record its last rows",
             );
         }
+
         self.memory = Memory {
             since: if listing.has_copy {
                 since
@@ -343,6 +355,7 @@ impl Follower<'_> {
         };
         self.lock
             .set(serde_json::to_string(&self.memory).map_err(LogError::unreadable)?)?;
+
         let mut is_replaced = false;
         self.record(current.log(path, false), source, |log| {
             if is_replaced {
@@ -350,7 +363,7 @@ impl Follower<'_> {
             }
             sleep(POLL);
             let now = Listing::read(path, since)?;
-            // The file may have moved out of sight, so it is read once more through its handle.
+            // The file may have moved to where the listing can't see it, so read it once more through its handle.
             is_replaced = now.inode() != listing.inode() && now.length() > 0;
             log.is_final = is_replaced && log.file.metadata()?.nlink() > 0;
             let is_out_of_sight = now.inode() != listing.inode()
@@ -378,6 +391,7 @@ impl Follower<'_> {
             Queue::new(self.importer, Some(source)),
         );
         reader.decoder.expect_continuation();
+
         let mut unreadable = 0;
         let mut read_all = || loop {
             while reader.advance(&mut |_, row| queue.push(row))? {}
@@ -385,6 +399,7 @@ impl Follower<'_> {
                 await_ancestors(self.importer, &mut reader, &mut queue)?;
             }
             queue.flush()?;
+
             if unreadable < reader.decoder.notes().unreadable {
                 unreadable = reader.decoder.notes().unreadable;
                 self.importer
@@ -398,6 +413,7 @@ impl Follower<'_> {
                 return Ok(());
             }
         };
+
         let read = read_all();
         let written = queue.finish();
         self.report.add(&queue.report, reader.decoder.notes(), 0);

@@ -1,6 +1,6 @@
 //! Which import recorded which rows of a file, so that a retraction reopens exactly those rows.
 //!
-//! Comparing calls would not do: a corrected mapping reads other times and names from the same row.
+//! Comparing calls would not work, because a corrected mapping reads different times and names from the same row.
 
 use std::ops::{Range, RangeInclusive};
 
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::Result;
 
-/// The history is saved with every write, so older imports are forgotten.
+/// The most imports to keep. The history is saved with every write, so older imports are dropped to keep it small.
 const MAX_IMPORTS: usize = 100;
 
 /// Ranges of rows, counted from 0. They are in order and do not overlap.
@@ -52,12 +52,12 @@ impl RowSet {
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Import {
     rows: RowSet,
-    /// Other programs may have written records in between.
+    /// The range of record numbers that this import wrote. Other programs may have written records in between.
     records: Option<RangeInclusive<u64>>,
     mapping: Option<String>,
-    /// The number of rows that were no calls.
+    /// The number of rows that were not calls.
     pub(crate) skipped: u64,
-    /// Some rows have their records from another file.
+    /// Some rows had already been recorded from another file.
     has_repeats: bool,
 }
 
@@ -90,7 +90,7 @@ pub(crate) struct History {
 pub(crate) struct Reopening {
     /// The number of rows that the retracted imports had skipped.
     pub(crate) skipped: u64,
-    /// The records of an import that is only partly retracted. Nothing says which rows that part came from.
+    /// The records of an import that is only partly retracted. It is unknown which rows the retracted part came from.
     pub(crate) partly_retracted: Option<RangeInclusive<u64>>,
     /// A new retraction may cover records of this file that the history does not know.
     pub(crate) is_uncertain: bool,
@@ -122,12 +122,14 @@ impl History {
             }
             self.imports.push(import);
         }
+
         // After `--again`, a row has records from several imports, and one of them is enough.
         if !self.is_repeating {
             for rows in self.imports.iter().flat_map(|import| &import.rows.0) {
                 self.reopened.remove(rows);
             }
         }
+
         if self.last_retraction.as_ref() != retractions.last() {
             self.last_retraction = retractions.last().cloned();
             reopening.is_uncertain = self.has_unknown_records(position);

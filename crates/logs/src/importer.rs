@@ -31,7 +31,7 @@ pub struct ImportReport {
     pub counts: RecordedLog,
     /// Rows that an earlier import had recorded.
     pub already_recorded: u64,
-    /// Title rows above a header, and rows and spans that are no calls or were filtered out.
+    /// Title rows above a header, and rows and spans that are not calls or were filtered out.
     pub ignored: u64,
     /// Recorded calls that could not be judged. They are not among the denied ones.
     pub unjudged: u64,
@@ -39,7 +39,7 @@ pub struct ImportReport {
     pub denied_attempts: u64,
     /// Recorded calls whose time has no offset, and was read as UTC because no zone was given.
     pub assumed_utc: u64,
-    /// Those of them whose verdict would differ in another zone.
+    /// The calls in `assumed_utc` whose verdict would differ in another time zone.
     pub zone_dependent: u64,
     /// The ignored lines that do not match the mapping's pattern.
     pub unmatched: u64,
@@ -54,10 +54,11 @@ pub struct ImportReport {
     /// The number of the last record that was written.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_record: Option<u64>,
-    /// Its hash.
+    /// The hash of the last record that was written.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_hash: Option<Digest>,
-    /// The numbers of the records that the previous import of the last file wrote. It may have been interrupted before it could say so.
+    /// The numbers of the records that the previous import of the last file wrote. That import may have been
+    /// interrupted before it could report them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub previous_records: Option<RangeInclusive<u64>>,
     #[serde(skip)]
@@ -116,7 +117,7 @@ impl ImportReport {
 /// What the check of a file found.
 struct Checked {
     length: u64,
-    /// Every call would be recognized if it is already recorded.
+    /// Every call has an identity, by which it is recognized if it is already recorded.
     is_identified: bool,
 }
 
@@ -229,6 +230,7 @@ impl Importer {
             let mut report = ImportReport::default();
             report.add(&checked, notes, 0);
             report.require_calls()?;
+
             if report.has_skipped {
                 let skipped = report.ignored;
                 (self.warn)(&format!("rows and spans that would be skipped: {skipped}"));
@@ -250,6 +252,7 @@ impl Importer {
                     notes.doubled
                 ));
             }
+
             Ok(checked)
         };
         run().map_err(|error| error.in_file(path))
@@ -266,11 +269,13 @@ impl Importer {
             .iter()
             .map(|path| self.check_file(path).map_err(|error| error.in_file(path)));
         let checked = checked.collect::<Result<Vec<_>>>()?;
+
         let positions = checked
             .iter()
             .any(Option::is_some)
             .then(|| self.records.positions())
             .transpose()?;
+
         let mut report = ImportReport::default();
         for (path, checked) in paths.iter().zip(checked) {
             if path == Path::new("-") {
@@ -301,6 +306,7 @@ impl Importer {
             });
             recorded.map_err(|error| error.in_file(path))?;
         }
+
         report.require_calls().map(|()| report)
     }
 
@@ -316,7 +322,7 @@ impl Importer {
         }
     }
 
-    /// Returns `None` for a stream.
+    /// Checks a file before it is recorded. Returns `None` for a stream, which can't be read twice.
     fn check_file(&self, path: &Path) -> Result<Option<Checked>> {
         if path.is_dir() {
             return Err(LogError::unreadable(
@@ -368,6 +374,7 @@ impl Importer {
         let mut sources = Sources::new(self, positions, log.path)?;
         sources.is_identified = is_identified;
         let (lock, earlier) = sources.of_path::<[Digest; 2]>("import")?;
+
         let Some(source) = sources.resolve(log, Role::Import)? else {
             let mut reader = FileReader::new(log, self);
             while reader.advance(&mut |_, _| Ok(()))? {}
@@ -376,11 +383,13 @@ impl Importer {
             (self.warn)(&format!("{} has no rows to record", log.path.display()));
             return Ok(());
         };
+
         let (skipped, first) = (source.recorded_before(), source.first_row());
         let position = source.name.clone();
         let left_out = source.left_out();
         let already_recorded = source.already_recorded();
         report.previous_records = source.previous_records();
+
         // An export that grows at the top, or that covers a sliding period, repeats old rows.
         if let Some(edges) = earlier.filter(|_| {
             skipped == 0 && source.is_distinctive && !is_identified && !self.is_repeated
@@ -394,6 +403,7 @@ impl Importer {
                 }
             })? {}
         }
+
         let (mut reader, mut queue, mut last) = (
             FileReader::new(log, self),
             Queue::new(self, Some(source)),
@@ -410,10 +420,12 @@ impl Importer {
         };
         let read = read_all();
         queue.finish().and(read)?;
+
         queue.save_position()?;
         self.count_skipped_in(&position, reader.decoder.notes())?;
         report.add(&queue.report, reader.decoder.notes(), already_recorded);
         report.ignored += left_out.rows;
+
         if left_out.has_other_kind {
             (self.warn)(match self.options.form().kind {
                 RecordKind::Action => {
@@ -424,6 +436,7 @@ impl Importer {
                 }
             });
         }
+
         Ok(lock.set(serde_json::json!([first, Digest::of(&last)]).to_string())?)
     }
 

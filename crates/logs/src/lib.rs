@@ -1,4 +1,4 @@
-//! Reads logs as people have them into [`althing::Records`].
+//! Imports existing logs in common formats into [`althing::Records`].
 //!
 //! One pipeline serves files, streams and HTTP bodies. It decompresses, decodes, detects the
 //! format and splits the input into JSON rows, which the core library maps and judges.

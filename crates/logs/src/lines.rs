@@ -15,7 +15,7 @@ use crate::{Format, LogError, MAX_ROW_BYTES, Result};
 pub(crate) struct Lines {
     unfinished: Vec<u8>,
     long: Option<LongLine>,
-    /// The time and the pieces so far of a split line, for standard output and standard error.
+    /// For standard output and standard error: the time of a split line, and its pieces so far.
     pieces: [(String, Vec<u8>); 2],
 }
 
@@ -44,7 +44,7 @@ struct DockerLine<'a> {
 }
 
 impl<'a> Piece<'a> {
-    /// Works on bytes, because a runtime may split a line within a character.
+    /// Parses a Docker or CRI line. It works on bytes, because a runtime may split a line within a character.
     pub(crate) fn read(line: &'a [u8]) -> Option<Self> {
         let stream = |name: &[u8]| {
             [b"stdout", b"stderr"]
@@ -63,6 +63,7 @@ impl<'a> Piece<'a> {
                 bytes: line.log.into_bytes().into(),
             });
         }
+
         if !line.first()?.is_ascii_digit() || line.get(10) != Some(&b'T') {
             return None;
         }
@@ -145,6 +146,7 @@ impl Lines {
             let text = output.repair(line.trim_ascii());
             return output.row(&text);
         };
+
         output.notes.is_reshaped = true;
         let (time, bytes) = &mut self.pieces[piece.stream];
         if bytes.is_empty() {
@@ -153,6 +155,7 @@ impl Lines {
         if bytes.len() <= MAX_ROW_BYTES {
             bytes.extend_from_slice(&piece.bytes);
         }
+
         if let Err(error) = LogError::check_row_length(bytes.len()) {
             if piece.ends_line || output.tolerance == Tolerance::Strict {
                 *bytes = Vec::new();
@@ -160,6 +163,7 @@ impl Lines {
             }
             return Ok(());
         }
+
         if piece.ends_line {
             self.unwrap(piece.stream, output)
         } else {

@@ -1,4 +1,4 @@
-//! Looks at all paths of a log, to draft a mapping or to say what one leaves out.
+//! Surveys all field paths of a log, to draft a mapping or to report what a mapping leaves out.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -54,7 +54,7 @@ impl Importer {
         })
     }
 
-    /// Shows the rows of files as JSON Lines, some at a time.
+    /// Passes the rows of the files to `see` as JSON Lines, one chunk at a time.
     fn each_chunk(&self, paths: &[PathBuf], mut see: impl FnMut(&[u8])) -> Result {
         for path in paths {
             let mut read = || -> Result {

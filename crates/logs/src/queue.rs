@@ -15,7 +15,7 @@ use crate::{CHUNK_BYTES, Importer, LogError, Result};
 const MAX_ROWS: u64 = 1_024;
 const WAITING_BYTES: usize = 4 << 20;
 
-/// This many of a file's recorded rows are matched with their records before any new row is.
+/// This many of a file's already recorded rows are matched with their records before the first new row is matched.
 const RECALLED_ROWS: u64 = 1_024;
 
 struct Submitted {
@@ -96,6 +96,7 @@ impl<'a> Queue<'a> {
                 }
                 let _ = sender.send(outcome);
             });
+
             let bytes = self.lines.len().max(1 << 10);
             self.waiting.push_back(Submitted {
                 rows: std::mem::take(&mut self.rows),
@@ -105,6 +106,7 @@ impl<'a> Queue<'a> {
             self.waiting_bytes += bytes;
             self.lines.clear();
         }
+
         self.collect(WAITING_BYTES)
     }
 
@@ -112,22 +114,26 @@ impl<'a> Queue<'a> {
         if let Some(options) = &self.options {
             return Ok(Arc::clone(options));
         }
+
         let Importer {
             ledger,
             options,
             is_repeated,
             ..
         } = self.importer;
-        // A followed file that is under way must not stop at a row without a subject.
+
+        // Check only at the start of a file, so that a resumed follower doesn't stop at a row without a subject.
         if (self.source.as_ref()).is_none_or(|source| source.first_wanted() == 0) {
             let state = ledger.state().map_err(RecordsError::Ledger)?;
             require_subject(options, &self.lines, &state, ledger.now())?;
         }
+
         let route = match &self.source {
             Some(source) if source.is_rewritten() => Route::RewrittenFile,
             Some(_) => Route::File,
             None => Route::Stream,
         };
+
         let options = if *is_repeated {
             Arc::clone(options)
         } else {

@@ -1,4 +1,4 @@
-//! Rows that can't be read. They get a warning and are counted in the records, so that the gap outlasts the warning.
+//! Rows that can't be read. They cause a warning and are counted in the records, so that the gap stays on record.
 
 use althing::records::{EventKind, RecordEvent};
 
@@ -50,7 +50,7 @@ impl Importer {
     }
 }
 
-/// The error for a table in which no row can be read. Without a first row, it has no position to count them under.
+/// The error for a table with no readable row. Without a first row, there is no position to count skipped rows under.
 pub(crate) fn no_row_fits(notes: Notes) -> LogError {
     let message = format!("no row of the table can be read; {}", cause(notes));
     LogError::new("record.columns", message)

@@ -40,11 +40,11 @@ struct Position {
 #[derive(Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct LeftOut {
     pub(crate) rows: u64,
-    /// Some are calls that the other command would record.
+    /// Some are calls of the other kind: tool calls in an import of predictions, or model calls in one of actions.
     pub(crate) has_other_kind: bool,
 }
 
-/// What the writer has made of a file's rows in this run.
+/// What the record writer has written and skipped of a file's rows in this run.
 #[derive(Default)]
 struct Written {
     import: Import,
@@ -115,7 +115,7 @@ pub(crate) struct Source {
     first_row: Digest,
     start: Position,
     progress: Progress,
-    /// The writer's thread updates this, because only it knows the numbers of the records in time.
+    /// The writer's thread updates this, because only that thread knows the record numbers when the position is saved.
     written: Arc<Mutex<Written>>,
 }
 
@@ -136,7 +136,7 @@ impl Source {
         self.start.rows
     }
 
-    /// Returns the number of rows that will not be recorded, because earlier imports have.
+    /// Returns the number of rows that will not be recorded, because earlier imports have recorded them.
     pub(crate) fn already_recorded(&self) -> u64 {
         let others = self.start.history.reopened.count() + self.start.left_out.rows;
         self.start.rows.saturating_sub(others)
@@ -173,8 +173,8 @@ impl Source {
         self.first_row
     }
 
-    /// Returns a function that the writer calls with its report on the rows admitted since the last one.
-    /// That returns the position after them.
+    /// Returns a callback for the record writer. It takes the report on the rows admitted since the previous callback,
+    /// and returns the position after those rows.
     pub(crate) fn next_position(&self) -> impl FnOnce(&LogReport) -> String + Send + use<> {
         let start = self.start.clone();
         let progress = self.progress.clone();
@@ -187,7 +187,7 @@ impl Source {
         }
     }
 
-    /// Saves the position at the end of an import. The writer does that only along with a record.
+    /// Saves the position at the end of an import, because the writer saves it only together with a record.
     pub(crate) fn finish(&self, report: &LogReport) -> Result {
         let recorded = report.counts().recorded;
         let may_lag = report.repeated() > 0 || recorded > 0 && report.skipped() > 0;
@@ -208,7 +208,8 @@ pub(crate) struct Sources<'a> {
     importer: &'a Importer,
     positions: &'a Positions,
     path: String,
-    /// A follower keeps its mapping, so it must not reopen rows that are retracted while it runs.
+    /// The retractions, read once at the start. A follower keeps its mapping, so it must not reopen rows that are
+    /// retracted while it runs.
     retractions: Vec<Retraction>,
     /// Positions that other files of the same rotation set have matched.
     pub(crate) claimed: Vec<String>,
@@ -257,7 +258,7 @@ impl<'a> Sources<'a> {
         })
     }
 
-    /// Locks and reads what is remembered about the path itself.
+    /// Locks and reads the state that is saved for the path itself.
     pub(crate) fn of_path<T: DeserializeOwned>(
         &self,
         purpose: &str,
@@ -281,6 +282,7 @@ impl<'a> Sources<'a> {
         let Some(first) = first else {
             return Ok(None);
         };
+
         let fields = self
             .importer
             .options
@@ -288,6 +290,7 @@ impl<'a> Sources<'a> {
         let is_distinctive = fields
             .iter()
             .any(|(name, value)| matches!(*name, "time" | "request") && value.is_some());
+
         let (first_row, mut candidates, mut count) = (Digest::of(own_part(&first)), Vec::new(), 0);
         let name_of = |number: usize| self.scoped(&format!("{first_row} {number}"));
         while let Some(position) = self.get::<Position>(&name_of(count))? {
@@ -299,25 +302,30 @@ impl<'a> Sources<'a> {
             }
             count += 1;
         }
+
         let (name, saved, mut start) = match self.choose(log, role, candidates)? {
             Some((name, saved, start)) => (name, Some(saved), start),
             None => (name_of(count), None, Position::default()),
         };
+
         let lock = self.positions.lock(&name)?.ok_or_else(busy)?;
         if self.get(&name)? != saved {
             return Err(busy());
         }
+
         (start.path, start.is_rotated) = (self.path.clone(), role == Role::Rotated);
         self.reopen_retracted(&mut start, role)?;
         if saved.as_ref() != Some(&start) {
             lock.set(serde_json::json!(start).to_string())?;
         }
+
         // This is saved only along with records, so an import that fails before them leaves no trace.
         if self.is_repeated(role) {
             self.repeat(&mut start);
         } else if start.history.reopened.count() == 0 {
             start.history.is_repeating = false;
         }
+
         self.claimed.push(name.clone());
         Ok(Some(Source {
             name,
@@ -334,11 +342,12 @@ impl<'a> Sources<'a> {
         role == Role::Import && self.importer.is_repeated
     }
 
-    /// Reopens the rows of retracted imports, and says so if a retraction leaves that in doubt.
+    /// Reopens the rows of retracted imports, and warns if it is unclear which rows a retraction covers.
     fn reopen_retracted(&self, start: &mut Position, role: Role) -> Result {
         let log = self.importer.records.log();
         let reopening = start.history.apply(&self.retractions, &log, start.rows)?;
         start.left_out.rows = start.left_out.rows.saturating_sub(reopening.skipped);
+
         let warn = &self.importer.warn;
         if let Some(records) = reopening.partly_retracted {
             let (first, last) = records.into_inner();
@@ -351,12 +360,14 @@ impl<'a> Sources<'a> {
             }
             warn(&message);
         }
+
         if reopening.is_uncertain && !self.is_repeated(role) {
             warn(
                 "some rows of this file were recorded from another file, or an earlier release has read it, or that was many imports ago; \
                  if their records are retracted, import that other file, or else retract all records of this one and then pass --again",
             );
         }
+
         let reopened = start.history.reopened.count();
         if reopened > 0 && !start.history.is_repeating {
             warn(&format!(
@@ -391,6 +402,7 @@ impl<'a> Sources<'a> {
         let Some(longest) = candidates.iter().map(|(_, position)| position.rows).max() else {
             return Ok(None);
         };
+
         let ends: std::collections::BTreeSet<u64> = candidates
             .iter()
             .map(|(_, position)| position.rows)
@@ -407,6 +419,7 @@ impl<'a> Sources<'a> {
                 Ok(())
             })?
         {}
+
         let matching = candidates
             .iter()
             .filter(|(_, position)| hashes.contains(&position.hash));
@@ -415,9 +428,11 @@ impl<'a> Sources<'a> {
         {
             return Ok(Some((name.clone(), position.clone(), position.clone())));
         }
+
         if role == Role::Import && !self.is_identified && !self.is_repeated(role) {
             return Err(changed());
         }
+
         // A copy made just before a truncation may lack the last rows that were recorded.
         let mut longer = candidates.into_iter().filter(|(_, position)| {
             role == Role::Rotated

@@ -1,4 +1,4 @@
-//! What a span stands for, in the conventions of OpenTelemetry, OpenInference, MLflow and Langfuse.
+//! Interprets a span according to the conventions of OpenTelemetry, OpenInference, MLflow and Langfuse.
 
 pub(crate) mod export;
 mod mlflow;
@@ -79,12 +79,12 @@ const AGENT_ALIASES: &[&str] = &[
     "resource.attributes.gen_ai.agent.name",
     "resource.attributes.gen_ai.agent.id",
 ];
-/// The ends of other attributes that may name an agent, in lower case and without separators.
+/// The suffixes of other attributes that may name an agent, in lower case and without separators.
 const AGENT_ENDINGS: [&str; 4] = ["agent", "agentname", "agentid", "agentrole"];
-/// Before `agent`, these words mean another one.
+/// An attribute with one of these words before `agent` refers to a different agent.
 const OTHER_AGENTS: &str = "from to previous next parent source target user";
 const MAX_ALIAS_BYTES: usize = 256;
-/// The attributes of an export's resource that its spans get.
+/// The attributes of an export's resource that are copied to its spans.
 const RESOURCE_ATTRIBUTES: &str = "gen_ai.agent.name gen_ai.agent.id service.name \
                                    deployment.environment.name deployment.environment";
 const TOOLS: &[&str] = &[
@@ -127,7 +127,7 @@ pub(crate) enum Operation {
     Model,
     Tool,
     Agent,
-    /// The span states an operation that is no call, or has no sign of one.
+    /// The span states an operation that is not a call, or shows no sign of being a call.
     Other,
 }
 
@@ -146,25 +146,25 @@ impl Snapshot {
         }
     }
 
-    /// Returns whether this copy adds nothing to an earlier one. Two that have ended and differ both count,
-    /// because either may name a model or an amount that the other lacks.
+    /// Returns whether this copy adds nothing to an earlier copy. Two finished copies that differ both count, because
+    /// either may name a model or an amount that the other lacks.
     fn repeats(self, earlier: Self) -> bool {
         self == earlier || self.is_running && !earlier.is_running
     }
 }
 
-/// A span, with what a record needs of it.
+/// A span, with the fields that a record needs.
 #[derive(Clone)]
 pub(crate) struct Span {
     pub(crate) operation: Operation,
-    /// The span of a client that invokes an agent. For a hosted agent it is the only trace.
+    /// Whether this is the span of a client that invokes an agent. A hosted agent leaves no other spans.
     pub(crate) is_remote_agent: bool,
     /// The type of the error that the span ended with.
     pub(crate) error: Option<String>,
-    /// Ids include that of the trace.
+    /// The span's id, prefixed with the trace id. The same goes for `parent`.
     pub(crate) id: Option<String>,
     pub(crate) parent: Option<String>,
-    /// `None` without the id of a trace, outside which that of a span is not unique.
+    /// `None` if the span has no trace id, because span ids are unique only within a trace.
     pub(crate) snapshot: Option<Snapshot>,
     /// An earlier copy of the span counts in place of this one.
     pub(crate) is_repeat: bool,
@@ -187,6 +187,7 @@ impl Span {
         if let Some(attributes) = attributes_of(&row) {
             row["attributes"] = attributes;
         }
+
         let (operation, trace) = (operation_of(&row), text(&row, TRACES).unwrap_or_default());
         let name = || {
             let name = text(&row, NAMES)?;
@@ -196,6 +197,7 @@ impl Span {
             Some(bare.unwrap_or(&name).to_owned())
         };
         let named = |paths, own| text(&row, paths).or_else(|| (operation == own).then(name)?);
+
         // A graph or a traced function is often named after its agent.
         let is_name = |name: &String| name.len() <= MAX_ALIAS_BYTES && !name.contains('/');
         let chain = (operation == Operation::Other)
@@ -206,6 +208,7 @@ impl Span {
         let within = metadata(&row, "lc_agent_name");
         let is_agent = |name: &String| within.as_ref() == Some(name);
         let parent = text(&row, PARENTS).or_else(|| referenced_parent(&row));
+
         Self {
             operation,
             is_remote_agent: is_remote_agent(&row),
@@ -248,6 +251,7 @@ fn error_of(span: &Value) -> Option<String> {
     if stated.is_none() && !has_failed {
         return None;
     }
+
     let exception = || {
         let event = list(&span["events"])
             .iter()
@@ -256,6 +260,7 @@ fn error_of(span: &Value) -> Option<String> {
         let event = serde_json::json!({ "attributes": attributes });
         text(&event, &["attributes.exception.type"])
     };
+
     let status = text(
         span,
         &[
@@ -267,6 +272,7 @@ fn error_of(span: &Value) -> Option<String> {
         .filter(|code| code.starts_with(['4', '5']))
         .or(stated)
         .or_else(exception)?;
+
     // Some instrumentations print the class, as in `<class 'openai.PermissionDeniedError'>`.
     Some(
         name.trim_start_matches("<class '")
@@ -286,7 +292,7 @@ fn aliases_of(span: &Value) -> Vec<String> {
         let letters = key.chars().filter(char::is_ascii_alphabetic);
         let folded = letters.collect::<String>().to_ascii_lowercase();
         let is_other = |word| folded.contains(&format!("{word}agent"));
-        // What Langfuse says of the trace is about its outermost agent.
+        // Langfuse's trace-level attributes describe the outermost agent, so they don't count.
         AGENT_ENDINGS.iter().any(|end| folded.ends_with(end))
             && !OTHER_AGENTS.split(' ').any(is_other)
             && !key.starts_with("langfuse.trace.")
@@ -300,7 +306,8 @@ fn aliases_of(span: &Value) -> Vec<String> {
     all.filter(|name| name.len() <= MAX_ALIAS_BYTES).collect()
 }
 
-/// Returns the arguments that Strands logs as an event. Without a choice for the result, that event may be the result.
+/// Returns the tool arguments that Strands logs as a `gen_ai.tool.message` event. This requires a `gen_ai.choice` event
+/// too, because otherwise the message may hold the result instead.
 fn input_event(span: &Value) -> Option<Value> {
     let named = |name: &str| {
         list(&span["events"])
@@ -334,10 +341,11 @@ fn operation_of(span: &Value) -> Operation {
     let stated = text(span, OPERATIONS)
         .unwrap_or_default()
         .to_ascii_lowercase();
+
     match stated.as_str() {
         "chat" | "text_completion" | "generate_content" | "embeddings" | "embedding" | "llm"
         | "chat_model" | "generation" | "reranker" => Operation::Model,
-        // Google's ADK sums up parallel calls in a further span.
+        // Google's ADK adds an extra span that summarizes parallel calls.
         "execute_tool" if text(span, TOOLS).is_some_and(|tool| tool == "(merged tools)") => {
             Operation::Other
         }
@@ -382,17 +390,20 @@ pub(crate) fn may_hold_spans(row: &str) -> bool {
 pub(crate) fn spans_of(row: &str, options: &LogOptions) -> Option<Vec<Span>> {
     let mut row: Value = serde_json::from_str(row).ok().filter(Value::is_object)?;
     let has = |name: &str| row.get(name).is_some();
+
     // The console exporter of the Python SDK.
     if has("parent_id") && row["context"]["span_id"].is_string() {
         return Some(vec![Span::read(row)]);
     }
+
     if !options.has_preset() {
         return None;
     }
     if has("info") && row["data"]["spans"].is_array() {
         return mlflow::spans_of(&row);
     }
-    // A row with a subject of its own is a call that only carries its spans along.
+
+    // A row that names its own subject is a single call, which merely includes its spans.
     let is_call = ["model", "agent", "tool"].into_iter().any(has);
     if list(&row["spans"]).iter().any(is_span) && !is_call && !options.recognizes("spans") {
         let spans = list(&row["spans"]).iter().filter(|span| span.is_object());
@@ -404,9 +415,11 @@ pub(crate) fn spans_of(row: &str, options: &LogOptions) -> Option<Vec<Span>> {
             return Some(spans);
         }
     }
+
     if is_span(&row) || is_observation(&row) || has("localEndpoint") && has("traceId") {
         return Some(vec![Span::read(row)]);
     }
+
     let person = first(&row, PERSONS);
     let Value::Array(observations) = row.get_mut("observations")?.take() else {
         return None;

@@ -93,7 +93,7 @@ impl StatusView {
         Self::with_notices(state, node, since, &notices)
     }
 
-    /// As [`of`](Self::of), for a caller who has the notices already.
+    /// Like [`of`](Self::of), for a caller that already has the notices.
     #[doc(hidden)]
     #[must_use]
     pub fn with_notices(
@@ -110,6 +110,7 @@ impl StatusView {
             let id = notice.proposal_id;
             Some(GrantView::of(state, id, state.grants.get(id)?))
         });
+
         Self {
             at: state.at,
             node: node.map(|node| NodeName::of(state, node)),
@@ -195,7 +196,7 @@ pub enum StatusSubject {
 }
 
 impl StatusSubject {
-    /// A link to it.
+    /// A link to the subject.
     #[must_use]
     pub fn link(&self, links: LinkStyle) -> String {
         match self {
@@ -219,7 +220,7 @@ impl fmt::Display for StatusSubject {
 }
 
 impl StatusItem {
-    /// Returns whether it needs no further action.
+    /// Returns whether the item's time has passed, so that it needs no further action.
     #[must_use]
     pub fn is_over(&self, now: Timestamp) -> bool {
         self.time.is_some_and(|(_, at)| at <= now)
@@ -261,6 +262,7 @@ impl StatusView {
         } else {
             StatusSection::OTHERS
         };
+
         let sections = [
             ("Frozen", true, items(&self.freezes)),
             (StatusSection::CONFLICTS, true, items(&self.evidence)),
@@ -274,6 +276,7 @@ impl StatusView {
                 items(self.ended.iter().rev()),
             ),
         ];
+
         let sections = sections.into_iter().filter(|(.., items)| !items.is_empty());
         let sections = sections.map(|(title, is_urgent, items)| StatusSection {
             title,
@@ -304,7 +307,7 @@ impl StatusView {
         self.sections_with(state, names, notices.collect())
     }
 
-    /// As [`sections_in`](Self::sections_in), for a caller who has the notices already.
+    /// Like [`sections_in`](Self::sections_in), for a caller that already has the notices.
     #[doc(hidden)]
     #[must_use]
     pub fn sections_with(
@@ -314,16 +317,19 @@ impl StatusView {
         mut notices: Vec<Notice>,
     ) -> Vec<StatusSection> {
         let member = self.node.as_ref().map(|node| node.id);
+
         // A list that is always current needs no reminders, and shows an objection with its vote.
         notices.retain(|notice| {
             !matches!(notice.topic, Topic::Reminder | Topic::Objection)
                 && notice.is_shown_to(member)
         });
+
         let is_mine = |notice: &Notice| {
             notice.topic == Topic::Vote && member.is_some_and(|member| notice.concerns(member))
         };
         notices.order_by(|notice| (notice.topic, !is_mine(notice)));
         let has_own_votes = notices.iter().any(is_mine);
+
         let mut sections = Vec::<StatusSection>::new();
         for notice in &notices {
             let mut item = notice.item();
@@ -339,6 +345,7 @@ impl StatusView {
                     title = StatusSection::OTHERS;
                 }
             }
+
             match sections.last_mut() {
                 Some(section) if section.title == title => section.items.push(item),
                 _ => sections.push(StatusSection {
@@ -348,8 +355,10 @@ impl StatusView {
                 }),
             }
         }
+
         sections.extend(self.findings());
         sections.order_by(|section| !section.is_urgent);
+
         if !self.ended.is_empty() {
             let decisions = self.ended.iter().rev().map(|vote| {
                 let mut item = StatusItem::from(vote);
@@ -475,7 +484,7 @@ fn open_votes(state: &SettledState<'_>, node: Option<NodeId>) -> Vec<OpenVote> {
     votes
 }
 
-/// The votes that ended behind an entry, or in the last 30 days for who never looked.
+/// The votes that ended after the entry `since`, or in the last 30 days if no entry is given.
 fn ended_votes(state: &SettledState<'_>, since: Option<u64>) -> Vec<EndedVote> {
     let is_new = |end: &VoteEnd| match since {
         Some(entry) => end.entry > entry,

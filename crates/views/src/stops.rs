@@ -56,8 +56,8 @@ impl StopReport {
         })
     }
 
-    /// Returns whether it agrees with the installation's answers. The record of an `unblock` may be missing, as after a
-    /// full disk.
+    /// Returns whether the report agrees with the installation's current answers. A reported block can be stale,
+    /// because the record of an `unblock` may be missing, for example after the disk was full.
     #[must_use]
     pub fn is_current(&self, authorizer: &Authorizer) -> bool {
         let state = authorizer.state();
@@ -88,9 +88,9 @@ impl StopReport {
 
 type Cause = (Timestamp, &'static str);
 
-/// A grant stops with its first denial, and a subject when its last grant does.
+/// When and why a subject stopped. A grant stops at its earliest denial, and a subject stops when its last grant does.
 fn stopped_since(state: &SettledState<'_>, uses: &UseCounts, subject: &Subject) -> Option<Cause> {
-    // A state that comes without its installation knows of blocks only from the records.
+    // A state loaded without its installation has no local blocks, so look for them in the records.
     let recorded_block = |subject: &Subject| uses.enforcement(subject).and_then(block);
     let standings = state.standings();
     let grants = KINDS
@@ -130,7 +130,7 @@ fn block(events: &Enforcement) -> Option<Cause> {
 }
 
 impl StopReport {
-    /// The report in a line, with its times as `time` writes them.
+    /// The report as one line, with its times formatted by `time`.
     pub(crate) fn worded(&self, time: fn(Timestamp) -> String) -> String {
         let mut text = format!("{} {}", self.cause, time(self.since));
         if let Some(at) = self.stopped_at {

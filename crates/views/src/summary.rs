@@ -24,7 +24,7 @@ pub enum SummaryPart {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EventSummary(pub Vec<SummaryPart>);
 
-/// The words, one after the other. Some come from outside: escape them.
+/// Joins the parts as plain text. Some parts are untrusted, so the caller must escape the result.
 impl fmt::Display for EventSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.iter().try_for_each(|part| match part {
@@ -35,7 +35,7 @@ impl fmt::Display for EventSummary {
     }
 }
 
-/// A summary in the making, with the state that knows names and proposals.
+/// A summary being built, with the state in which to look up names and proposals.
 struct Draft<'a> {
     state: &'a State,
     parts: Vec<SummaryPart>,
@@ -53,7 +53,7 @@ impl Draft<'_> {
         self
     }
 
-    /// The proposal that `event` is about, by the sentence that says what it does.
+    /// Adds the proposal that `event` is about, labelled with the sentence that says what it does.
     fn proposal(mut self, event: &Event) -> Self {
         if let Some(id) = event.proposal() {
             let known = self.state.proposals.get(id);
@@ -64,12 +64,13 @@ impl Draft<'_> {
         self
     }
 
-    /// Says what somebody did.
+    /// Describes an event that is a cause, such as a proposal or a ballot.
     fn cause(self, event: &Event) -> Self {
         let says = match event.actor() {
             Some(node) => self.node(node),
             None => self,
         };
+
         match event {
             Event::ProposalCreated(signed) => {
                 let title = format!(" Its title: \"{}\"", signed.content().title);
@@ -120,7 +121,7 @@ impl Draft<'_> {
         }
     }
 
-    /// Says what came of it.
+    /// Describes an event that is a consequence, such as the result of a vote.
     fn consequence(self, event: &Event) -> Self {
         let what = match event {
             Event::LedgerCreated(genesis) => {

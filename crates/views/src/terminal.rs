@@ -1,8 +1,8 @@
-//! Proposals and plans in the command line's words. Not a stable interface.
+//! Proposals and plans as the command line shows them. Not a stable interface.
 //!
-//! A proposal is always shown as its [`effect()`], which is made from the signed terms. What its proposer and the voters
-//! wrote follows as [`quotes`], so that it can't pass for an effect. The functions that take
-//! [`Names`](crate::wording::names::Names) expect those [for a terminal](crate::wording::names::Names::for_terminal).
+//! A proposal is always shown as its [`effect()`], which is generated from the signed terms. Text written by the
+//! proposer and the voters follows as [`quotes`], so that it can't be mistaken for an effect. Functions that take
+//! [`Names`](crate::wording::names::Names) expect names [for a terminal](crate::wording::names::Names::for_terminal).
 
 mod effect;
 mod files;

@@ -104,7 +104,8 @@ pub fn distance(now: Timestamp, then: Timestamp) -> String {
     }
 }
 
-/// As [`distance`], but to a date without a time it counts days as a calendar does: from 16 February, 1 March is 13.
+/// Like [`distance`], but counts calendar days if `then` is midnight UTC and at least a day ahead. For example, 1 March
+/// is "in 13 days" at any time on 16 February.
 pub(crate) fn calendar_distance(now: Timestamp, then: Timestamp) -> String {
     let is_date = then == day_before(then, 0);
     if is_date && then >= now.saturating_add(Seconds::DAY) {
@@ -114,7 +115,7 @@ pub(crate) fn calendar_distance(now: Timestamp, then: Timestamp) -> String {
     }
 }
 
-/// "4 days", rounded as for a [`distance`].
+/// The time between two instants, such as "4 days", rounded as in [`distance`].
 pub(crate) fn time_between(now: Timestamp, then: Timestamp) -> String {
     let seconds = now.as_micros().abs_diff(then.as_micros()) / 1_000_000;
     let is_ahead = then > now;
@@ -137,7 +138,7 @@ pub fn verdict(kind: GrantKind, subject: &Subject, verdict: &Verdict) -> String 
     verdict_about(subject.as_str(), "grant", kind, verdict)
 }
 
-/// As [`verdict`], with the reader's own words for the subject and for a grant.
+/// Like [`verdict`], but the caller supplies the subject's name and the word for a grant.
 pub(crate) fn verdict_about(
     subject: &str,
     grant: &str,
@@ -208,7 +209,7 @@ pub fn failure(code: &str) -> &str {
     }
 }
 
-/// At most `most` characters of a text.
+/// Truncates a text to `most` characters, and appends an ellipsis if anything was cut.
 #[doc(hidden)]
 #[must_use]
 pub fn shortened(text: &str, most: usize) -> String {

@@ -68,7 +68,7 @@ impl TimelineReader<'_> {
         self.worded_row(Vocabulary::Ledger, seq, raw)
     }
 
-    /// As [`row`](Self::row), in the reader's terms.
+    /// Like [`row`](Self::row), worded in the given vocabulary.
     #[doc(hidden)]
     #[must_use]
     pub fn worded_row(
@@ -84,6 +84,7 @@ impl TimelineReader<'_> {
                 hashes,
             }))
         };
+
         let line = match Line::decode(raw) {
             Ok(line) => line,
             Err(error) => return damaged(error.to_string(), None),
@@ -96,9 +97,11 @@ impl TimelineReader<'_> {
             Ok(entry) => entry,
             Err(error) => return damaged(error.to_string(), None),
         };
+
         if !self.filter.wants(&entry, self.state) {
             return None;
         }
+
         let text = std::str::from_utf8(raw).ok();
         let kept = text.filter(|text| text.len() <= self.longest_line);
         Some(TimelineRow::Entry(Box::new(HistoryEntry {

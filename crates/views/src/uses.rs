@@ -57,7 +57,7 @@ impl UnauthorizedUse {
         Self::worded(state, Vocabulary::Ledger, uses)
     }
 
-    /// As [`all`](Self::all), in the reader's terms.
+    /// Like [`all`](Self::all), worded in the given vocabulary.
     #[doc(hidden)]
     #[must_use]
     pub fn worded(
@@ -69,6 +69,7 @@ impl UnauthorizedUse {
         let mut recent: BTreeMap<_, _> = (uses.backfilled(since))
             .map(|(name, daily, recorded_at)| (name, (daily, Some(recorded_at))))
             .collect();
+
         for (name, daily) in &uses.names {
             let (merged, _) = recent.entry(name).or_default();
             // These days already include their backfilled uses, so they replace them.
@@ -80,6 +81,7 @@ impl UnauthorizedUse {
             );
             merged.last_denied = merged.last_denied.max(daily.last_denied);
         }
+
         let found = recent.into_iter().filter_map(|(name, (daily, recorded_at))| {
             let mut found = Self::of(state, vocabulary, name, &daily, recorded_at)?;
             if uses.last_local_denial(name) >= Some(since) {
@@ -87,6 +89,7 @@ impl UnauthorizedUse {
             }
             Some(found)
         });
+
         let mut found: Vec<Self> = found.collect();
         found.order_by(|it| std::cmp::Reverse(it.uses));
         found
@@ -104,11 +107,14 @@ impl UnauthorizedUse {
         let denied = denied.map(|(day, uses)| (*day, denied_of(uses)));
         let days: Vec<_> = denied.filter(|(_, uses)| !uses.is_empty()).collect();
         let reasons = sum(days.iter().map(|(_, uses)| uses));
-        // A later grant has seen to what came before it, unless that was not yet known.
+
+        // A grant issued after the last denied use resolves the finding, unless the uses were backfilled after that
+        // grant.
         let is_seen_to = |it: &&Grant| it.granted_at >= last && Some(it.granted_at) > backfilled_at;
         if days.is_empty() || grants_of(state, name).iter().any(is_seen_to) {
             return None;
         }
+
         Some(Self {
             name: name.name.clone(),
             kind: name.kind,
@@ -153,7 +159,7 @@ impl UnauthorizedUse {
     }
 }
 
-/// Calls of one model or agent that are neither granted nor violations, because a name or value was in doubt.
+/// Calls of one model or agent that count as neither allowed nor denied, because a name or value was uncertain.
 #[derive(Debug, Clone, Serialize)]
 #[non_exhaustive]
 pub struct UnjudgedCalls {
@@ -186,7 +192,7 @@ impl UnjudgedCalls {
         found
     }
 
-    /// The section of a status that lists them, if there are any.
+    /// The status section that lists these calls, or `None` if there are none.
     #[must_use]
     pub fn section(all: &[Self]) -> Option<StatusSection> {
         let items = all.iter().map(|it| StatusItem {
@@ -227,6 +233,7 @@ pub fn set_aside(uses: &UseCounts) -> Vec<String> {
             ));
         }
     }
+
     sentences.extend(uses.retractions().iter().map(|retraction| {
         let (first, last) = retraction.records().into_inner();
         format!(
@@ -238,7 +245,7 @@ pub fn set_aside(uses: &UseCounts) -> Vec<String> {
     sentences
 }
 
-/// The grants that ever let somebody act. Agents may have some of other agents'.
+/// All grants ever issued to a name. For an agent, this includes delegations from other agents.
 fn grants_of<'a>(state: &'a SettledState<'_>, name: &UsedName) -> Vec<&'a Grant> {
     let kinds: &[GrantKind] = match name.kind {
         GrantKind::Model => &[GrantKind::Model],
@@ -272,7 +279,7 @@ pub fn in_words(denied: &UsesByReason) -> String {
     by_reason(denied, "grant")
 }
 
-/// As [`in_words`], with the reader's word for a grant.
+/// Like [`in_words`], with `grant` as the word for a grant.
 pub(crate) fn by_reason(denied: &UsesByReason, grant: &str) -> String {
     let words = denied.iter().map(|(why, uses)| match why {
         CheckReason::Granted => format!("{uses} under its {grant}"),
@@ -304,13 +311,13 @@ pub struct ChartDay {
     pub day: Timestamp,
     /// The uses that the group had allowed.
     pub allowed: u64,
-    /// All others.
+    /// The uses that the group had not allowed.
     pub denied: u64,
     /// The subject's status at the end of the day; `None` if the chart covers several subjects.
     pub standing: Option<DayStanding>,
 }
 
-/// The last days of one model or agent, today included.
+/// The chart of one model or agent over recent days, including today.
 #[must_use]
 pub fn chart_of(state: &SettledState<'_>, name: &UsedName, uses: &DailyUses) -> Vec<ChartDay> {
     let standings = state.standings();
@@ -327,7 +334,7 @@ pub fn chart_of(state: &SettledState<'_>, name: &UsedName, uses: &DailyUses) -> 
             .flat_map(|subject| standings.live_grants(name.kind, subject, end));
         it.standing = Some(charted(grants));
     }
-    // Empty time before everything else tells nothing.
+    // Drop leading days with neither uses nor a grant, but keep at least 14 days.
     let is_empty =
         |it: &&ChartDay| it.allowed + it.denied == 0 && it.standing == Some(DayStanding::None);
     let empty = days.iter().take_while(is_empty).count();
@@ -360,6 +367,7 @@ fn last_days(at: Timestamp, count: u32) -> Vec<ChartDay> {
 #[must_use]
 pub fn table(uses: &UseCounts) -> String {
     let mut text = csv_line(["day", "kind", "name", "answer", "uses"]);
+
     for (name, uses) in &uses.names {
         for (day, reasons) in &uses.days {
             for (why, count) in reasons {
@@ -368,6 +376,7 @@ pub fn table(uses: &UseCounts) -> String {
             }
         }
     }
+
     for (name, days) in uses.set_aside() {
         for (day, calls) in days {
             for (answer, count) in [("unjudged", calls.unjudged), ("retracted", calls.retracted)] {
@@ -383,6 +392,7 @@ pub fn table(uses: &UseCounts) -> String {
             }
         }
     }
+
     text
 }
 

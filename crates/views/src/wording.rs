@@ -1,4 +1,4 @@
-//! Sentences for people, made from the library's data and from `model`. Not a stable interface.
+//! Human-readable sentences, built from the library's data and from `model`. Not a stable interface.
 //!
 //! They are plain text, which the terminal and the pages each escape. Keeping them here lets every interface say the
 //! same thing.

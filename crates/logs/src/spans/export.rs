@@ -10,7 +10,7 @@ use crate::{LogError, Result};
 /// A value of this size is read piece by piece if it is an export.
 pub(crate) const STREAMED_BYTES: usize = 1 << 20;
 
-/// The most bytes of MLflow's spans that are compared with each other.
+/// The most bytes of MLflow spans to buffer for comparing them with each other.
 const MAX_MLFLOW_BYTES: usize = 16 << 20;
 
 const LIST: &[u8] = b"\"spans\":";
@@ -30,7 +30,7 @@ pub(crate) fn is_export(json: &[u8]) -> bool {
         && (names.into_iter().any(has) || ["traceID", "spans", "spanID"].into_iter().all(has))
 }
 
-/// Keeps only the current span or resource, or outside them the last few bytes.
+/// A streaming parser for an export. It buffers only the current span or resource, or the last few bytes between them.
 #[derive(Default)]
 pub(crate) struct Export {
     held: Vec<u8>,
@@ -70,6 +70,7 @@ impl Export {
             _ => self.is_in_string = byte == b'"',
         }
         self.resource.take_if(|(_, depth)| self.depth < *depth);
+
         match (byte, self.list) {
             (b'}', None) if self.within_resource == Some(self.depth + 1) => {
                 self.held.push(byte);
@@ -105,6 +106,7 @@ impl Export {
                 return Ok(());
             }
         }
+
         self.held.clear();
         Ok(())
     }

@@ -79,7 +79,7 @@ fn complete(span: &mut Span, info: &Value) {
     }
     span.request = first(info, &["client_request_id", "trace_id", "request_id"]);
 
-    // MLflow stores each attribute as JSON, and a name in quotes would escape its erasure.
+    // MLflow stores each attribute as JSON. Unquote the name, or a later erasure of that person would miss it.
     let own = span
         .person
         .take()

@@ -1,8 +1,8 @@
 //! Gives each call the agent and the person of its ancestors.
 //!
-//! A span is exported when it ends, so its ancestors usually come after it. Calls wait for them
-//! in one queue, which keeps the order of the rows independent of how long they wait.
-//! For the same reason a second copy of a span keeps its row, and is only marked: a saved position counts rows.
+//! A span is exported when it ends, so its ancestors usually come after it. Calls wait for them in a single queue,
+//! which keeps the order of the rows independent of how long they wait. A saved position counts rows, so a second copy
+//! of a span also keeps its row, and is only marked as a repeat.
 
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 use crate::spans::{Operation, Snapshot, Span};
 
-/// A call goes on without its ancestors after this time in a live log, or once this much is waiting.
+/// A call is emitted without its ancestors after this time in a live log, or once `MAX_WAITING_BYTES` are queued.
 pub(crate) const MAX_WAIT: Duration = Duration::from_secs(120);
 const MAX_WAITING_BYTES: usize = 48 << 20;
 
@@ -62,14 +62,14 @@ struct Below {
 
 #[derive(Default)]
 pub(crate) struct Traces {
-    /// By the id of a span that has not arrived yet.
+    /// The kinds of call seen below each span that has not arrived yet, by span id.
     below: HashMap<String, Below>,
     /// The current and the previous generation of spans, by id.
     spans: [HashMap<String, Lineage>; 2],
-    /// Rows, each either complete or the own fields of a call.
+    /// The queued rows. Each is either a complete row, or a call's own fields that still lack the inherited ones.
     waiting: VecDeque<(String, Option<Call>)>,
     waiting_bytes: usize,
-    /// The calls whose span has the id of a different one, or is nested with that of another model call.
+    /// The number of calls whose span shares its id with a different span, or is nested with another model call.
     pub(crate) doubled: u64,
     /// No call waits, because only its own fields are needed.
     pub(crate) is_hurried: bool,
@@ -98,7 +98,7 @@ impl Traces {
         self.spans.iter().find_map(|spans| spans.get(id))
     }
 
-    /// Takes the spans of another file as possible ancestors.
+    /// Adds the spans of another file as possible ancestors.
     pub(crate) fn adopt(&mut self, other: &mut Self) {
         self.remember(std::mem::take(&mut other.spans).into_iter().flatten());
     }
@@ -111,6 +111,7 @@ impl Traces {
             .as_ref()
             .and_then(|id| self.below.remove(id))
             .unwrap_or_default();
+
         let parent = span.parent.as_deref().and_then(|id| self.lineage(id));
         let is_nested = below.model || parent.is_some_and(|parent| parent.is_model_call);
         let earlier = span.id.as_deref().and_then(|id| self.lineage(id));
@@ -121,6 +122,7 @@ impl Traces {
             is_doubled &= !span.is_repeat && !earlier.is_running;
         }
         self.doubled += u64::from(is_doubled);
+
         let mut calls = Vec::new();
         if span.is_remote_agent && !below.model && span.model.is_some() {
             calls.push(Span {
@@ -129,6 +131,7 @@ impl Traces {
                 ..span.clone()
             });
         }
+
         let is_action = span.is_remote_agent && !below.tool;
         below.model |= span.operation == Operation::Model;
         below.tool |= span.operation == Operation::Tool;
@@ -140,6 +143,7 @@ impl Traces {
             above.model |= below.model;
             above.tool |= below.tool;
         }
+
         calls.push(Span {
             operation: if is_action {
                 Operation::Tool
@@ -163,6 +167,7 @@ impl Traces {
             within: span.within,
             person: span.person,
         };
+
         let mut running = None;
         if let Some(id) = span.id
             && !span.is_repeat
@@ -172,9 +177,11 @@ impl Traces {
             }
             self.remember([(id, lineage.clone())]);
         }
+
         if !is_recorded {
             return;
         }
+
         let mut fields = format!("{OWN_FIELDS}{}", json!(span.start));
         for (name, value) in [
             ("tool", span.tool.map(Value::from)),
@@ -187,6 +194,7 @@ impl Traces {
             Some(rest) => fields.extend([",\"", rest]),
             None => fields.push('}'),
         }
+
         let call = Call {
             operation: span.operation,
             running,
@@ -220,6 +228,7 @@ impl Traces {
                 return None;
             }
         }
+
         self.waiting_bytes -= row.len();
         if let Some(Call {
             operation,
@@ -235,6 +244,7 @@ impl Traces {
                 Operation::Tool => (Some("action"), lineage.agent),
                 Operation::Agent | Operation::Other => (None, model.or(lineage.agent)),
             };
+
             let lacks_agent = is_orphan && operation == Operation::Tool && actor.is_none();
             let orphan = if lacks_agent {
                 "\"althing.orphan\":true,"
@@ -254,6 +264,7 @@ impl Traces {
             let error = error
                 .map(|error| format!("\"althing.error\":{},", json!(error)))
                 .unwrap_or_default();
+
             let [kind, actor, person] = [json!(kind), json!(actor), json!(lineage.person)];
             row = format!(
                 "{{\"althing.call\":{kind},{repeat}\"althing.actor\":{actor},\"althing.person\":{person},{orphan}{aliases}{error}{row}"
@@ -262,7 +273,8 @@ impl Traces {
         Some(row)
     }
 
-    /// Takes what a call lacks from its nearest ancestors. Returns `false` if one has not arrived.
+    /// Fills in a call's missing agent and person from its nearest ancestors. Returns `false` if an ancestor has not
+    /// arrived.
     fn inherit(&self, call: &mut Call) -> bool {
         let own = &mut call.lineage;
         for _ in 0..MAX_ANCESTORS {
@@ -274,9 +286,10 @@ impl Traces {
             let Some(ancestor) = self.lineage(parent) else {
                 return false;
             };
+
             if own.agent.is_none() && own.within.is_some() && own.within != ancestor.within {
-                // The last span was the LangChain agent's own, under another name. Or this one is a traced
-                // function within that agent, so its name counts too.
+                // Either the previous span was the LangChain agent's own span under another name, or this ancestor is a
+                // traced function within that agent, so its name counts too.
                 own.agent.clone_from(&own.within);
                 own.aliases.extend(ancestor.aliases.iter().cloned());
             } else if own.agent.is_none() {
@@ -285,6 +298,7 @@ impl Traces {
                 own.aliases.extend(ancestor.aliases.iter().cloned());
                 own.aliases.dedup();
             }
+
             own.person = own.person.take().or_else(|| ancestor.person.clone());
             own.parent.clone_from(&ancestor.parent);
         }

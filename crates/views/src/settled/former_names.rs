@@ -1,7 +1,7 @@
 //! What members were called when they voted.
 //!
-//! A seat changes hands by a new name and a new key, and keeps its id. Today's name would credit the successor with the
-//! predecessor's votes.
+//! When a seat changes hands, it gets a new name and a new key but keeps its id. Showing today's name would credit the
+//! successor with the predecessor's votes.
 
 use althing::rules::state::ProposalState;
 use althing::values::order::OrderBy as _;
@@ -15,7 +15,7 @@ pub(crate) struct FormerNames(Vec<FormerName>);
 struct FormerName {
     member: NodeId,
     name: String,
-    /// The entry of the decision that changed it.
+    /// The entry number of the decision that changed the name.
     until: u64,
 }
 
@@ -36,7 +36,7 @@ impl FormerNames {
         names
     }
 
-    /// Adds a name. They must come in the order in which they were given up.
+    /// Adds a former name. Names must be added in the order in which they were given up.
     pub(crate) fn push(&mut self, member: NodeId, name: String, until: u64) {
         self.0.push(FormerName {
             member,
@@ -52,7 +52,7 @@ impl FormerNames {
         Some(&former.name)
     }
 
-    /// A member's name when it voted, or else when the vote ended, if that has changed since.
+    /// A member's name when they voted, or when the vote ended if they didn't vote. `None` if it has not changed since.
     pub(crate) fn in_vote(&self, member: NodeId, vote: &ProposalState) -> Option<&str> {
         let elector = vote.electorate.get(&member)?;
         let entry = match elector.vote.as_ref().or(elector.late_vote.as_ref()) {

@@ -1,4 +1,4 @@
-//! A notice as an item of the status, and as text that stands alone.
+//! Converts a notice to a status item, or to standalone text.
 
 use crate::SettledState;
 use crate::links::LinkStyle;
@@ -20,7 +20,7 @@ impl Notice {
         }
     }
 
-    /// The notice for text that stands alone, where no card shows what a vote would stop.
+    /// Adds the vote's warnings to the notice, for standalone text that has no card to show what the vote would stop.
     #[must_use]
     pub fn with_warnings(&self, state: &SettledState<'_>, names: &Names<'_>) -> Self {
         let mut notice = self.clone();

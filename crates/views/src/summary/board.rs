@@ -24,7 +24,7 @@ pub(super) fn summary(event: &Event, state: &State, names: &Names<'_>) -> EventS
     EventSummary(parts)
 }
 
-/// Who acted, under the name that they had then.
+/// The member who acted, under the name that they had at the time.
 fn person(event: &Event, names: &Names<'_>) -> Option<SummaryPart> {
     let node: NodeId = match event {
         Event::HostChanged(election) => election.statement.content().host.node,
@@ -40,7 +40,7 @@ fn person(event: &Event, names: &Names<'_>) -> Option<SummaryPart> {
     Some(SummaryPart::Node(node, name))
 }
 
-/// What happened. It follows the person, if there is one.
+/// What happened, worded to follow the member's name if the event has one.
 fn deed(event: &Event) -> String {
     match event {
         Event::LedgerCreated(genesis) => {
@@ -93,7 +93,7 @@ fn matter(effect: &Effect) -> String {
     }
 }
 
-/// The term, title or reason that follows the matter.
+/// The term, title or reason that follows the description of the vote.
 fn addition(
     event: &Event,
     names: &Names<'_>,

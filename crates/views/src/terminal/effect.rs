@@ -14,7 +14,7 @@ use althing::{Action, GrantKind, GrantTerms, State, Subject};
 /// How much is said about a proposal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Detail {
-    /// For someone who may sign it: also what is unlimited, and reasons in full.
+    /// For someone who may sign the proposal: also states missing limits ("everywhere"), and quotes reasons in full.
     Full,
     /// For a row of a list.
     Brief,
@@ -25,7 +25,7 @@ pub fn effect_of(state: &State, vote: &ProposalState, detail: Detail) -> String 
     effect(state, &vote.content.action, Some(vote), detail)
 }
 
-/// "Allow the model fraud, environment=prod, files d1992f76, for 90 days."
+/// An action's effect in words: "Allow the model fraud, environment=prod, files d1992f76, for 90 days."
 pub fn effect(
     state: &State,
     action: &Action,
@@ -73,7 +73,7 @@ fn holder(state: &State, kind: GrantKind, subject: &Subject, detail: Detail) -> 
         GrantKind::Model => "model",
         GrantKind::Agent | GrantKind::Delegation => "agent",
     };
-    // A model grant for an agent's identifier must not pass for the model of that name.
+    // A model grant for an agent's identifier must not be mistaken for the model of that name.
     if is_misfiled(kind, subject) {
         return format!("the {noun} {subject}");
     }
@@ -87,7 +87,7 @@ fn frozen(state: &State, target: &FreezeTarget, detail: Detail) -> String {
     let FreezeTarget::Subject(subject) = target else {
         return "all models and agents".to_owned();
     };
-    // A freeze has no kind, so only the name can tell.
+    // A freeze has no grant kind, so only the subject's URN tells a model from an agent.
     let name = layout::name(state, subject);
     match detail {
         Detail::Full if subject.as_str().starts_with("urn:model:") => format!("the model {name}"),

@@ -1,4 +1,4 @@
-//! The files that a proposal approves. Eight digits can be forged, so digests and layouts are shown whole.
+//! The files that a proposal approves. An eight-digit prefix can be forged, so digests and layouts are shown in full.
 
 use crate::layout::{Text, escaped, plural, shell_word};
 use crate::wording::model_files::{NAME_CHARS, SHOWN_FILES, changes};
@@ -7,12 +7,12 @@ use althing::model_files::{ModelContents, ModelFiles};
 use althing::values::scope::ScopeDimension;
 use althing::{Action, Scope, State};
 
-/// Each digest of a proposed grant, with every file that is known to be behind it.
+/// Each digest of a proposed grant, with all the files that it is known to cover.
 pub fn all_files(action: &Action, known: &[ModelFiles]) -> Text {
     listed(action, known, usize::MAX, |_| None)
 }
 
-/// As [`all_files`], with only what has changed in a folder that replaces another, or else its first files.
+/// Like [`all_files`], but shows only a folder's first files, or only the changes if it replaces another folder.
 pub(super) fn first_files(state: &State, action: &Action, known: &[ModelFiles]) -> Text {
     listed(action, known, SHOWN_FILES, |model| {
         changes(state, action, model)
@@ -68,7 +68,7 @@ fn listed(
     text
 }
 
-/// The values that bind the file names of the digest with this start.
+/// The scope's `layout:` values, which bind the file names, for the digest that begins with `start`.
 fn layouts<'a>(scope: &'a Scope, start: &str) -> Vec<&'a str> {
     let prefix = format!("layout:{start}:");
     let values = scope

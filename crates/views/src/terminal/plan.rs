@@ -14,13 +14,13 @@ use althing::{Decision, State};
 /// Whether a plan says how many approvals its vote would still need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Needs {
-    /// Nothing follows the plan, as in a dry run.
+    /// No result is printed after the plan, as in a dry run.
     Shown,
-    /// The command's result is about to say so.
+    /// The command's result will state the missing approvals, so the plan omits them.
     LeftToResult,
 }
 
-/// What is signed, who asked for it, the files, what changes, and last the warnings.
+/// Shows what will be signed, who proposed it, the files, the changes and finally the warnings.
 pub fn plan(plan: &Plan, state: &State, names: &Names<'_>, needs: Needs) -> Text {
     let worded = WordedPlan::of(plan, state, names);
     let mut text = Text::new();
@@ -123,7 +123,7 @@ fn outcome(worded: &WordedPlan, state: &State, needs: Needs) -> Text {
     }
 
     if !decides && !is_enough {
-        // A new grant alone adds little to the terms.
+        // If the only change is the new grant itself, listing it would repeat the terms.
         let repeats_terms =
             worded.changes.len() == 1 && steps.iter().all(|step| step.action.grants().is_some());
         if worded.changes.is_empty() || repeats_terms {
@@ -154,7 +154,7 @@ fn tips_the_vote(step: &PlanStep, state: &State) -> bool {
     step.decision() == Some(Decision::Approve) && passes(&step.prospect) && !passed_before
 }
 
-/// The votes that the warnings and the extra signatures name by their ids.
+/// Lists the other open votes that the warnings and the extra signatures mention only by id.
 fn other_votes(plan: &Plan, state: &State, names: &Names<'_>) -> Text {
     let mut ids = Vec::from_iter(plan.cautions.iter().filter_map(other_vote));
     for extra in &plan.extras {

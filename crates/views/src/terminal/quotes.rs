@@ -18,7 +18,7 @@ pub fn own_title(subject: Option<String>, title: &str) -> Option<&str> {
     suggested.is_none().then_some(title)
 }
 
-/// One member's words.
+/// Quotes one member's reason, shortened to one line for a brief listing.
 pub fn reason(speaker: &str, words: &str, detail: Detail) -> Text {
     let mut text = Text::new();
     match detail {
@@ -94,7 +94,7 @@ pub fn debate(
     text
 }
 
-/// An earlier decision against an action's subject, with the reason of those who prevailed.
+/// An earlier decision against an action's subject, with the winning side's reason.
 pub fn past(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> Text {
     let mut text = Text::of(escaped(&past_heading(names, action, vote)) + ".");
     let is_rejected = vote.status == ProposalStatus::Rejected;

@@ -80,7 +80,8 @@ fn next_step(
     }
 }
 
-/// The other uses that software can't tell from this one, and members whose names look alike.
+/// Warnings about possible confusion: other uses that software can't distinguish from this one or that a stop also
+/// affects, and members whose names look alike.
 fn mix_ups(state: &State, names: &Names<'_>, vote: &ProposalState) -> Vec<String> {
     let (action, parameters) = (&vote.content.action, &vote.content.parameters);
     let mut found = Vec::new();
@@ -124,7 +125,7 @@ fn mix_ups(state: &State, names: &Names<'_>, vote: &ProposalState) -> Vec<String
     found
 }
 
-/// For a vote that passes at its deadline: who could pass it at once.
+/// For a vote that will pass at its deadline, says whose approval would pass it immediately.
 pub fn passes_now(state: &State, names: &Names<'_>, vote: &ProposalState) -> Option<String> {
     if !matches!(Prospect::of(state, vote), Prospect::PassesAtDeadline { .. }) {
         return None;

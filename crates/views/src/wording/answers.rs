@@ -98,7 +98,7 @@ const fn explain(denial: LocalDenial, reason: CheckReason) -> &'static str {
     }
 }
 
-/// The facts behind a no, and what changes it.
+/// The details of a denial and how to resolve it. For an allowed check, the context keys that the grant ignores.
 fn advice(
     state: &SettledState<'_>,
     vocabulary: Vocabulary<'_>,
@@ -114,6 +114,7 @@ fn advice(
             vocabulary.grant()
         )
     };
+
     Some(match found.reason {
         CheckReason::ParentNotLive => return None,
         CheckReason::Granted => return unnamed(state, vocabulary, found.grant?, context),
@@ -133,7 +134,7 @@ fn advice(
     })
 }
 
-/// The circumstances that played no part in a yes: perhaps a key is misspelt.
+/// Lists the context keys that an allowing grant and its parents don't mention, since a key may be misspelled.
 pub fn unnamed(
     state: &SettledState<'_>,
     vocabulary: Vocabulary<'_>,
@@ -154,7 +155,7 @@ pub fn unnamed(
     (!unnamed.is_empty()).then_some(said)
 }
 
-/// The way to a grant: asked as another kind, by a vote that is open, or by one that is yet to be opened.
+/// Advice for a subject without a grant: check another kind, wait for an open vote, fix the name or start a vote.
 fn ungranted(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Subject) -> String {
     use GrantKind::{Agent, Delegation, Model};
     let mut kinds = [Model, Agent, Delegation].into_iter();
@@ -186,7 +187,7 @@ fn frozen(state: &SettledState<'_>, vocabulary: Vocabulary<'_>, subject: &Subjec
     ends.collect::<Vec<_>>().join(" ")
 }
 
-/// The values that a grant, or one that it was passed on from, allows for a key, and the one that was found.
+/// Compares the context's value for `key` with what the grant, or a grant that it was delegated from, allows.
 fn mismatch(
     state: &SettledState<'_>,
     grant: GrantId,
@@ -195,6 +196,7 @@ fn mismatch(
 ) -> Option<String> {
     let mut scopes = state.grants.lineage(grant).map(|it| &it.terms.scope);
     let scope = scopes.find(|scope| scope.keys_outside(context).any(|it| it == key))?;
+
     let expected = match scope.dimensions().find(|(it, _)| *it == key) {
         None => return Some(format!("Nobody has approved this or any other {key}.")),
         Some((_, ScopeDimension::Limit(most))) => format!("at most {most}"),
@@ -207,13 +209,14 @@ fn mismatch(
             values.join(" or ")
         }
     };
+
     Some(match context.about(key) {
         Some(found) => format!("Expected {key} {expected}, found {found}."),
         None => format!("Expected {key} {expected}, but the request has none."),
     })
 }
 
-/// Explains the mismatches that a comparison of the digests would not.
+/// Explains an artifact mismatch that comparing the digests would not reveal: renamed files, or a plain checksum.
 pub fn artifact_mismatch(approved: &BTreeSet<String>, found: &str) -> Option<&'static str> {
     let is_checksum_of = |checksum: &str, digest: &str| {
         let checksum = checksum.parse::<Digest>();

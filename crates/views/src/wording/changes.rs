@@ -1,4 +1,4 @@
-//! Words for the difference that a decision makes to each grant. Everything here is read from its [`Consequences`].
+//! Describes how a decision changes each grant, based on the decision's [`Consequences`].
 
 use serde_json::{Map, Value};
 
@@ -19,7 +19,7 @@ fn allows(periods: &[Period], at: Timestamp) -> bool {
     periods.iter().any(|period| period.contains(at))
 }
 
-/// When a grant stops allowing; `None` if it has no end.
+/// The end of the last period; `None` if it has no end, or if there are no periods.
 fn last_end(periods: &[Period]) -> Option<Timestamp> {
     periods.last()?.until
 }
@@ -31,7 +31,7 @@ pub(super) fn is_loss(change: &GrantChange) -> bool {
     instants.any(|at| allows(&change.before, at) && !allows(&change.after, at))
 }
 
-/// Whether one grant allows everything that another did, right after the decision.
+/// Whether `new` allows everything that `old` did, immediately after the decision at `at`.
 fn takes_over(new: &GrantChange, old: &GrantChange, at: Timestamp) -> bool {
     new.terms.subject == old.terms.subject
         && allows(&new.after, at)
@@ -54,7 +54,7 @@ fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
     let system = match own {
         Some(grant) => names.grant(grant),
         None if names.is_unambiguous(change.kind, subject) => names.system(subject.as_str()),
-        // The terms alone don't say whether this is another use, so it must not get the name of the first.
+        // The terms alone don't say whether this is a different use, so don't give it an existing use's name.
         None => short_name(subject.as_str()).to_owned(),
     };
     match change.terms.scope.is_unrestricted() {
@@ -63,8 +63,8 @@ fn grant_name(names: &Names<'_>, change: &GrantChange) -> String {
     }
 }
 
-/// "fraud where version is 2.0: ends now". Times that depend on the decision are dates only if `decides_now`, or if the
-/// vote waits for its deadline.
+/// Summarizes one change, as in "fraud where version is 2.0: ends now". Times that depend on the decision are shown as
+/// dates only if `decides_now` is set or the vote waits for its deadline.
 pub(super) fn summary(
     state: &State,
     names: &Names<'_>,
@@ -185,7 +185,7 @@ fn through_other_vote(
     ))
 }
 
-/// Where the consequences are not what the terms suggest.
+/// Warnings for consequences that differ from what the terms suggest.
 pub(super) fn warnings(
     state: &State,
     names: &Names<'_>,
@@ -252,7 +252,7 @@ pub(super) fn warnings(
     sentences
 }
 
-/// Another vote. A terminal quotes titles on lines of their own, so it gets only the id.
+/// Refers to another vote by title and id. A terminal quotes titles on separate lines, so it gets only the id.
 fn cited(names: &Names<'_>, vote: &ProposalState) -> String {
     if names.is_for_terminal() {
         return vote.id.short();
@@ -261,7 +261,7 @@ fn cited(names: &Names<'_>, vote: &ProposalState) -> String {
     format!("{title} ({})", vote.id.short())
 }
 
-/// Why a grant that the decision is meant to allow is denied all the same.
+/// Explains why a grant would still be denied after a decision that is meant to allow it.
 fn obstacle(names: &Names<'_>, change: &GrantChange, cause: &DenialCause) -> Option<String> {
     let holder = names.system(cause.subject.as_str());
     let until = cause.until.map(|at| names.moment(at)).unwrap_or_default();
@@ -300,7 +300,7 @@ fn open_renewal(state: &State, old: &GrantChange) -> Option<ProposalId> {
     Some(renewal.id)
 }
 
-/// What runs under a replaced grant, and is allowed by no other right after the decision.
+/// Warns if something that runs under a replaced grant is allowed by no other grant right after the decision.
 fn interruption(
     state: &State,
     names: &Names<'_>,
@@ -371,7 +371,8 @@ fn interruption(
     })
 }
 
-/// A renewal reads as more time, but its duration counts from the decision, and the old grant ends there.
+/// Warns if a renewal ends earlier than the old grant. A renewal sounds like more time, but its duration counts from
+/// the decision, which also ends the old grant.
 fn shortening(names: &Names<'_>, new: &GrantChange, old: &GrantChange) -> Option<String> {
     let is_renewed = new.terms.replaces.contains(&old.grant?)
         && new.terms.subject == old.terms.subject
@@ -397,8 +398,8 @@ fn shortening(names: &Names<'_>, new: &GrantChange, old: &GrantChange) -> Option
     ))
 }
 
-/// Grants add up, which surprises anyone who expects a narrower one to overwrite the old.
-/// Nobody expects that of another use's grant, so only those of the same use are named.
+/// Warns that an overlapping grant stays in force. Grants add up, which surprises anyone who expects a narrower grant
+/// to overwrite the old one. Nobody expects that of another use's grant, so only grants of the same use are named.
 fn overlap(
     state: &State,
     names: &Names<'_>,
@@ -410,6 +411,7 @@ fn overlap(
     if found.unchanged.is_empty() {
         return None;
     }
+
     let own = names.use_of(action, parameters, None)?;
     let scope = &new.terms.scope;
     let old = found.unchanged.iter().rfind(|old| {
@@ -419,6 +421,7 @@ fn overlap(
             .is_some_and(|id| state.grants.stands(id) && own.grants.contains(&id));
         is_issued && old.kind == new.kind && old.terms.scope.overlaps(scope) && !is_narrower
     })?;
+
     Some(format!(
         "The {} {} stays in force unless this one replaces it. It holds {}.",
         names.grant_noun(),
@@ -427,7 +430,8 @@ fn overlap(
     ))
 }
 
-/// A revocation reads as if its subject stopped, but it ends only one grant, or those of one kind.
+/// Names the grants that survive a revocation. A revocation sounds as if its subject stopped, but it ends only one
+/// grant, or the grants of one kind.
 fn survivors(names: &Names<'_>, action: &Action, found: &Consequences) -> Option<String> {
     let (kind, terms) = action.revokes()?;
     let system = names.system(terms.subject.as_str());
@@ -484,7 +488,7 @@ fn stopped_delegates(names: &Names<'_>, action: &Action, found: &Consequences) -
     })
 }
 
-/// A decision at the deadline comes too late for a grant that expires before, unless another vote bridges that time.
+/// Warns if a replaced grant expires before the vote's deadline, unless another grant or vote covers that gap.
 pub(super) fn gap(
     state: &State,
     names: &Names<'_>,
@@ -514,6 +518,7 @@ fn end_with_successors(
 ) -> Option<Timestamp> {
     let standings = Standings::of(future);
     let mut end = last_end(&standings.periods(id, now))?;
+
     while end < deadline {
         let old = future.grants.get(id)?;
         let takes_its_place = |other: &&GrantId| {

@@ -1,4 +1,4 @@
-//! The account of a record log, in the words that `records verify`, the status and the report share.
+//! Describes how complete a record log is. `records verify`, the status and the report share this wording.
 
 use crate::layout::time;
 use crate::text::plural;
@@ -26,7 +26,8 @@ pub enum RecordGap {
 pub const ANCHOR_DUE: Seconds = Seconds::days(7);
 
 impl RecordGap {
-    /// The gaps in an account. Skipped rows stay counted forever, so they are a gap only if some were skipped `since`.
+    /// The gaps in a log. The count of skipped rows never resets, so it is a gap only if a row was skipped at or after
+    /// `since`.
     pub fn all(account: &Completeness, since: Timestamp) -> Vec<Self> {
         let mut gaps = Vec::new();
         if account.missing > 0 {
@@ -83,7 +84,7 @@ fn counted(count: u64, noun: &str) -> String {
     format!("{} {verb}", plural(count as usize, noun))
 }
 
-/// The counts with their labels. The first two are always there, and the others unless they are zero.
+/// The counts with their labels. The anchored and unanchored counts always appear; the others only if nonzero.
 pub fn counts(account: &Completeness) -> Vec<(&'static str, u64)> {
     let mut counts = vec![
         ("anchored", account.anchored),
@@ -102,7 +103,7 @@ pub fn counts(account: &Completeness) -> Vec<(&'static str, u64)> {
     counts
 }
 
-/// The whole account as one sentence.
+/// All the counts as one sentence.
 pub fn summary(account: &Completeness) -> String {
     let counts = counts(account).into_iter();
     let counts = Vec::from_iter(counts.map(|(label, count)| format!("{count} {label}")));

@@ -21,7 +21,7 @@ use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Action, Decision, Grant, GrantId, ProposalKind, ProposalStatus, State, Timestamp};
 
-/// Everything that there is to say about one proposal, open or not.
+/// All warnings and notes about one proposal, whether it is open or has ended.
 pub fn all(
     state: &State,
     names: &Names<'_>,
@@ -117,7 +117,7 @@ pub(super) fn worded(
     sentences
 }
 
-/// What the group has held against an action's subject.
+/// Describes the group's earlier decisions against an action's subject.
 pub fn of_the_past(state: &State, names: &Names<'_>, action: &Action) -> Vec<String> {
     let past = past_of(state, action);
     past.iter()
@@ -162,7 +162,7 @@ pub(crate) fn prevailing_reason(vote: &VoteBrief) -> Option<&str> {
     reasons.find(|reason| !reason.trim().is_empty())
 }
 
-/// "The group froze triage on 3 Apr 2027 (3f2a91c0)".
+/// Introduces an earlier decision: "The group froze triage on 3 Apr 2027 (3f2a91c0)".
 pub(crate) fn past_heading(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
     let verb = match (vote.status, vote.kind) {
         (ProposalStatus::Rejected, _) => "rejected a proposal for".to_owned(),
@@ -195,7 +195,7 @@ fn is_ended_freeze(state: &State, vote: &VoteBrief) -> bool {
     vote.status == ProposalStatus::Passed && !in_force.any(|(frozen, _)| frozen == target)
 }
 
-/// A [`past_heading`], with the reason of those who prevailed.
+/// A [`past_heading`], followed by the winning side's reason.
 pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief) -> String {
     let decision = past_heading(names, action, vote);
     let title = (vote.status != ProposalStatus::Rejected).then(|| vote.title.as_str());
@@ -208,7 +208,7 @@ pub(super) fn past_decision(names: &Names<'_>, action: &Action, vote: &VoteBrief
     }
 }
 
-/// What Reject will do, for the ballot of an open vote.
+/// Explains what rejecting an open vote would do, for its ballot.
 pub fn of_rejecting(
     state: &State,
     names: &Names<'_>,
@@ -218,6 +218,7 @@ pub fn of_rejecting(
 ) -> String {
     let unchanged = unchanged(state, names, action, parameters, now);
     let is_approved = !approvals(state, names, action, parameters, now).is_empty();
+
     match action.grants() {
         Some((kind, terms)) if is_approved && names.is_for_terminal() => {
             let standings = Standings::of(state);
@@ -243,7 +244,7 @@ pub fn of_rejecting(
     }
 }
 
-/// For a vote on a system that did not pass: that the system is approved all the same, if it is.
+/// For a rejected or lapsed vote, says that the system is still approved, if an earlier grant is still live.
 pub fn of_failure(
     state: &State,
     names: &Names<'_>,
@@ -284,8 +285,10 @@ fn approvals<'a>(
         (_, Some((kind, terms))) => (kind, &terms.subject),
         _ => return Vec::new(),
     };
+
     let standings = Standings::of(state);
     let live = standings.live_grants(kind, subject, now.max(state.now));
+
     let is_whole = action
         .revokes()
         .is_some_and(|(_, terms)| terms.grant_id.is_none());
@@ -293,13 +296,14 @@ fn approvals<'a>(
         .use_of(action, parameters, None)
         .map(|own| own.grants)
         .unwrap_or_default();
+
     live.rev()
         .filter(|grant| !grant.is_over() && (is_whole || own.contains(&grant.id)))
         .filter_map(|grant| Some((grant.id, state.grants.get(grant.id)?)))
         .collect()
 }
 
-/// How things stay without the action.
+/// Describes what stays as it is if the action is not adopted.
 fn unchanged(
     state: &State,
     names: &Names<'_>,

@@ -68,18 +68,18 @@ impl Verb {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Label {
     pub name: String,
-    /// The identifier, unless the name spells it. A name therefore can't hide what is meant.
+    /// The identifier, shown so that a name can't disguise what it refers to. `None` if the name already spells it.
     pub tag: Option<String>,
 }
 
 impl Label {
-    /// The label of a use with this name, which may be empty, of the subject `id`.
+    /// The label for a use of the subject `id`. If `name` is empty, the subject's short name is used.
     pub fn of_use(names: &Names<'_>, kind: GrantKind, id: &str, name: &str) -> Self {
         let kind = system_kind(kind);
         let short = short_name(id);
         let name = if name.is_empty() { short } else { name };
 
-        // A model's approval for an agent's identifier must not pass for the model of that name.
+        // A model's approval for an agent's identifier must not be mistaken for the model of that name.
         let is_misfiled = short != id && !id.starts_with(&format!("urn:{kind}:"));
         let spells_it = shows_identifier(name, short)
             || subject_for(name, kind).is_ok_and(|it| it.as_str() == id);
@@ -122,9 +122,9 @@ pub struct Effect {
     pub term: String,
     /// For a ballot: the term with every limit.
     pub sentence: Sentence,
-    /// What it means for other uses and approvals. Voters must see these.
+    /// The consequences for other uses and approvals. Voters must see these.
     pub notes: Vec<String>,
-    /// The facts of its use, as they are if it passes.
+    /// The facts of the use, as they will be if the proposal passes.
     pub facts: SystemFacts,
 }
 
@@ -192,7 +192,8 @@ impl Effect {
         }
     }
 
-    /// A system with several uses goes by its identifier, so that none of them passes for the whole.
+    /// A system with several uses is labelled by its identifier, so that no single use is mistaken for the whole
+    /// system.
     fn on_subject(names: &Names<'_>, verb: Verb, kinds: &[GrantKind], subject: &Subject) -> Self {
         let mut all = Vec::new();
         for kind in kinds {
@@ -212,7 +213,7 @@ impl Effect {
         }
     }
 
-    /// A change of the members or the policy has no term, so its whole sentence takes that place.
+    /// A change of the members or the policy has no term, so its whole sentence is used as the term.
     fn on_group(state: &State, names: &Names<'_>, vote: &ProposalState) -> Self {
         let person = |node| Label::plain(names.person(node));
         let mut effect = match &vote.content.action {
@@ -276,7 +277,7 @@ impl Effect {
         if let Action::Delegation { parent, .. } = action {
             effect.note(format!("It acts for {}.", names.grant(*parent)));
         }
-        // The verb says enough only if it replaces a single approval of its own use.
+        // The verb alone is clear only if the proposal replaces a single approval of the same use.
         let is_own = |id| own.as_ref().is_some_and(|own| own.grants.contains(id));
         if terms.replaces.len() > 1 || !terms.replaces.iter().all(is_own) {
             effect.note(words::replacements(state, names, terms, false));
@@ -469,7 +470,7 @@ fn term_of_approval(
     (term, sentence)
 }
 
-/// As [`duration`], with whole years as such.
+/// Like [`duration`], but writes multiples of 365 days as years.
 fn length(seconds: Seconds) -> String {
     let year = Seconds::days(365).get();
     match usize::try_from(seconds.get() / year) {

@@ -1,4 +1,4 @@
-//! How a use has ended, in the words that pages, mail and the report share.
+//! Describes how a use has ended. Pages, mail and the report share this wording.
 
 use super::names::Names;
 use super::owners::OWNER_UNTOLD;
@@ -31,7 +31,7 @@ const fn doubt(cause: Ending) -> &'static str {
     }
 }
 
-/// For the board: that nothing is known to enforce an ending, and whom to ask.
+/// Tells the board that no software is known to enforce an ending, and whom to ask to switch the use off.
 pub fn unenforced(names: &Names<'_>, stop: &StoppedUse) -> String {
     let name = names.grant(stop.stopped.id);
     let doubt = doubt(stop.cause);

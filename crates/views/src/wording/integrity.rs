@@ -48,18 +48,20 @@ impl Integrity {
                 return found;
             }
         };
+
         for restore in &restores {
             if restore.restored_at() > since {
                 found.warnings.push(restore.to_string());
             }
         }
+
         let is_lost = |anchor: &RecordsAnchor| {
             let mut lost = restores.iter().flat_map(RecordRestore::lost_anchors);
             lost.any(|lost| lost == anchor)
         };
         let held = verified.iter().flat_map(|verified| &verified.anchors);
         let anchor = held.clone().max_by_key(|anchor| anchor.size);
-        // Without a key, only an anchor that matches says whose records these are.
+        // If the installation's member is unknown, only a matching anchor shows whose records these are.
         let owner = owner.or(anchor.map(|anchor| anchor.node));
         let own_name = verified.as_ref().and_then(|_| log.name(state).ok());
         let is_here = |other: &RecordsAnchor| {
@@ -70,6 +72,7 @@ impl Integrity {
         let is_own = |other: &RecordsAnchor| {
             owner.is_none_or(|owner| owner == other.node) || inherited.contains(other)
         };
+
         let anchors = state.records.values().flat_map(|logs| logs.values());
         let missing: Vec<String> = anchors
             .filter(|other| is_own(other) && !is_here(other) && !is_lost(other))
@@ -88,9 +91,11 @@ impl Integrity {
                 missing.join(", ")
             ));
         }
+
         let Some(verified) = &verified else {
             return found;
         };
+
         if verified.deleted > 0 {
             let kept_from = recorded_at(dir, verified.deleted + 1).unwrap_or(state.now);
             if kept_from > since {
@@ -100,10 +105,11 @@ impl Integrity {
                 ));
             }
         }
+
         found
     }
 
-    /// Adds what waits in the Python package's spool, and warns of the calls that the records lack.
+    /// Counts the records waiting in the Python package's spool, and warns about calls missing from the log.
     pub fn add_gaps(&mut self, dir: &Path, state_directory: Option<&Path>, since: Timestamp) {
         let mut account = self.completeness.take().unwrap_or_default();
         RecordLog::at(dir).count_spool(state_directory, &mut account);

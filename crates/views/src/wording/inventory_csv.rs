@@ -15,7 +15,8 @@ const USE_COLUMNS: [&str; 4] = ["limits", "ends", "attention", "conditions_not_e
 /// Excel assumes a legacy encoding unless the file starts with this.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 
-/// The inventory as CSV. Proposed facts have their own columns. Unless it `tells_lapsed`, a lapsed vote is rejected.
+/// The inventory as CSV. Proposed facts have their own columns. A lapsed vote is shown as rejected unless
+/// `tells_lapsed` is set.
 pub fn csv(state: &State, systems: &[System<'_>], tells_lapsed: bool) -> String {
     let mut text = BYTE_ORDER_MARK.to_owned() + &csv_line(COLUMNS.split(' '));
     for system in systems {
@@ -62,6 +63,7 @@ fn cells(system: &System<'_>, approvers: &[String], tells_lapsed: bool) -> [Stri
         true => system.status,
         false => system.status.for_programs(),
     };
+
     [
         system.name(),
         &approved.owner,

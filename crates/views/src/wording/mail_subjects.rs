@@ -1,4 +1,4 @@
-//! The system and the news in a few words, so that people can tell mails apart and find them again.
+//! Subject lines that name the system and the news, so that people can tell mails apart and find them again.
 
 use super::names::Names;
 use super::words;

@@ -1,7 +1,7 @@
 //! Which approvals pass a vote at once, and which only at its deadline.
 //!
-//! A vote ends early only if it would pass even if everyone else rejected it. So the approvals that a
-//! [`Prospect`] asks for may be enough, and still leave it open for days.
+//! A vote ends early only if it would pass even if everyone else rejected it. So a vote can get all the approvals that
+//! a [`Prospect`] asks for, and still stay open for days.
 
 use std::collections::BTreeMap;
 
@@ -19,7 +19,7 @@ pub(crate) struct Margin {
     /// What each member's approval would add.
     weights: BTreeMap<NodeId, u64>,
     pub(crate) deadline: Timestamp,
-    /// Whether a member can't approve it, having approved a revocation that it would undo.
+    /// Whether some member can't approve this vote because they approved a revocation that it would undo.
     pub(super) is_held_up: bool,
 }
 
@@ -60,7 +60,7 @@ impl Margin {
         }
     }
 
-    /// The margin once a plan's step has been signed. `state` is the one before.
+    /// The margin after a plan's step is signed. `state` is the state before signing.
     pub(crate) fn after(state: &State, plan: &Plan, step: &PlanStep) -> Self {
         let vote = step.vote.as_ref();
         let vote = vote.and_then(|vote| state.proposals.get(vote.proposal));
@@ -103,7 +103,8 @@ impl Margin {
         self.decisive.is_some()
     }
 
-    /// Whether any `count` of these members pass it at once, given that they are enough to pass it at all.
+    /// Whether approvals from any `count` of `members` pass the vote at once. Assumes that they suffice at the
+    /// deadline.
     pub(super) fn is_closed_by(&self, count: usize, members: &[NodeId]) -> bool {
         let mut weights = Vec::from_iter(members.iter().map(|member| self.weight_of(*member)));
         weights.sort_unstable();
@@ -113,7 +114,7 @@ impl Margin {
     }
 }
 
-/// The members each of whom would pass an open vote at once by approving it.
+/// The members whose single approval would pass an open vote at once.
 pub fn deciders(state: &State, vote: &ProposalState) -> Vec<NodeId> {
     let mut members = match Prospect::of(state, vote) {
         Prospect::NeedsMore {

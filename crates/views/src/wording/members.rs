@@ -10,7 +10,8 @@ use althing::rules::preview::percent;
 use althing::values::label::Name;
 use althing::{NodeId, State};
 
-/// Once the vote `is_over`, today's total weight no longer gives the share, so the weight is named instead.
+/// Describes a new member's admission. Once the vote `is_over`, it states the weight instead of a share, because
+/// today's total weight would give the wrong share.
 pub(super) fn admission(
     state: &State,
     names: &Names<'_>,
@@ -31,7 +32,7 @@ pub(super) fn admission(
         return format!("{} joins with {share}.", new.name);
     };
 
-    // A display name must not disguise the name in the ledger, or pass for a member's.
+    // A display name must not disguise the name in the ledger, or be mistaken for another member's name.
     let warning = namesake_warning(state, names, name.as_str(), new.keys.node);
     if PersonName::spells(&name, &new.name) && warning.is_empty() {
         format!("{name} joins with {share}.")
@@ -99,7 +100,7 @@ pub fn remarks(state: &State, names: &Names<'_>) -> Vec<String> {
         }
     }
 
-    // The lint begins with these remarks, and goes on with those about the policy.
+    // The lint output starts with these same remarks, so take only the rest, which is about the policy.
     let others = state.lint().into_iter().skip(remarks.len());
     remarks
         .iter()
@@ -141,7 +142,7 @@ pub fn confirmations(names: &Names<'_>, outcome: &GroupOutcome) -> String {
     shown.to_string()
 }
 
-/// Where nothing was running, names say more than counts.
+/// Words the outcome of a stop that found no running process. Member names are more useful than counts here.
 fn without_processes(outcome: &GroupOutcome) -> String {
     if outcome.is_complete() && outcome.0.len() > 1 {
         return "no process was known at any member".to_owned();
@@ -168,9 +169,9 @@ fn without_processes(outcome: &GroupOutcome) -> String {
 
 /// As [`confirmations`], for a stop that may have an [unenforced](super::owners::unenforced) use.
 ///
-/// "No process was known" would read as if a vendor's product were off. So unless a member has met a running process,
-/// this names only those who have not confirmed: a process of theirs may be what is still running. A board with only
-/// passkeys has no such members.
+/// "No process was known" would suggest that a vendor's product is off. So unless a member found a running process,
+/// this names only the members who have not confirmed, since one of their processes may still be running. A board with
+/// only passkeys has no such members.
 pub fn confirmations_beside(
     names: &Names<'_>,
     outcome: &GroupOutcome,

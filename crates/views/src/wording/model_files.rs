@@ -1,4 +1,4 @@
-//! A proposal's model files, the doubts about them, and how a denied folder differs.
+//! Describes a proposal's model files, the warnings about them, and how a denied folder differs from the approved one.
 //!
 //! File names are the proposer's text. As with all wording, the caller escapes these sentences.
 
@@ -14,7 +14,7 @@ use althing::{Action, Digest, State};
 /// How many files are named before the rest are only counted.
 pub(crate) const SHOWN_FILES: usize = 10;
 
-/// A path can be thousands of characters long.
+/// The most characters of a file name to show. A path can be thousands of characters long.
 pub(crate) const NAME_CHARS: usize = 160;
 
 pub(crate) const WRONG_LIST: &str = "The file list in this proposal does not match the digest that it would approve, \
@@ -46,7 +46,7 @@ pub(super) fn doubts(
     sentences
 }
 
-/// What introduces a folder's files. A single file has no name to show, so it gets none.
+/// The heading above a folder's file list. A single file has no name to show, so it gets no heading.
 pub(crate) fn heading(model: &ModelFiles) -> Option<String> {
     let digest = model.digest.short();
     match &model.contents {
@@ -66,7 +66,8 @@ pub(crate) fn first_names(files: &FileList) -> String {
     names(files.iter().map(|(name, _)| name))
 }
 
-/// Quoting keeps a name from passing for several, or for a part of the sentence.
+/// Lists the first file names. Each is quoted, so that it can't be mistaken for several names or for part of the
+/// sentence.
 fn names<'a>(all: impl ExactSizeIterator<Item = &'a str>) -> String {
     let more = all.len().saturating_sub(SHOWN_FILES);
     let quoted = all.take(SHOWN_FILES).map(|name| {
@@ -125,7 +126,7 @@ fn differences(found: &Differences) -> String {
     Vec::from_iter([comparison].into_iter().chain(remarks(found))).join(". ")
 }
 
-/// `missing: "README.md"; changed: "config.json"`.
+/// Lists the files that differ: `missing: "README.md"; changed: "config.json"`.
 pub fn changed_files(found: &Differences) -> String {
     lists(found, "missing")
 }

@@ -1,4 +1,4 @@
-//! What people call systems and each other.
+//! Display names for systems and members.
 
 #![allow(clippy::disallowed_types, reason = "the names are only looked up")]
 
@@ -29,7 +29,7 @@ use althing::{
     Action, Digest, GrantKind, NodeId, ProposalId, ProposalKind, ProposalStatus, State, Subject,
 };
 
-/// A person as an inviter types them: `Åsa Lind` is the member `asa-lind`.
+/// A person's name as typed in an invitation, with the member name derived from it: `Åsa Lind` becomes `asa-lind`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PersonName {
     pub name: Slug,
@@ -44,7 +44,7 @@ impl FromStr for PersonName {
         let shown = String::from_iter(typed.nfc()).parse::<Name>();
         let shown = shown.map_err(|error| error.to_string())?;
         let ascii = ascii_letters(&typed);
-        // "Dr. 王芳" and "Dr. Ольга" have the same ASCII letters.
+        // "Dr. 王芳" and "Dr. Ольга" have the same ASCII letters, so a name that loses a whole word gets a hash.
         let loses_a_word = typed
             .split([' ', '.', '-'])
             .any(|word| word.contains(char::is_alphanumeric) && ascii_letters(word).is_empty());
@@ -73,7 +73,7 @@ impl PersonName {
         own.to_lowercase() == other.to_lowercase() || appearance(&own) == appearance(&other)
     }
 
-    /// The same person under a member name of their own, for when someone else has the usual one.
+    /// Appends a hash to the member name, for when someone else already has the usual name.
     #[must_use]
     pub fn made_distinct(mut self) -> Self {
         if let Some(shown) = &self.display_name
@@ -141,10 +141,10 @@ pub struct Names<'a> {
     may_have_software: bool,
 }
 
-/// The systems that a proposal gives a name. All others go by their identifiers, and are looked up in the state.
+/// The systems that a proposal describes. All others are shown by their identifiers, which are looked up in the state.
 struct Systems {
     names: HashMap<String, String>,
-    /// How many of them have a name of each [`appearance`].
+    /// The number of systems whose names have each [`appearance`].
     namesakes: HashMap<String, usize>,
 }
 
@@ -186,7 +186,7 @@ impl Systems {
 
 /// A system's latest name. A mere proposal can't rename a system that the group has approved.
 ///
-/// A system with several uses has no name but its identifier, so that none of them passes for the whole.
+/// A system with several uses is shown by its identifier, so that no single use is mistaken for the whole system.
 fn given_name<'a>(
     names: &Names<'_>,
     subject: &Subject,
@@ -206,15 +206,16 @@ fn given_name<'a>(
         .find_map(|proposal| system_name(&proposal.content.parameters))
 }
 
-/// Whether a name such as "DermaLens" or "Copilot (HR)" has the identifier in it, so that repeating that adds nothing.
+/// Whether a name such as "DermaLens" or "Copilot (HR)" already shows the identifier, which then need not be repeated.
 pub(super) fn shows_identifier(name: &str, short: &str) -> bool {
     let product = name.split_once(" (").map_or(name, |(product, _)| product);
     product.eq_ignore_ascii_case(short)
 }
 
-/// What a name looks like, in lower case: `chen` also if its first letter is Cyrillic (Unicode TS 39).
+/// Normalizes a name for comparing look-alikes (Unicode TS 39). `Chen` becomes `chen`, even with a Cyrillic first
+/// letter.
 ///
-/// ASCII letters stand for themselves, which keeps this fast for a page that compares all names.
+/// ASCII letters are only lowercased, which keeps this fast for a page that compares all names.
 pub fn appearance(name: &str) -> Cow<'_, str> {
     if name.is_ascii() {
         return match name.bytes().any(|byte| byte.is_ascii_uppercase()) {
@@ -229,7 +230,7 @@ pub fn appearance(name: &str) -> Cow<'_, str> {
             continue;
         }
         for shape in unicode_security::skeleton(letter.encode_utf8(&mut [0; 4])) {
-            // The standard files every capital I under the small L.
+            // The standard maps every capital I to a lowercase L.
             let is_capital_i = shape == 'l' && letter.is_uppercase();
             shapes.push(if is_capital_i { 'i' } else { shape });
         }
@@ -287,8 +288,8 @@ impl<'a> Names<'a> {
         self.systems.get_or_init(|| Systems::of(self))
     }
 
-    /// For text about one system that the reader has asked for by its identifier. No namesake can be mistaken for it
-    /// there, so the other systems' names are not read, and those systems go by their identifiers.
+    /// Reads only the name of `subject`; other systems are shown by their identifiers. Use this for text about one
+    /// system that the reader requested by identifier, where no namesake can be mistaken for it.
     #[must_use]
     pub fn about(self, subject: &Subject) -> Self {
         Self {
@@ -319,7 +320,7 @@ impl<'a> Names<'a> {
         offered_key(action).is_some_and(|key| self.cancelled_keys.contains(&key.fingerprint()))
     }
 
-    /// Adds the name of a system that is only drafted so far.
+    /// Adds the name of a system that so far exists only in a draft.
     pub fn propose(&mut self, id: &str, name: &str) {
         let systems = self.systems.take();
         let mut systems = systems.unwrap_or_else(|| Systems::of(self));

@@ -7,7 +7,7 @@ use althing::rules::state::ProposalState;
 use althing::values::order::OrderBy as _;
 use althing::{Decision, NodeId, State};
 
-/// What a line shows of a reason. The proposal's page has all of it.
+/// The most characters of a reason that a line shows. The proposal's page has the full text.
 const LINE_CHARS: usize = 1_120;
 
 /// An objection, or a vote with a reason.
@@ -74,7 +74,7 @@ fn rejections(
     all.filter(|reason| reason.decision == Decision::Reject)
 }
 
-/// The objections that proposing it again would otherwise hide, in words.
+/// Describes the objections from earlier votes on the same terms, which proposing again would otherwise hide.
 pub fn earlier_objections(
     state: &State,
     names: &Names<'_>,
@@ -95,12 +95,14 @@ pub(crate) fn earlier_rejections(
         .into_iter()
         .rev()
         .filter(|earlier| earlier.entry < proposal.entry && outgrown::lacks_voters(state, earlier));
+
     let voters = |vote: &ProposalState| {
         let electorate = vote.electorate.iter();
         Vec::from_iter(
             electorate.filter_map(|(node, elector)| elector.vote.as_ref().map(|_| *node)),
         )
     };
+
     let (mut heard, mut found) = (voters(proposal), Vec::new());
     for vote in earlier {
         let rejections = reasons(&|node| names.voter(vote.id, node), vote)
@@ -114,10 +116,11 @@ pub(crate) fn earlier_rejections(
         }));
         heard.extend(voters(vote));
     }
+
     found
 }
 
-/// Objections first.
+/// All rejections, and all other votes that give a reason. Rejections come first.
 pub(crate) fn reasons(name_of: &dyn Fn(NodeId) -> String, proposal: &ProposalState) -> Vec<Reason> {
     let mut reasons = Vec::new();
     for (node, elector) in &proposal.electorate {
@@ -146,6 +149,7 @@ pub(crate) fn reasons(name_of: &dyn Fn(NodeId) -> String, proposal: &ProposalSta
             }
         }
     }
+
     reasons.order_by(|reason| objections_first(Some(reason.decision)));
     reasons
 }

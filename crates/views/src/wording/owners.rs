@@ -39,7 +39,7 @@ pub(crate) fn is_question(decision: Decision, reason: &str) -> bool {
 
 /// One thing to tell an owner.
 pub struct OwnerNews {
-    /// Names it, so that it is sent once.
+    /// Identifies this item, so that it is sent only once.
     pub key: String,
     /// The use and the news, for a mail's subject.
     pub headline: String,
@@ -49,7 +49,7 @@ pub struct OwnerNews {
     pub is_review_due: bool,
 }
 
-/// A use, as its owner may know it from one proposal on.
+/// The owner's view of a use, starting from the proposal `request`.
 pub struct Ownership<'a> {
     state: &'a SettledState<'a>,
     names: &'a Names<'a>,
@@ -106,7 +106,7 @@ impl<'a> Ownership<'a> {
         newest_live(self.state, owned, self.state.at).or(owned.grants.last().copied())
     }
 
-    /// Where the use stands, or else the request. `None` once the use has another owner.
+    /// The status of the use, or of the request if it has no approval. `None` once the use has another owner.
     pub fn standing(&self) -> Option<Status> {
         if let Some(owned) = &self.owned {
             return self.status(self.current_grant(owned)?);
@@ -120,7 +120,7 @@ impl<'a> Ownership<'a> {
         }
     }
 
-    /// The members' questions and objections, and the reason of those who prevailed, each with its author.
+    /// The members' questions and objections, and the winning side's reason, each with its author.
     pub fn comments(&self) -> Vec<(String, String)> {
         let vote = brief_for_owner(self.request);
         let is_decided = matches!(
@@ -272,7 +272,7 @@ impl<'a> Ownership<'a> {
         let mut own =
             own.filter(|stop| stop.is_in_force && stop.votes().any(|id| id == request.id));
 
-        // An ending from before this request was told with the earlier one.
+        // An ending from before this request was already reported with the earlier request.
         let ending = own.next().and_then(|stop| {
             let vote = self.state.proposals.get(stop.decision)?;
             (vote.entry >= request.entry).then(|| self.of_refusal(&stop, vote))
@@ -282,7 +282,7 @@ impl<'a> Ownership<'a> {
         news
     }
 
-    /// That a use which was already running has got no approval.
+    /// The news that a use which was already running did not get an approval.
     fn of_refusal(&self, stop: &StoppedUse, vote: &ProposalState) -> OwnerNews {
         let name = &self.name;
         let at = moment(stop.decided_at);
@@ -304,7 +304,7 @@ impl<'a> Ownership<'a> {
         self.must_stop(stop, "Not approved", text)
     }
 
-    /// That a delegation has lately ended with its parent. No vote or notice about the use itself says so.
+    /// The news that a delegation recently ended with its parent. No vote or notice about the use itself reports that.
     fn of_parent(&self, owned: &Use) -> Option<OwnerNews> {
         self.state.grants.get(*owned.grants.last()?)?.parent?;
         let endings = StoppedUse::expired(self.state, self.names, Some(&owned.subject));
@@ -368,10 +368,12 @@ impl<'a> Ownership<'a> {
                     Decision::Reject => (format!("An objection to {name}"), "objects to"),
                     _ => (format!("A question about {name}"), "asks about"),
                 };
+
                 let mut text = format!("{member} {says} {name}: “{reason}”");
                 if let Some(answer) = self.way_to_answer(vote, &member) {
                     text += &format!(" {answer}");
                 }
+
                 news.push(OwnerNews {
                     key: format!(
                         "question:{} {} {}",
@@ -410,7 +412,7 @@ impl<'a> Ownership<'a> {
             ),
         };
 
-        // The end of a freeze means nothing to a use that has lost its approval since.
+        // The end of a freeze is irrelevant to a use that has lost its approval since.
         let is_moot =
             stop.cause == Ending::Freeze && newest_live(self.state, owned, self.state.at).is_none();
         let heading = "The board has decided on a stop";
@@ -435,7 +437,7 @@ impl<'a> Ownership<'a> {
         self.must_stop(stop, heading, text)
     }
 
-    /// That the last freeze has lately run out or been lifted, if this use may run again.
+    /// The news that the last freeze recently ran out or was lifted, if this use may run again.
     fn of_freeze_end(&self, owned: &Use) -> Option<OwnerNews> {
         let state = self.state;
         let stops = passed_stops(state, Some(&owned.subject)).into_iter();
@@ -494,6 +496,7 @@ is_review_due: false,
         let name = &self.name;
         let at = moment(notice.at);
         let day = words::day(notice.at);
+
         let (headline, text) = match notice.topic {
             Topic::Expiring => (
                 format!("An approval of {name} ends on {day}"),
@@ -517,6 +520,7 @@ is_review_due: false,
             ),
             _ => return None,
         };
+
         Some(OwnerNews {
             key: notice.key.clone(),
             headline,

@@ -16,7 +16,7 @@ use althing::authorization::{Standings, VoteBrief};
 use althing::plan::{Caution, ExtraStep, Plan, PlanStep, Prospect, Purpose, StatementDraft};
 use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State};
 
-/// Freezing everything changes every grant. The data lists them all.
+/// The most changes to put into words, since freezing everything changes every grant. The plan's data lists them all.
 const SHOWN_CHANGES: usize = 12;
 
 /// A plan's data, with its sentences.
@@ -41,7 +41,7 @@ pub struct WordedPlan {
 }
 
 impl WordedPlan {
-    /// `state` has the pending stops as open votes.
+    /// Words a plan. `state` must include the pending stops as open votes.
     pub fn of(plan: &Plan, state: &State, names: &Names<'_>) -> Self {
         let mut worded = Self {
             plan: plan.clone(),
@@ -93,6 +93,7 @@ impl WordedPlan {
                     .extend(earlier_objections(state, names, vote));
             }
         }
+
         for earlier in &step.past {
             if consequences::is_corrected(names, earlier) {
                 continue;
@@ -136,7 +137,7 @@ impl WordedPlan {
             found.unchanged.clear();
         }
 
-        // The preview's only warning about a stop is the name of a subject without grants, which may be on purpose.
+        // For a stop, the preview warns only that the subject has no grants, which may be intended if it was proposed.
         let is_proposed = action
             .subject()
             .is_some_and(|subject| state.proposals.has_grant_proposal(&subject));
@@ -145,7 +146,7 @@ impl WordedPlan {
             _ => Vec::new(),
         };
         if !remarks.is_empty() {
-            // The preview has the same remarks, but takes the outcome to be open.
+            // The preview has the same remarks, but words them as if the vote were still open.
             self.warnings.extend(
                 remarks
                     .iter()
@@ -220,6 +221,7 @@ impl WordedPlan {
             .as_ref()
             .map(|vote| vote.proposal.short())
             .unwrap_or_default();
+
         let sentence = match (extra.purpose, &step.action) {
             (Purpose::KeepRevoked, _) => format!(
                 "You also abstain on {id}, which you had approved, because it would undo this revocation."
@@ -254,6 +256,7 @@ impl WordedPlan {
             ),
             _ => format!("You also approve {id}, which is identical to a stop that you approve."),
         };
+
         self.also_signs.push(sentence);
     }
 
@@ -318,6 +321,7 @@ impl WordedPlan {
             Caution::Cluster(risk) => risk.to_string(),
             _ => return,
         };
+
         if let Some(id) = other_vote(caution) {
             self.other_votes.push((id, warning.clone()));
         }

@@ -1,4 +1,4 @@
-//! A change of the policy in everyday words. A terminal has the words of the policy file instead.
+//! Describes a policy change in everyday words. A terminal uses the terms of the policy file instead.
 
 use super::progress::least_weight;
 use super::words::{capitalized, limits, listed};
@@ -8,10 +8,10 @@ use crate::text::plural;
 use althing::rules::preview::PreviewedChange;
 use althing::{Action, Policy, ProposalKind, Requirement, State};
 
-/// What a preview has in place of a requirement that does not exist.
+/// The placeholder that a preview shows for a requirement that does not exist.
 const NOTHING: &str = "–";
 
-/// One row for each part of a requirement that changes. `rows` are the preview's, with one for each requirement.
+/// Splits the preview's `rows`, one per requirement, into one row for each part of a requirement that changes.
 pub(crate) fn changes(
     state: &State,
     policy: &Policy,
@@ -64,7 +64,7 @@ fn earlier<'a>(state: &'a State, row: &PreviewedChange) -> Option<&'a Requiremen
     known.find(|it| it.name.as_str() == row.what && it.to_string() == row.today)
 }
 
-/// A part of a requirement, as the form has it.
+/// A part of a requirement, as shown in the policy form.
 #[derive(Clone, Copy)]
 enum Part {
     Systems,
@@ -134,13 +134,14 @@ impl Part {
     }
 }
 
-/// "models and agents".
+/// Lists the kinds of system that `is_wanted` selects, such as "models and agents".
 pub(super) fn kinds(is_wanted: impl Fn(&ProposalKind) -> bool) -> Option<String> {
     let wanted = RULE_KINDS.iter().filter(|(kind, _)| is_wanted(kind));
     listed(wanted.map(|(_, label)| label.to_lowercase()))
 }
 
-/// The library's warnings about a policy, without the terms of the policy file. It has them only as sentences.
+/// Rewords the library's policy warnings without the terms of the policy file. The library provides them only as
+/// sentences, so they are matched by text.
 pub(crate) fn warnings(policy: &Policy, mut warnings: Vec<String>) -> Vec<String> {
     for requirement in &policy.requirements {
         let alone = Policy {

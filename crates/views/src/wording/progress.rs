@@ -19,7 +19,7 @@ use althing::rules::tally::{OtherVotes, Shortfall};
 use althing::values::share::Share;
 use althing::{Action, Decision, NodeId, ProposalStatus, State, Timestamp};
 
-/// The least weight up to `total` that is enough.
+/// The smallest weight from 1 to `total` that satisfies `is_enough`, or `total` if none does.
 pub(super) fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
     let (mut low, mut high) = (1, total);
     while low < high {
@@ -33,7 +33,7 @@ pub(super) fn least_weight(total: u64, is_enough: impl Fn(u64) -> bool) -> u64 {
     low
 }
 
-/// The rules at a vote's opening, and while it is open also those of today.
+/// The rules from when a vote opened, plus the current rules while the vote is still open.
 pub fn rules_of(state: &State, proposal: &ProposalState) -> Vec<Rule> {
     let mut rules = proposal.rules.clone();
     if proposal.ended.is_none() {
@@ -57,7 +57,7 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
             least_weight(total, |weight| share.is_met(weight, total))
         })
     };
-    // Those who approve can't also reject.
+    // Approving members can't also reject, so the weight cast is capped at the total.
     let outweighs = |share: Share| {
         least_weight(total, |weight| {
             share.is_met(weight, total.min(weight + rejecting))
@@ -70,7 +70,7 @@ pub fn thresholds(state: &State, proposal: &ProposalState, total: u64) -> (u64, 
     (needed, decisive_weight(&rules, total))
 }
 
-/// Why a vote's total weight is not that of the members who can vote on it, if it isn't.
+/// Explains why a vote's total weight differs from the weight of the members who can vote on it, if it does.
 pub fn total_note(state: &State, vote: &ProposalState, total: u64) -> Option<&'static str> {
     let at_opening: u64 = vote.electorate.values().map(|it| it.weight.get()).sum();
     if total > at_opening {
@@ -155,6 +155,7 @@ pub fn freeze_status(
     if is_frozen {
         return Some("Frozen already by another vote. This one could only extend that.".to_owned());
     }
+
     let counted = Prospect::of(state, proposal);
     let needed = match counted {
         Prospect::CannotPass { is_opposed: false } => {
@@ -165,6 +166,7 @@ pub fn freeze_status(
             worded(state, names, proposal, &counted)
         ),
     };
+
     let twins = state.proposals.open();
     let twins = twins.filter(|twin| twin.id != proposal.id && frozen_target(twin) == Some(target));
     let notes = BTreeSet::from_iter(twins.filter_map(|twin| split_note(proposal, twin, names)));
@@ -182,7 +184,8 @@ fn frozen_target(proposal: &ProposalState) -> Option<&FreezeTarget> {
     }
 }
 
-/// A member who joined after a freeze was proposed has to open another, and the approvals of the two don't add up.
+/// A note for when approvals are split between two freezes of one target. A member who joined after a freeze was
+/// proposed has to open another one, and the approvals of the two don't add up.
 fn split_note(proposal: &ProposalState, twin: &ProposalState, names: &Names<'_>) -> Option<String> {
     let approves = |vote: &ProposalState, node: &NodeId| {
         let cast = vote
@@ -289,7 +292,8 @@ pub(crate) fn prospect(prospect: &Prospect, margin: &Margin, names: &Names<'_>) 
     }
 }
 
-/// A bare "Needs one more approval" promises that the vote then passes at once. Otherwise this names the date.
+/// Says which approvals are missing. A plain "Needs one more approval" implies that the vote then passes at once, so
+/// the deadline is named if it would pass only then.
 fn missing_approvals(
     approvals: Option<usize>,
     from: &[NodeId],

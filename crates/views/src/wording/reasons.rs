@@ -29,7 +29,8 @@ fn quoted(text: &str) -> String {
     format!("“{}”", inner(&shortened(text, REASON_CHARS)))
 }
 
-/// "Proposed by ada: “Wrong dosages”". The reason may be in the description, in a ballot or in the title.
+/// Names the proposer and their reason: "Proposed by ada: “Wrong dosages”". The reason may come from the description, a
+/// ballot or the title.
 pub fn proposed_by(names: &Names<'_>, subject: &str, vote: &VoteBrief) -> String {
     let proposer = names.proposer(vote.proposal, vote.proposer);
     let mut approvals = vote
@@ -56,7 +57,7 @@ pub fn proposed_by(names: &Names<'_>, subject: &str, vote: &VoteBrief) -> String
     }
 }
 
-/// "bea rejects: Not tested on refunds".
+/// A voter's decision and reason: "bea rejects: Not tested on refunds".
 pub fn comment(names: &Names<'_>, comment: &VoterComment) -> String {
     let person = names.person(comment.member);
     let verb = match comment.decision {

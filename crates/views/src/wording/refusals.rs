@@ -1,4 +1,5 @@
-//! Sentences and commands about what was refused lately. Callers have chosen the names and contexts.
+//! Sentences and commands about recently refused requests. The names and contexts come from callers, so they are
+//! untrusted.
 
 use crate::layout::{self, shell_word};
 use crate::model::refusals::{Refusal, Remedy};
@@ -9,7 +10,7 @@ pub fn heading() -> String {
     format!("Refused in the last {} days", DeniedAttempts::DAYS)
 }
 
-/// `fraud, environment=prod`.
+/// The subject and context of a refused request: `fraud, environment=prod`.
 pub fn request(state: &State, refusal: &Refusal) -> String {
     let name = layout::name(state, &refusal.subject);
     match refusal.context.as_ref().filter(|it| !it.is_empty()) {
@@ -25,7 +26,7 @@ pub fn how_often(refusal: &Refusal) -> String {
     }
 }
 
-/// Why it is refused, where that is more than a missing grant. `time` writes times as the interface does.
+/// Explains a refusal that is due to more than a missing grant. `time` formats times for the calling interface.
 pub fn remarks(state: &State, refusal: &Refusal, time: fn(Timestamp) -> String) -> Vec<String> {
     let mut remarks = Vec::new();
     let revocation = refusal.revoked_by.and_then(|id| state.proposals.get(id));
@@ -69,6 +70,6 @@ pub fn command(state: &State, refusal: &Refusal) -> Option<String> {
         let separator = if limit.starts_with('-') { '=' } else { ' ' };
         command += &format!(" --scope{separator}{}", shell_word(limit));
     }
-    // People paste it unchanged, so it has a real title and an end.
+    // People paste the command unchanged, so it needs a real title and a duration.
     Some(command + " --duration 90d --title 'Allow a refused request'")
 }

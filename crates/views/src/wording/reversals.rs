@@ -6,7 +6,7 @@ use crate::layout;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, State, Subject};
 
-/// For the plan of a decision that `other` undoes.
+/// The warning in a plan whose decision the vote `other` undoes.
 pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
     let vote = other_vote(state, names, other.id);
     match (other.content.action.grants(), &other.ended) {
@@ -25,7 +25,7 @@ pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState)
     }
 }
 
-/// For the plan of a decision that undoes `other`.
+/// The warning in a plan whose decision undoes the vote `other`.
 pub(super) fn undoes(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
     let vote = other_vote(state, names, other.id);
     match (other.content.action.grants(), &other.ended) {

@@ -30,7 +30,7 @@ pub(crate) fn needs(state: &State, rule: &Rule) -> String {
     if by_share.is_some() || approvers > 0 {
         let votes = by_share.unwrap_or(1).max(approvers as u64);
         let mut need = format!("{votes} of {total} votes in favour");
-        // Where each member has one vote, that says it already.
+        // If each member has one vote, the number of votes already gives the number of members.
         if approvers > 1 && total > members as u64 {
             need += &format!(", from at least {approvers} members");
         }

@@ -66,7 +66,7 @@ fn shared_uses(
     then.collect()
 }
 
-/// Checks know only limits, so one use's grant also allows another use with the same limits.
+/// Warns about other uses with overlapping limits. Checks see only limits, so one use's grant also allows the others.
 pub(crate) fn overlap(
     state: &State,
     names: &Names<'_>,
@@ -130,7 +130,7 @@ pub(crate) fn overlap_with_open_votes(
             continue;
         }
 
-        // Under another name, it may just rename this use. And `overlap` names a use whose approval overlaps already.
+        // A vote with another name may only rename this use. Also skip a use that `overlap` already names.
         let is_told = names.use_of_vote(other).is_some_and(|found| {
             let is_own = own.as_ref().is_some_and(|own| own.id == found.id);
             is_own && !other_terms.replaces.is_empty()

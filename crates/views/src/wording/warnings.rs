@@ -1,4 +1,4 @@
-//! What to know before signing that no comparison of futures finds, such as revoked files or a likely mistake.
+//! Warnings before signing that a forecast of the consequences can't find, such as revoked files or a likely mistake.
 
 use std::collections::BTreeSet;
 
@@ -34,6 +34,7 @@ pub fn of_terms(state: &State, names: &Names<'_>, action: &Action, at: Timestamp
         ];
         return found.into_iter().flatten().collect();
     }
+
     match action {
         Action::EmergencyFreeze { .. } if minority_can_freeze(state) => {
             vec![freeze_rule(state, names, at)]
@@ -83,7 +84,7 @@ pub(super) fn wider_vote(state: &State, names: &Names<'_>, wider: &WiderVote) ->
     format!("Vote {vote} would allow more than this, and stays open. {outlook}")
 }
 
-/// A misspelt name would start a separate system.
+/// Warns if a new name resembles a known one, because a misspelled name would create a separate system.
 pub(crate) fn similar_name(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
     let subject = action.subject().and_then(|subject| subject.parse().ok());
     let near = subject.and_then(|subject| althing::names::suggestion(state, &subject))?;
@@ -93,7 +94,7 @@ pub(crate) fn similar_name(state: &State, names: &Names<'_>, action: &Action) ->
     ))
 }
 
-/// The requirements that a grant of another kind does not have to meet.
+/// Warns about requirements that can be avoided by proposing a grant of another kind.
 pub fn evasions(policy: &Policy) -> Vec<String> {
     let granting = [
         ProposalKind::AuthorizeModel,
@@ -125,7 +126,7 @@ fn uncovered_kinds(requirement: &Requirement) -> Option<String> {
     ))
 }
 
-/// Someone who means to renew a grant can easily leave out one of its limits.
+/// Warns if a grant allows more than an existing one. It is easy to leave out a limit when renewing a grant.
 fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> {
     let (kind, terms) = action.grants()?;
     let standing = state.grants.standing(kind, &terms.subject);
@@ -144,7 +145,7 @@ fn widened(state: &State, names: &Names<'_>, action: &Action) -> Option<String> 
     ))
 }
 
-/// A replacement inherits nothing, not even an end.
+/// Warns if a grant without an end date replaces one that has an end date. A replacement inherits no terms.
 fn dropped_end(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
     if terms.expires_at.is_some() || terms.duration_seconds.is_some() {
         return None;
@@ -171,7 +172,8 @@ fn renew_instead(names: &Names<'_>, grant: GrantId) -> String {
     }
 }
 
-/// A former member's machines can't learn of a stop, so they allow nothing.
+/// Warns that removing a member stops the systems on their machines. A former member's machines can't learn of a stop,
+/// so they allow nothing.
 pub(super) fn stopped_machines(
     state: &State,
     names: &Names<'_>,
@@ -195,7 +197,7 @@ pub(super) fn stopped_machines(
     ))
 }
 
-/// Another version, or other files, under the same limits.
+/// Whether two scopes differ only in their version or model files.
 fn is_other_version(old: &Scope, new: &Scope) -> bool {
     let mut pairs = old.dimensions().zip(new.dimensions());
     old.dimensions().count() == new.dimensions().count()
@@ -205,7 +207,8 @@ fn is_other_version(old: &Scope, new: &Scope) -> bool {
         })
 }
 
-/// A renewal can be open while the grant that it names ends. It then allows again what the group has stopped.
+/// Warns if a grant that these terms replace has already ended. That can happen while a renewal is open, and passing
+/// the renewal then allows again what the group has stopped.
 pub(crate) fn revived(state: &State, names: &Names<'_>, terms: &GrantTerms) -> Option<String> {
     let is_own = |by| state.grants.get(by).is_some_and(|by| by.terms == *terms);
     let has_ended = |id: &&GrantId| {
@@ -262,6 +265,7 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
     {
         return Vec::new();
     }
+
     let grants = &state.grants;
     let mut earlier: Vec<_> = if proposed.is_empty() {
         let kinds = althing::GrantKind::ALL.iter();
@@ -271,6 +275,7 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
         grants.iter().map(|(_, grant)| grant).collect()
     };
     earlier.order_by(|grant| grant.granted_at);
+
     let mut told = BTreeSet::new();
     let mut found = Vec::new();
     for grant in earlier.into_iter().rev() {
@@ -282,6 +287,7 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
         if was_replaced || revoked.is_empty() {
             continue;
         }
+
         let subject = &grant.terms.subject;
         let system = names.system(subject.as_str());
         let is_proposed = |digest: &&str| {
@@ -311,9 +317,10 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
     found
 }
 
-/// Whether some members have more than a third of the weight and at most half. Among three equals, none have.
+/// Whether some set of members holds more than a third of the weight but at most half. This is false for three members
+/// of equal weight.
 fn minority_can_freeze(state: &State) -> bool {
-    // There are too many subsets of a large group to try, and one of them nearly always has.
+    // A large group has too many subsets to try, and nearly always has such a subset.
     const LARGE: usize = 8;
     if state.members.iter().count() > LARGE {
         return true;
@@ -344,7 +351,8 @@ fn freeze_rule(state: &State, names: &Names<'_>, at: Timestamp) -> String {
     }
 }
 
-/// Passkey members have no machine key, so no replica signs for them.
+/// Warns if members without a server would hold more than a third of the weight. Passkey members have no machine key,
+/// so no replica signs for them.
 fn replica_warning(state: &State, action: &Action) -> Option<String> {
     let present = |node| state.members.present(node);
     let (node, weight, has_server) = match action {
@@ -366,6 +374,7 @@ fn replica_warning(state: &State, action: &Action) -> Option<String> {
         Action::RemoveNode { node } => (*node, 0, false),
         _ => return None,
     };
+
     let others = state.members.iter().filter(|(other, _)| *other != node);
     let after = others.map(|(other, member)| (member.weight.get(), has_own_server(state, other)));
     let (mut without, mut total) = (0, 0);
@@ -373,6 +382,7 @@ fn replica_warning(state: &State, action: &Action) -> Option<String> {
         total += weight;
         without += if has_server { 0 } else { weight };
     }
+
     let consequence = match without {
         _ if without * 3 <= total => return None,
         _ if without * 2 < total => {

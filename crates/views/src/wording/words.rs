@@ -1,4 +1,4 @@
-//! What a proposal does, in everyday words. They are made from the signed terms, never from the title.
+//! What a proposal does, in everyday words. The text is generated from the signed terms, never from the title.
 
 use serde_json::{Map, Value};
 
@@ -70,14 +70,14 @@ pub fn moment(at: Timestamp) -> String {
     }
 }
 
-/// A text as the start of a sentence.
+/// Capitalizes the first letter.
 pub fn capitalized(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
     first.chain(letters).collect()
 }
 
-/// "a, b and c". Of more than twelve names, ten are followed by "and 4 others". `None` for nobody.
+/// Joins names as "a, b and c". A list of more than twelve is cut to ten, followed by "and 4 others". `None` if empty.
 pub fn listed(names: impl Iterator<Item = String>) -> Option<String> {
     joined(names, "and")
 }
@@ -99,7 +99,7 @@ fn join(mut names: Vec<String>, joint: &str) -> Option<String> {
     Some(format!("{} {joint} {last}", names.join(", ")))
 }
 
-/// How the titles begin that Althing suggests. The subject's identifier follows.
+/// The beginnings of the titles that Althing suggests. The subject's identifier follows.
 const SUGGESTED_TITLES: [&str; 4] = ["Freeze", "Lift the freeze of", "Renew", "Revoke"];
 
 /// How a title begins, if it is merely the one that Althing suggests for this subject.
@@ -115,7 +115,7 @@ pub(crate) fn suggested_title(subject: &str, title: &str) -> Option<&'static str
         .find(|suggested| *suggested == start)
 }
 
-/// A title as its proposer wrote it. In place of a suggested one, readers get one with the system's name.
+/// A title as its proposer wrote it. In a suggested title, the system's name replaces the identifier.
 pub fn title(names: &Names<'_>, subject: Option<&str>, title: &str) -> String {
     let subject = subject.unwrap_or_default();
     match suggested_title(subject, title) {
@@ -155,7 +155,8 @@ pub fn drafted(
     described(state, names, action, parameters, None)
 }
 
-/// The [`effect`] and the facts that change, for one line without a card. It has no title, which could mislead.
+/// The [`effect`] and the changed facts, as one line for places without a card. It omits the title, which could
+/// mislead.
 pub fn headline(state: &State, names: &Names<'_>, proposal: &ProposalState) -> String {
     let mut line = effect(state, names, proposal);
     for change in changed_facts(state, proposal) {
@@ -259,10 +260,12 @@ pub(super) fn replacements(
         let Some(old) = state.grants.get(*id) else {
             continue;
         };
+
         let mut name = names.grant(*id);
         if terms.replaces.len() > 1 {
             name += &format!(" that holds {}", names.extent(*id, &old.terms.scope));
         }
+
         text += &match old.expires_at {
             Some(end) if is_renewal => format!(
                 " This renews the approval of {name}, which would end on {}.",
@@ -290,7 +293,7 @@ pub(crate) fn for_board(
             .replace("every grant ", "every approval ")
             .replace("No grant ", "No approval ");
     }
-    // A revocation's only row counts what a board calls approvals.
+    // A revocation's only row counts grants, which a board calls approvals.
     if let (Some(_), [count]) = (action.revokes(), &mut preview.changes[..]) {
         count.what = "its approvals".to_owned();
     }
@@ -307,6 +310,7 @@ fn revoked(state: &State, names: &Names<'_>, kind: GrantKind, terms: &Revocation
         };
         return format!("{name} may no longer {verb}.");
     };
+
     match state.grants.get(id) {
         Some(grant) if names.uses(kind, &terms.subject).are_several() => format!(
             "{} loses the approval that holds {}. The other uses of {name} are not revoked.",
@@ -340,9 +344,10 @@ fn granted(
         GrantKind::Model => ("model", "run"),
         GrantKind::Agent | GrantKind::Delegation => ("agent", "act"),
     };
-    // A model grant for an agent's identifier must not pass for the model of that name.
+    // A model grant for an agent's identifier must not be mistaken for the model of that name.
     let is_misfiled = short_name(id) != id && !id.starts_with(&format!("urn:{noun}:"));
     let name = if is_misfiled { id } else { name };
+
     let mut text = format!("The {noun} {name} may {verb} {extent}");
     if let Some(start) = terms.not_before {
         text += &format!(", from {}", moment(start));
@@ -367,10 +372,10 @@ pub(crate) fn short_digests<'a>(digests: impl IntoIterator<Item = &'a str>) -> S
     Vec::from_iter(digests.into_iter().map(|digest| shortened(digest, 20))).join(" or ")
 }
 
-/// What stands in place of "everywhere" for a use with conditions in words.
+/// Shown instead of "everywhere" for a use with free-text conditions.
 pub(crate) const UNDER_CONDITIONS: &str = "under conditions";
 
-/// As [`limits`], for a use that may also have conditions in words.
+/// Like [`limits`], for a use that may also have free-text conditions.
 pub(crate) fn extent(scope: &Scope, has_conditions: bool) -> String {
     if has_conditions && scope.is_unrestricted() {
         UNDER_CONDITIONS.to_owned()

@@ -1,7 +1,7 @@
 //! The terms that differ between the review board and a terminal.
 //!
-//! Both show the same warnings and notices. Board members read "approval" and "31 Mar 2027", while a terminal has
-//! the names and formats that its commands take.
+//! Both show the same warnings and notices. Board members read "approval" and "31 Mar 2027", while a terminal uses the
+//! names and formats that its commands accept.
 
 use super::Names;
 use crate::layout;
@@ -24,8 +24,8 @@ impl Names<'_> {
         self.is_for_terminal
     }
 
-    /// Leaves out the warnings about software, unless this installation `has_seen` some. They stay if there are
-    /// replicas, because members don't share their records.
+    /// Omits the warnings about software unless this installation `has_seen` some. The warnings stay if there are
+    /// replicas, because members don't share their records, so another member may have software connected.
     #[must_use]
     pub fn with_software(self, has_seen: bool) -> Self {
         Self {
@@ -39,7 +39,7 @@ impl Names<'_> {
         self.may_have_software
     }
 
-    /// "grant" in a terminal, where an approval is always a vote.
+    /// The word for a grant: "approval" for the board, but "grant" in a terminal, where "approval" always means a vote.
     pub(crate) const fn grant_noun(&self) -> &'static str {
         if self.is_for_terminal {
             "grant"
@@ -57,7 +57,7 @@ impl Names<'_> {
         }
     }
 
-    /// A subject where its display name would be too inexact.
+    /// A subject's identifier, for places where its display name would be too imprecise.
     pub fn identifier(&self, id: &str) -> String {
         if self.is_for_terminal {
             layout::name(self.state, id)
@@ -75,7 +75,7 @@ impl Names<'_> {
         }
     }
 
-    /// A day. A terminal writes all times alike.
+    /// A date. A terminal uses one format for all times, so it also shows the time of day.
     pub(crate) fn day(&self, at: Timestamp) -> String {
         if self.is_for_terminal {
             layout::time(at)

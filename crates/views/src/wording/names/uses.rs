@@ -1,4 +1,4 @@
-//! What people call the use that a grant or a proposal is about.
+//! Display names for the use that a grant or a proposal is about.
 
 use std::ops::Deref;
 
@@ -20,7 +20,7 @@ impl<'a> Deref for Names<'a> {
 }
 
 impl Names<'_> {
-    /// Whether a subject's name can't be that of another use than the one being proposed.
+    /// Whether a subject's name can only refer to the use being proposed, and not to another use.
     pub(crate) fn is_unambiguous(&self, kind: GrantKind, subject: &Subject) -> bool {
         let uses = self.uses(kind, subject);
         let second_description = self
@@ -50,7 +50,7 @@ impl Names<'_> {
             .unwrap_or_default()
     }
 
-    /// The name of the use that a vote is about, or of the system if it is about all of them.
+    /// The name of the use that a vote is about, or of the system if the vote is about all of its uses.
     pub fn vote(&self, vote: &ProposalState) -> String {
         self.action(&vote.content.action, &vote.content.parameters, Some(vote))
     }
