@@ -1,4 +1,4 @@
-//! Every command that a document, a help text or a hint names is one that the parser takes.
+//! Tests that the parser accepts every command that appears in a document, a help text or a hint.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -76,6 +76,7 @@ fn every_kind_has_its_own_options() {
         ("replace-key", "key"),
         ("update-policy", ""),
     ];
+
     let command = CliArgs::command();
     let propose = command.find_subcommand("propose").unwrap();
     let found = propose.get_subcommands().map(|kind| {
@@ -84,6 +85,7 @@ fn every_kind_has_its_own_options() {
         let own: Vec<&str> = options.filter(|it| !common.contains(it)).collect();
         (kind.get_name(), own.join(" "))
     });
+
     let expected = expected.map(|(kind, options)| (kind, options.to_owned()));
     assert_eq!(found.collect::<Vec<_>>(), expected);
 }
@@ -109,7 +111,7 @@ fn files_below(dir: &Path, files: &mut Vec<PathBuf>) {
     }
 }
 
-/// Each command with subcommands or arguments has examples, but for those that clap adds.
+/// Collects the examples from the help of a command and its subcommands, and asserts that each has some.
 fn help_examples(command: &Command, examples: &mut Vec<String>) {
     let help = command.get_after_long_help();
     let help = help.map(ToString::to_string).unwrap_or_default();
@@ -124,11 +126,11 @@ fn help_examples(command: &Command, examples: &mut Vec<String>) {
     }
 }
 
-/// The commands in a text, each from its line's beginning to what only the shell or the reader needs.
+/// Extracts the commands from a text, without any pipe, redirection or remark that follows them.
 fn commands(text: &str) -> Vec<String> {
     let text = text.replace("\\\n", " ");
     let lines = text.lines().map(str::trim);
-    // What is cut short with an ellipsis is for readers alone, and what has variables for the shell.
+    // Commands with an ellipsis or a shell variable can't be parsed as written.
     let commands = lines.filter(|line| line.starts_with("althing ") && !line.contains(['…', '$']));
     let ends = [" | ", " || ", " < ", " > ", " # ", " (", "; "];
     let cut = |line: &str| {

@@ -17,7 +17,7 @@ use althing::storage::files;
 use althing::storage::{AppendError, OpenError, UpstreamError};
 use althing_views::layout::Text;
 
-/// A command that did not do what it was asked to. Boxed, so that success stays small.
+/// A command's error. Boxed, to keep `Result` small.
 #[derive(Debug)]
 pub struct CliError(Box<ErrorParts>);
 
@@ -34,7 +34,7 @@ pub struct ErrorParts {
     pub hint: Option<String>,
     /// The exit code.
     pub exit: ExitReason,
-    /// Further members of the JSON answer.
+    /// Additional fields of the JSON output.
     pub details: Map<String, Value>,
     /// What a terminal shows instead of the message, the causes and the hint.
     pub layout: Option<ErrorLayout>,
@@ -77,18 +77,18 @@ impl CliError {
         }))
     }
 
-    /// The command was called wrongly.
+    /// A usage error.
     pub fn usage(code: &str, message: impl Into<String>) -> Self {
         Self::new(ExitReason::Usage, code, message)
     }
 
-    /// Adds what the user can do.
+    /// Adds advice for the user.
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// Adds a member to the JSON answer.
+    /// Adds a field to the JSON output.
     pub fn detail(mut self, name: &str, value: impl Into<Value>) -> Self {
         self.details.insert(name.to_owned(), value.into());
         self
@@ -119,7 +119,8 @@ impl CliError {
     }
 }
 
-/// A ledger shares its errors between threads, so these convert by reference.
+/// Implements `From<E>` through `From<&E>`. The conversions take references because a ledger shares its errors between
+/// threads.
 macro_rules! from_owned {
     ($($error:ty),*) => {
         $(impl From<$error> for CliError {
@@ -198,7 +199,7 @@ impl From<&ReplayError> for CliError {
     }
 }
 
-/// Returns how a process ends that met a history which is refused.
+/// Returns the exit reason for a history that fails to replay.
 pub fn replay_exit(error: &ReplayError) -> ExitReason {
     if error.problem.is_signature() {
         ExitReason::BadSignature
@@ -237,6 +238,7 @@ impl From<&OpenError> for CliError {
             OpenError::Io { .. } => (ExitReason::Failure, hint_of(error.code())),
             OpenError::Upstream(error) => (upstream_exit(error), upstream_hint(error)),
         };
+
         let mut failure = Self::caused(exit, error.code(), error);
         failure.hint = hint.map(str::to_owned);
         failure
@@ -284,7 +286,7 @@ impl From<&AppendError> for CliError {
     }
 }
 
-/// Returns what to do where the disk did not do its part.
+/// Returns the hint for a storage error's code.
 fn hint_of(code: &str) -> Option<&'static str> {
     match code {
         "ledger.full" => Some(
@@ -383,6 +385,7 @@ impl From<KeyStoreError> for CliError {
             ),
             _ => (ExitReason::Failure, None),
         };
+
         let mut failure = Self::caused(exit, error.code(), &error);
         failure.hint = hint.map(str::to_owned);
         failure
@@ -398,6 +401,7 @@ impl From<JournalError> for CliError {
             JournalError::NoConsistency { .. } => ExitReason::Mismatch,
             _ => ExitReason::Failure,
         };
+
         let failure = Self::caused(exit, error.code(), &error);
         match &error {
             JournalError::Io { .. } if error.code() == "key.signer" => failure.hint(

@@ -2,20 +2,20 @@
 
 use std::process::ExitCode;
 
-/// Why the process ends as it does.
+/// The reason for the process's exit code.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExitReason {
-    /// Everything went well; for a check: allowed.
+    /// Success; for a check: allowed.
     Ok,
     /// Input, output or another resource failed.
     Failure,
-    /// The command was called wrongly.
+    /// The command line is invalid.
     Usage,
     /// The rules refuse; for a check: denied.
     Refused,
     /// The key or the authority is missing.
     NoAuthority,
-    /// Somebody else appended first.
+    /// Another writer appended first.
     HeadMoved,
     /// The chain is broken.
     ChainBroken,
@@ -23,7 +23,7 @@ pub enum ExitReason {
     BadSignature,
     /// A checkpoint or a proof does not match.
     Mismatch,
-    /// An event is not what the rules give, or not one that this version knows.
+    /// An event does not follow from the rules, or is unknown to this version.
     Illegal,
     /// A simulation broke an invariant.
     Violation,

@@ -1,7 +1,7 @@
-//! Natural guesses that the parser rejects, and the commands that they lead to.
+//! Hints for plausible commands that users try and the parser rejects.
 //!
 //! A guess that is only another spelling is an alias in the parser. The guesses here would sign or mean something else,
-//! so they get a hint and exit code 2. The table has those whose meaning we know, and [`nearby`] answers the rest.
+//! so they get a hint and exit code 2. The table lists the known guesses, and [`nearby`] handles the rest.
 
 mod nearby;
 
@@ -13,7 +13,7 @@ use crate::overview;
 /// Stands for any rejected word that is not an option.
 const ANY: &str = "*";
 
-/// The words that the line starts with or the option that it has, the rejected word, and the hint.
+/// Each row has a pattern for the command line (its first words, or an option), the rejected words, and the hint.
 ///
 /// In a hint, `<NAME>` stands for the word after the rejected one, or for the rejected word if that is [`ANY`].
 const GUESSES: &[(&str, &[&str], &str)] = &[
@@ -128,7 +128,7 @@ fn listed(line: &CommandLine, rejected: &str) -> Option<String> {
     })
 }
 
-/// The command, option or operand that the parser has no use for.
+/// The command, option or operand that the parser rejected.
 fn rejected_word(rejection: &clap::Error) -> Option<&str> {
     let text = |kind| match rejection.get(kind)? {
         ContextValue::String(text) => Some(text.as_str()),
@@ -150,7 +150,7 @@ fn word_after<'a>(line: &'a CommandLine, word: &str) -> Option<&'a str> {
     next.to_str().filter(|next| !next.starts_with('-'))
 }
 
-/// Replaces each `<PLACEHOLDER>` with what was typed, unless a shell would take that for more than one word.
+/// Replaces each `<PLACEHOLDER>` with what was typed, unless that might need shell quoting.
 fn filled_in(hint: &str, typed: Option<&str>) -> String {
     let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.:/=@".contains(letter);
     let typed = typed.filter(|typed| !typed.is_empty() && typed.chars().all(is_plain));

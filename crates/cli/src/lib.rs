@@ -100,7 +100,7 @@ fn usage_error(usage: &clap::Error, line: &CommandLine) -> ExitCode {
         return exit.into();
     }
     if usage.kind() == ErrorKind::MissingSubcommand && line.words.len() == 1 {
-        // First contact: the list of commands says more than that one is missing.
+        // Without any arguments, the list of commands is more useful than an error.
         let _ = write!(
             anstream::stderr(),
             "{}",
@@ -115,7 +115,7 @@ fn usage_error(usage: &clap::Error, line: &CommandLine) -> ExitCode {
     let failure = CliError::usage("usage", problem.trim_start_matches("error: "));
     let hint = guesses::hint(line, usage);
 
-    // What was meant can't be parsed, but a program that asked for JSON can't read anything else.
+    // The arguments did not parse, but a program that passed `--json` still expects JSON.
     if line.words.iter().any(|word| word == "--json") {
         let hint = hint.unwrap_or_else(|| "`althing help` shows all commands".to_owned());
         return CliOutput::json_only().failure(&failure.hint(hint)).into();
@@ -136,15 +136,18 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
         CliCommand::CopyProgram(_) => true,
         _ => false,
     };
+
     let urgency = match args.command {
         CliCommand::Stop(_) | CliCommand::Status(_) => upstream::Urgency::Urgent,
         _ => upstream::Urgency::Normal,
     };
+
     let session = &if needs_no_installation {
         CliSession::remote(&args.global)?
     } else {
         CliSession::with_urgency(&args.global, urgency)?
     };
+
     if matches!(
         args.command,
         CliCommand::Join(_)
@@ -160,9 +163,11 @@ fn run(args: CliArgs, output: &CliOutput) -> Result<ExitReason, CliError> {
     ) {
         session.expect_online()?;
     }
+
     if let Some(exit) = first_release::intercept(session, output)? {
         return Ok(exit);
     }
+
     dispatch(args, session, output).map_err(|failure| session.with_ordinary_cause(failure))
 }
 

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-/// A busy server spends a fifth of its time in the system's allocator.
+/// With the system allocator, a busy server spends a fifth of its time allocating.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

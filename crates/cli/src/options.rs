@@ -1,4 +1,4 @@
-//! The options and parsers that commands share. They are apart from `args`, which imports every command.
+//! The options and parsers that commands share. They are separate from `args`, which imports every command.
 
 use std::path::PathBuf;
 
@@ -81,10 +81,10 @@ pub enum ColorMode {
     Never,
 }
 
-/// Hands the parts of each `KEY=VALUE` of an option to `take`.
+/// Splits each `KEY=VALUE` argument of an option, and passes the key and value to `take`.
 ///
 /// # Errors
-/// The usage error `code` where one has another form, or `take` refuses it.
+/// The usage error `code` if an argument is not `KEY=VALUE`, or if `take` rejects it.
 pub fn each_pair(
     code: &str,
     option: &str,

@@ -23,13 +23,13 @@ pub trait CommandReport: Serialize {
 
 /// Prints reports and failures in the form that the user asked for.
 ///
-/// The exit code is the command's alone. Nothing that becomes of standard output changes what was found
-/// or done, so a [`report`](Self::report) can't fail. Where the output itself is what was asked for, half
-/// of it must not be taken for all: [`show`](Self::show) and [`text`](Self::text) fail where it can't be
-/// written. A reader that has gone has all that it wanted, and is no failure anywhere.
+/// A failed write does not change what a command found or did, so [`report`](Self::report) can't fail and leaves the
+/// exit code alone. When the output itself is the result, a truncated output must not look complete, so
+/// [`show`](Self::show) and [`text`](Self::text) fail if they can't write. A broken pipe is never an error: the reader
+/// has all that it wanted.
 ///
-/// If standard output is closed, the runtime has opened `/dev/null` in its place before anything else
-/// is opened: nobody reads, and no file of ours is ever taken for standard output.
+/// If standard output is closed at startup, the Rust runtime opens `/dev/null` in its place, so a file that we open
+/// later can't be mistaken for standard output.
 #[derive(Default)]
 pub struct CliOutput {
     json: bool,
@@ -39,7 +39,7 @@ pub struct CliOutput {
 }
 
 impl CliOutput {
-    /// Output as the global options ask for.
+    /// Creates the output that the global options ask for.
     pub fn new(global: &GlobalArgs) -> Self {
         Self {
             json: global.json,
@@ -53,7 +53,7 @@ impl CliOutput {
         }
     }
 
-    /// Output for a program, before the options are known.
+    /// JSON output, for errors that occur before the options are parsed.
     pub fn json_only() -> Self {
         Self {
             json: true,
@@ -71,25 +71,25 @@ impl CliOutput {
         self.json
     }
 
-    /// Returns whether nobody reads standard output any more. What goes on only to be read can end then.
+    /// Returns whether standard output has stopped accepting writes, so that a command that only prints can end early.
     pub fn is_cut_off(&self) -> bool {
         self.is_cut_off.load(Ordering::Relaxed)
     }
 
-    /// Prints what was found or done.
+    /// Prints a report of what the command found or did.
     pub fn report<R: CommandReport>(&self, report: &R) {
         self.say(&self.form(report));
     }
 
-    /// Prints a report that is itself what was asked for: a list, a state, a receipt.
+    /// Prints a report that is itself the command's result, such as a list, a state or a receipt.
     ///
     /// # Errors
-    /// `output.io` where it can't be written.
+    /// `output.io` if the report can't be written.
     pub fn show<R: CommandReport>(&self, report: &R) -> Result<(), CliError> {
         self.text(&self.form(report))
     }
 
-    /// A report as the user wants to read it.
+    /// Renders a report as JSON or text. Text is empty under `--quiet`.
     fn form<R: CommandReport>(&self, report: &R) -> String {
         if self.json {
             json_line(R::SCHEMA, report)
@@ -100,8 +100,8 @@ impl CliOutput {
         }
     }
 
-    /// Prints text that goes with what was found or done. Where it can't be written, standard error says so,
-    /// once.
+    /// Prints text that accompanies a result. The first failed write is reported on standard error, and later text is
+    /// dropped.
     pub fn say(&self, text: &str) {
         if !self.is_cut_off()
             && let Err(unwritten) = self.text(text)
@@ -112,10 +112,10 @@ impl CliOutput {
         }
     }
 
-    /// Prints text that was asked for, as it is.
+    /// Prints text that is itself the command's result, without formatting it.
     ///
     /// # Errors
-    /// `output.io` where it can't be written.
+    /// `output.io` if the text can't be written.
     pub fn text(&self, text: &str) -> Result<(), CliError> {
         let mut stream = AutoStream::new(io::stdout(), self.color);
         let written = stream.write_all(text.as_bytes());
@@ -133,19 +133,19 @@ impl CliOutput {
         }
     }
 
-    /// Tells the user something that is not data.
+    /// Prints a note on standard error, except under `--quiet` or `--json`.
     pub fn note(&self, text: &str) {
         if !self.quiet && !self.json {
             self.complain(&Text::of(text).to_string());
         }
     }
 
-    /// Writes on standard error. What nobody can read there is lost.
+    /// Writes to standard error. A failure is ignored, because there is nowhere left to report it.
     fn complain(&self, text: &str) {
         let _ = AutoStream::new(io::stderr(), self.color).write_all(text.as_bytes());
     }
 
-    /// Prints a failure and says how the process ends. What can't be said as JSON is said as text.
+    /// Prints a failure and returns its exit reason. If JSON can't be written, prints text on standard error instead.
     pub fn failure(&self, failure: &CliError) -> ExitReason {
         let is_said = self.json && !self.is_cut_off() && {
             let line = json_line("althing.error/1", &failure_json(failure));
@@ -158,7 +158,7 @@ impl CliOutput {
     }
 }
 
-/// A warning on standard error, which is no part of a report.
+/// Formats a warning for standard error.
 pub fn warning(text: &str) -> String {
     Text::new().hanging("warning: ", Text::of(text)).to_string()
 }

@@ -54,7 +54,7 @@ Common options:
 `althing COMMAND --help` explains a command, with examples.
 `althing help` lists all commands, global options and exit codes.";
 
-/// What ends the help of every command.
+/// The last line of every command's help.
 const FOOTER: &str =
     "For --ledger, --json, the other global options and all exit codes: althing help";
 
@@ -104,6 +104,7 @@ pub fn complete() -> Command {
         .iter()
         .map(|(title, names)| section(&command, title, names.split(' ')))
         .collect();
+
     let grouped: Vec<&str> = GROUPS
         .iter()
         .flat_map(|(_, names)| names.split(' '))
@@ -115,6 +116,7 @@ pub fn complete() -> Command {
         .map(Command::get_name)
         .filter(|name| !grouped.contains(name));
     list += &section(&command, "Other", rest);
+
     let header = command.get_styles().get_header();
     let template = format!(
         "{{about}}\n\n{{usage-heading}} {{usage}}\n\n{list}\

@@ -1,4 +1,4 @@
-//! The problem at a place of a ledger, as every report says it.
+//! A problem at a position in a ledger, in the form that the reports share.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,16 +7,16 @@ use serde::Serialize;
 
 use althing_views::layout::escaped;
 
-/// Something that is wrong, or worth knowing.
+/// A problem or note from verifying a ledger.
 #[derive(Serialize)]
 pub struct VerifyFinding {
     /// The stable code.
     pub code: Cow<'static, str>,
-    /// The entry's number; 0 where the problem is not at one place.
+    /// The entry's sequence number; 0 if the problem is not tied to one entry.
     pub seq: u64,
-    /// Its start, from the ledger's first byte.
+    /// The byte offset of the entry in the ledger.
     pub offset: u64,
-    /// The problem, for people.
+    /// A human-readable description.
     pub message: String,
     /// Advice for the user.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -24,7 +24,7 @@ pub struct VerifyFinding {
 }
 
 impl VerifyFinding {
-    /// A problem about which there is nothing to advise.
+    /// Creates a finding without a hint.
     pub fn new(code: impl Into<Cow<'static, str>>, seq: u64, offset: u64, message: String) -> Self {
         Self {
             code: code.into(),
@@ -36,7 +36,7 @@ impl VerifyFinding {
     }
 }
 
-/// The place, the message and the code; not the hint.
+/// Shows the position, the message and the code, but not the hint.
 impl fmt::Display for VerifyFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {

@@ -1,4 +1,4 @@
-//! From what a user types to the id that is meant: whole, by a unique prefix, or by name.
+//! Resolves what a user types (a full id, a unique prefix or a name) to an id.
 
 use std::collections::BTreeSet;
 
@@ -28,7 +28,7 @@ pub fn subjects(state: &State, text: &str) -> BTreeSet<String> {
         subjects.insert(text.to_owned());
     }
 
-    // A model keeps its name even if a member has the same.
+    // If a model and a member have the same name, the name means the model.
     if subjects
         .iter()
         .all(|subject| state.proposals.about(subject).next().is_none())
@@ -43,7 +43,7 @@ pub fn subjects(state: &State, text: &str) -> BTreeSet<String> {
     subjects
 }
 
-/// For each subject that `text` can name, the last vote to end that is of the needed kind.
+/// For each subject that `text` can name, the most recently ended vote that satisfies `is_needed`.
 fn latest<'a>(
     state: &'a State,
     text: &str,
@@ -71,7 +71,7 @@ fn choice(vote: &ProposalState) -> String {
     )
 }
 
-/// The only one of the proposals or grants that `text` matches. If there are several, a terminal lists their effects.
+/// Returns the single proposal or grant in `matching`. If there are several, the error lists their effects.
 fn only_vote<'a>(
     state: &State,
     what: &str,
@@ -214,6 +214,7 @@ fn unique<T>(
             ("unknown", message)
         }
     };
+
     Err(CliError::new(
         ExitReason::Refused,
         format!("{what}.{code}"),

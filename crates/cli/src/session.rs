@@ -1,4 +1,4 @@
-//! Surroundings of a command: the ledger, the keys, the time, and the person who can be asked.
+//! The context of a command: the ledger, the keys, the clock and the user's terminal.
 
 mod authorization;
 mod causes;
@@ -39,12 +39,12 @@ pub use copy::open_copy;
 pub use ledger::{check_intact, each_line};
 pub use past::PastArgs;
 
-/// The surroundings of one command.
+/// The context of one command.
 pub struct CliSession {
     global: GlobalArgs,
     /// The ledger's directory.
     ledger: PathBuf,
-    /// The original of the ledger's directory, where the user named no directory.
+    /// The database that holds the ledger, if `--ledger` names one. The `ledger` directory is then its local cache.
     upstream: Option<Arc<dyn Upstream>>,
     cache: Cell<CacheState>,
     node: OnceCell<Arc<Node>>,
@@ -57,38 +57,42 @@ pub struct CliSession {
     has_named_settings: Cell<bool>,
     keys: KeyStore,
     memory: StateDirectory,
-    /// True if something could not be remembered.
+    /// True once a warning has said that the head can't be pinned, so that it is printed only once.
     is_forgetful: Cell<bool>,
 }
 
 impl CliSession {
-    /// The surroundings that the global options name.
+    /// Creates a session from the global options.
     pub fn new(global: &GlobalArgs) -> Result<Self, CliError> {
         Self::with_urgency(global, Urgency::Normal)
     }
 
-    /// As [`new`](Self::new), with a say in how long a database is waited for.
+    /// Like [`new`](Self::new), but `urgency` sets how long to wait for a database.
     pub fn with_urgency(global: &GlobalArgs, urgency: Urgency) -> Result<Self, CliError> {
         let keys = global.keys.clone().map_or_else(default_key_dir, Ok)?;
         let memory = StateDirectory::new(global.state.clone().or_else(default_state_dir));
+
         let named = global.ledger.clone();
         let named = named.unwrap_or_else(|| PathBuf::from("./althing-ledger"));
         let is_quiet = global.quiet;
         let upstream = upstream::named(&named, wait_of(global), urgency, move |text| {
             if !is_quiet {
-                // A note that nobody can read is lost.
+                // A failed write loses only the note.
                 let _ = writeln!(io::stderr(), "note: {}", escaped(text));
             }
         })?;
+
         let ledger = match &upstream {
             Some(upstream) => {
                 upstream::copy_of(upstream.as_ref(), memory.dir().ok_or_else(no_state_dir)?)
             }
             None => named,
         };
+
         if global.offline {
             althing::storage::forbid_writes(&ledger);
         }
+
         Ok(Self {
             global: global.clone(),
             ledger,
@@ -108,7 +112,7 @@ impl CliSession {
         })
     }
 
-    /// The surroundings of a command that only asks a server. It has no ledger and no keys, so it needs no home.
+    /// A session for a command that only queries a server. It has no ledger or keys, so it needs no home directory.
     pub fn remote(global: &GlobalArgs) -> Result<Self, CliError> {
         let nowhere = Some(PathBuf::from("/nonexistent"));
         Self::new(&GlobalArgs {
@@ -118,7 +122,7 @@ impl CliSession {
         })
     }
 
-    /// The ledger's directory, whatever there is.
+    /// The ledger's directory, which may not exist or hold a ledger.
     pub fn ledger_dir(&self) -> &Path {
         &self.ledger
     }
@@ -142,12 +146,12 @@ impl CliSession {
         &self.keys
     }
 
-    /// Returns what this user last saw of each ledger.
+    /// The state directory, which holds the pinned head of each ledger.
     pub const fn memory(&self) -> &StateDirectory {
         &self.memory
     }
 
-    /// The time: the one given, or the machine's.
+    /// The time given with `--now`, or else the system time.
     pub fn now(&self) -> Timestamp {
         self.global.now.unwrap_or_else(system_time)
     }
@@ -158,7 +162,7 @@ impl CliSession {
         Arc::new(move || given.unwrap_or_else(system_time))
     }
 
-    /// Refuses a time of the user's own where only the machine's clock counts.
+    /// Refuses `--now` for a command that must use the system clock.
     pub fn expect_own_clock(&self) -> Result<(), CliError> {
         let message = "this command uses only the system clock: leave --now out";
         match self.global.now {
@@ -188,7 +192,7 @@ impl CliSession {
         wait_of(&self.global)
     }
 
-    /// Returns whether there is somebody who can answer.
+    /// Returns whether the session is interactive, so that the user can be prompted.
     pub fn may_ask(&self) -> bool {
         !self.global.no_input && !self.global.json && io::stdin().is_terminal()
     }
@@ -201,7 +205,7 @@ impl CliSession {
     /// Shows the terms that are about to be signed, and asks for confirmation if the session is interactive.
     ///
     /// # Errors
-    /// `signing.declined` where the answer is no.
+    /// `signing.declined` if the answer is no.
     pub fn confirm(&self, shown: &str) -> Result<(), CliError> {
         if !self.has_shown() {
             return Ok(());
@@ -223,7 +227,7 @@ impl CliSession {
     /// Asks for confirmation of a step that can't be undone, if the session is interactive.
     ///
     /// # Errors
-    /// `destroying.declined` where the answer is anything but yes.
+    /// `destroying.declined` if the answer is anything but yes.
     pub fn confirm_loss(&self, question: &str) -> Result<(), CliError> {
         let declined = ("destroying.declined", "nothing was destroyed");
         self.agree(question, Answer::No, declined)
@@ -241,17 +245,18 @@ impl CliSession {
         Ok(())
     }
 
-    /// The name of the key that signs: the one given, or the only one of a member that there is.
+    /// The name of the signing key: the given key or member's key, or else the only key here, preferring members' keys.
     pub fn key_name(&self, given: Option<&str>) -> Result<String, CliError> {
         if let Some(name) = given {
             return Ok(self.key_of_member(name).unwrap_or_else(|| name.to_owned()));
         }
+
         let keys = self.keys.list()?;
         let mut names: Vec<&str> = keys.iter().map(|key| key.name.as_str()).collect();
         if names.len() > 1
             && let Ok(view) = self.view_for_lookups()
         {
-            // Only a member's key signs anything there.
+            // Only a member's key can sign for this ledger, so prefer those keys.
             let state = view.state.settled(self.now());
             let members = &state.members;
             let own = keys
@@ -260,6 +265,7 @@ impl CliSession {
             let own: Vec<&str> = own.map(|key| key.name.as_str()).collect();
             names = if own.is_empty() { names } else { own };
         }
+
         match names.as_slice() {
             [only] => Ok((*only).to_owned()),
             [] => {
@@ -277,8 +283,8 @@ impl CliSession {
         }
     }
 
-    /// The key here of the member with this name, unless a key that has not been replaced has that name. They differ
-    /// after a rename, a rotation or a replacement.
+    /// Finds the local key of the member called `name`. Key and member names can differ after a rename, rotation or
+    /// replacement. Returns `None` if a key is itself called `name` and has not been replaced.
     fn key_of_member(&self, name: &str) -> Option<String> {
         let namesake = match self.keys.public(name) {
             Ok(_) if self.keys.list().ok()?.len() == 1 => return None,
@@ -286,6 +292,7 @@ impl CliSession {
             Err(error) if error.code() == "key.not-found" => None,
             Err(_) => return None,
         };
+
         let view = self.view_for_lookups().ok()?;
         let state = view.state.settled(self.now());
         let members = &state.members;
@@ -293,6 +300,7 @@ impl CliSession {
         if !namesake.as_ref().is_none_or(is_replaced) {
             return None;
         }
+
         let (_, member) = members.named(name)?;
         self.keys.find_by_key(member.voting_key()?).ok()?
     }
@@ -318,7 +326,7 @@ impl CliSession {
         }
     }
 
-    /// A passphrase from the file that was named, or from the user.
+    /// Reads a passphrase from `--passphrase-file` or the terminal. Returns `None` if neither is available.
     pub fn passphrase(&self, prompt: &str) -> Result<Option<Zeroizing<String>>, CliError> {
         if let Some(path) = &self.global.passphrase_file {
             return crate::statement_file::read_passphrase(path).map(Some);
@@ -351,7 +359,7 @@ enum Answer {
     No,
 }
 
-/// What was typed or pasted before a question appeared must not answer it.
+/// Discards pending terminal input, so that text typed or pasted before a question can't answer it.
 pub fn discard_typed_input() -> io::Result<()> {
     Ok(tcflush(io::stdin(), QueueSelector::IFlush)?)
 }
@@ -376,6 +384,7 @@ fn ask(
     let prompt = Text::of(format!("{question} {choices}")).to_string();
     write!(questions, "{} ", prompt.trim_end())?;
     questions.flush()?;
+
     let mut answer = String::new();
     if answers.read_line(&mut answer)? == 0 {
         return Ok(false);
@@ -395,12 +404,12 @@ fn wait_of(global: &GlobalArgs) -> LockTimeout {
     }
 }
 
-/// `None` where this user has no home.
+/// The default state directory; `None` if the user has no home directory.
 fn default_state_dir() -> Option<PathBuf> {
     let strategy = etcetera::choose_base_strategy().ok()?;
     // Not every system has a directory for state.
     let base = strategy.state_dir().unwrap_or_else(|| strategy.data_dir());
-    // An empty HOME is none.
+    // An empty `HOME` gives a relative path, which counts as no home directory.
     base.is_absolute().then(|| base.join("althing"))
 }
 
@@ -413,7 +422,7 @@ fn no_state_dir() -> CliError {
     .hint("name one with --state DIR or ALTHING_STATE")
 }
 
-/// The user's keys, wherever this command looks for some.
+/// The user's default key store, regardless of `--keys`.
 fn default_keys() -> Option<KeyStore> {
     default_key_dir().ok().map(KeyStore::new)
 }

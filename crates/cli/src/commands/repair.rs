@@ -1,4 +1,4 @@
-//! `althing repair`: save what is intact of a damaged ledger, elsewhere.
+//! `althing repair`: copy the intact part of a damaged ledger to a new directory.
 
 use std::path::PathBuf;
 
@@ -34,13 +34,13 @@ pub struct RepairArgs {
     out: PathBuf,
 }
 
-/// The work that was done.
+/// How much of the ledger the repair kept, and how much was lost.
 #[derive(Serialize)]
 struct RepairReport {
     out: String,
     kept: Kept,
     lost: Lost,
-    /// Null where nothing is wrong with the ledger.
+    /// Null if the ledger is undamaged.
     problem: Option<VerifyFinding>,
 }
 
@@ -55,10 +55,10 @@ struct Kept {
 struct Lost {
     /// The first entry that is not kept.
     from_entry: u64,
-    /// Its start.
+    /// The byte offset at which that entry starts.
     offset: u64,
     bytes: u64,
-    /// Lost, although intact by themselves.
+    /// The number of lost entries that are themselves intact.
     readable_entries: u64,
 }
 
@@ -71,6 +71,7 @@ impl CommandReport for RepairReport {
             (_, 0) => green("All entries were copied."),
             _ => red("A part of the ledger could not be kept."),
         };
+
         let mut lines = vec![
             ("copied to", escaped(&self.out)),
             (
@@ -98,6 +99,7 @@ impl CommandReport for RepairReport {
         if let Some(problem) = &self.problem {
             lines.push(("problem", problem.to_string()));
         }
+
         Text::of(verdict).append(fields(&lines)).to_string()
     }
 }
@@ -111,6 +113,7 @@ pub fn run(
     let repaired = repair::repair(session.dir()?, &command.out, &MlDsaVerifier)?;
     let view = LedgerView::open(&command.out, &UncheckedSignatures)?;
     session.mark_copy(&command.out, Some(&view.state))?;
+
     output.report(&RepairReport {
         out: command.out.display().to_string(),
         kept: Kept {

@@ -1,4 +1,4 @@
-//! `althing replay`: rebuild the state from the history, or what would have come of it without a part.
+//! `althing replay`: rebuild the state from the history, or show what would change without an entry or a member.
 
 use clap::Args;
 use serde::Serialize;
@@ -65,6 +65,7 @@ fn without(what: &str, session: &CliSession) -> Result<WithoutReport, CliError> 
             OmittedCause::Node(resolve::member(&session.view()?.state, &id)?)
         }
     };
+
     let reader = session.reader()?;
     let differences = counterfactual(reader.reader(), &MlDsaVerifier, without);
     let differences = differences.map_err(|error| match error {
@@ -77,7 +78,7 @@ fn without(what: &str, session: &CliSession) -> Result<WithoutReport, CliError> 
     })
 }
 
-/// The way the history would differ.
+/// How the history would differ without the given entry or member.
 #[derive(Serialize)]
 struct WithoutReport {
     without: String,

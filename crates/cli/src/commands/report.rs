@@ -58,7 +58,7 @@ pub fn run(
 
     let integrity = report.integrity.unwrap_or_default();
     for warning in &integrity.warnings {
-        // Even under --quiet, since the report would otherwise pass for complete.
+        // Warn even under `--quiet`, or the report could be mistaken for a complete one.
         let _ = write!(io::stderr(), "{}", output::warning(&escaped(warning)));
     }
     integrity.failure.map_or(Ok(ExitReason::Ok), |failure| {

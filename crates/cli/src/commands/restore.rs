@@ -1,4 +1,4 @@
-//! `althing restore`: bring an installation back from its archive, and tell it that it was restored.
+//! `althing restore`: restore an installation from a backup, and mark it as restored.
 
 use std::fs::File;
 use std::io::{self, BufReader, IsTerminal as _, Read};
@@ -27,11 +27,11 @@ use althing_hosting::internal::{
 };
 use althing_views::layout::{self, escaped, fields};
 
-/// Asked before the operator ends the wait.
+/// The question to confirm before a restored installation stops waiting for the entries that its backup lacks.
 pub(super) const GIVE_UP_QUESTION: &str =
     "Give up the decisions that came after the backup? Whatever they revoked is allowed again.";
 
-/// Said afterwards, since a script is asked nothing.
+/// Printed after the history is discarded, because a script never sees the confirmation question.
 pub(super) const GIVEN_UP: &str = "This installation no longer waits. It allows what was revoked after the backup, so \
                                    repeat what the group has decided since.";
 
@@ -80,7 +80,7 @@ struct RestoreReport {
     entries: u64,
     /// `None` after a move, or if only the history was discarded.
     records: Option<u64>,
-    /// Those who have to report before the installation allows or signs anything.
+    /// The peers that must report before the installation allows or signs anything.
     waits_for: Vec<String>,
     /// Evidence on this machine of entries that the backup lacks.
     missing: Option<String>,
@@ -88,9 +88,9 @@ struct RestoreReport {
     is_database: bool,
     /// What became of the installation that the backup was made of.
     original: Original,
-    /// Its id, if it confirmed stops.
+    /// The id of the original installation, if it confirmed stops.
     original_id: Option<Uuid>,
-    /// True if the backup disabled it.
+    /// True if the backup was made with `--final`, which disabled the original installation.
     is_final: bool,
     #[serde(skip)]
     has_discarded: bool,
@@ -210,6 +210,7 @@ pub fn run(
         output.report(&existing);
         return Ok(ExitReason::Ok);
     }
+
     if args.discard_history {
         if session.upstream().is_some() {
             let message =
@@ -218,10 +219,12 @@ pub fn run(
         }
         session.confirm_loss(GIVE_UP_QUESTION)?;
     }
+
     let (view, mut report) = match &args.file {
         Some(file) => restore_archive(file, args, session)?,
         None => restore_in_place(args, session)?,
     };
+
     if args.discard_history {
         let heads = session.memory().heads();
         let (dir, keys) = (session.ledger_dir(), Some(session.keys()));
@@ -230,9 +233,11 @@ pub fn run(
         report.missing = None;
         report.has_discarded = true;
     }
+
     if args.file.is_some() || args.discard_history {
         session.pin_created(&view);
     }
+
     if args.discard_history && args.file.is_none() && report.role == Role::Replica {
         // The host may be waiting for the entries that this replica has just given up.
         session.sync_once(SyncOptions {
@@ -240,6 +245,7 @@ pub fn run(
             asks_everyone: true,
         })?;
     }
+
     output.report(&report);
     Ok(ExitReason::Ok)
 }
@@ -298,7 +304,7 @@ fn restore_in_place(
     Ok((view, report))
 }
 
-/// Tells the installation in `dir` that it was restored. `pinned` is a head that it lacks.
+/// Marks the installation in `dir` as restored. `pinned` is a pinned head that the restored ledger has not reached.
 fn note_restore(
     dir: &Path,
     view: &LedgerView,
@@ -339,7 +345,7 @@ fn note_restore(
         session.warn("the backup does not say which installation it is of; if `althing leases` lists it, clear it there");
     }
 
-    // A move loses no records, so they go on under the same anchors.
+    // A move loses no records, so the record log continues under the same anchors.
     let mut records = None;
     if !restoration.is_move {
         let restore = RecordLog::at(dir).note_restore(backup_at, session.wait(), session.now())?;
@@ -376,7 +382,8 @@ fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
     Ok(Box::new(io::stdin()))
 }
 
-/// Local data goes back only to the database that it was kept for.
+/// When restoring for a database, checks that the backup is of a database's local data, and that this database holds
+/// the same ledger.
 fn check_database(header: &Header, ledger: LedgerId, session: &CliSession) -> Result<(), CliError> {
     let Some(database) = session.upstream() else {
         return Ok(());

@@ -1,4 +1,4 @@
-//! `althing rotate-key`: change one's key while one still has the old one.
+//! `althing rotate-key`: replace a member's key while the old key is still available.
 
 use clap::Args;
 
@@ -41,12 +41,14 @@ pub fn run(
         let node = signer.member(state)?;
         let machine_key = session.keys().public(&rotate.new)?.machine_key;
         let keys = claim(&new.key, machine_key, node, state.ledger)?;
+
         let change = Action::ReplaceKey {
             keys: Box::new(keys.clone()),
         };
         let changes = terminal::changes(&state.preview(&change).changes);
         let command = Command::RotateKey(Box::new(signer.rotate(keys, state, now)?));
         rotate.signing.judge(&command, state, now)?;
+
         if has_other_installations(session) {
             session.warn(&format!(
                 "this member has a server or another installation. Each needs the files machines/{}.* from this key \
@@ -59,7 +61,8 @@ pub fn run(
     })
 }
 
-/// Every server enrols, so it is among the member's machines. If they can't be listed, there may be some.
+/// Whether the member signs on another machine too. Every server enrols, so servers are included. Returns true if the
+/// machines can't be listed.
 fn has_other_installations(session: &CliSession) -> bool {
     let listed = session
         .node()

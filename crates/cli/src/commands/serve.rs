@@ -1,4 +1,4 @@
-//! `althing serve`: answer programs and people over HTTP.
+//! `althing serve`: serve the HTTP API and the web pages.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -200,12 +200,15 @@ fn run_server(
         url: serve.url.clone().unwrap_or_default(),
         ..ServerConfig::new(session.ledger_dir().to_owned())
     };
+
     if !super::browser_founding::complete(&listener, session)? {
         return Ok(());
     }
+
     let config = config(serve, session)?;
     serve.records.save(session)?;
     let _log = log(serve);
+
     let scheme = if config.tls.is_some() {
         "https"
     } else {
@@ -217,6 +220,7 @@ fn run_server(
         let url = format!("{scheme}://{address}");
         output.report(&ServeReport { url, takes_tokens });
     };
+
     let options = ServerOptions::default()
         .with_proxy_login(proxy_login(serve)?)
         .with_webhook_notices(serve.webhook_notices)
@@ -224,6 +228,7 @@ fn run_server(
         .with_anchor_interval(serve.anchor_every)
         .with_state_directory(session.memory().dir().map(PathBuf::from))
         .with_smtp_relay(smtp_relay);
+
     let open = |serving| {
         session
             .builder()
@@ -263,7 +268,7 @@ fn smtp_relay(serve: &ServeArgs) -> Result<Option<SmtpRelay>, CliError> {
         )
     })?;
 
-    // A pipe can be read only once.
+    // Only a regular file can be read again for a changed password; a pipe can be read only once.
     Ok(Some(match serve.smtp_password_file.clone() {
         Some(path) if path.is_file() => relay.with_password_source(move || {
             let text = Zeroizing::new(crate::statement_file::read_text(&path).ok()?);
@@ -273,7 +278,7 @@ fn smtp_relay(serve: &ServeArgs) -> Result<Option<SmtpRelay>, CliError> {
     }))
 }
 
-/// A variable that was filled from a file has that file's byte-order mark and line end.
+/// Strips the byte-order mark and line ending, which even an environment variable has if it was filled from a file.
 fn first_line(text: &str) -> Option<&str> {
     text.trim_start_matches('\u{feff}').lines().next()
 }
@@ -286,6 +291,7 @@ fn config(serve: &ServeArgs, session: &CliSession) -> Result<ServerConfig, CliEr
         None if serve.listen.ip().is_loopback() => AccessMode::Open,
         Some(Access::Tokens) | None => AccessMode::Tokens,
     };
+
     Ok(ServerConfig {
         listen: serve.listen,
         tls: tls.map(|(certificate, key)| TlsFiles { certificate, key }),
@@ -314,7 +320,7 @@ fn log(serve: &ServeArgs) -> log_writer::Drain {
     let subscriber = tracing_subscriber::fmt()
         .with_max_level(serve.log)
         .with_writer(move || writer.clone())
-        // It would say so on standard error, and panic where that can't be written either.
+        // The subscriber would report its own errors on standard error, and panic if that can't be written either.
         .log_internal_errors(false)
         .with_ansi(false);
     match serve.log_format {

@@ -1,4 +1,4 @@
-//! Common ground of the commands that sign a statement: show it, sign it, then record it or write it to a file.
+//! Shared steps of the commands that sign a statement: show it, sign it, then record it or write it to a file.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ impl SigningArgs {
         session.key_name(self.signer.as_deref())
     }
 
-    /// The node, if it would take the statement. A file can be signed anywhere.
+    /// Returns the node. It must be writable, unless the statement goes to a file.
     pub fn node<'a>(&self, session: &'a CliSession) -> Result<&'a Arc<Node>, CliError> {
         match self.out {
             Some(_) => session.node(),
@@ -53,8 +53,8 @@ impl SigningArgs {
         }
     }
 
-    /// Refuses what the rules refuse, before anybody reads and confirms it. What goes to a file is judged when it is
-    /// submitted.
+    /// Checks the command against the rules, so that the user is not asked to confirm an invalid one. A statement that
+    /// goes to a file is checked when it is submitted instead.
     pub fn judge(&self, command: &Command, state: &State, now: Timestamp) -> Result<(), CliError> {
         if self.out.is_none() {
             decide(state, command, now.max(state.now), &MlDsaVerifier)?;
@@ -66,14 +66,14 @@ impl SigningArgs {
 /// The outcome of a statement.
 #[derive(Debug, Serialize)]
 pub struct StatementReport {
-    /// False where it was recorded before.
+    /// False if the statement was already in the ledger.
     pub recorded: bool,
-    /// The entries that followed.
+    /// The sequence numbers of the entries that the statement added.
     pub entries: Vec<u64>,
-    /// The proposal that it is about, as it stands now.
+    /// The current state of the proposal that the statement is about.
     #[serde(flatten)]
     pub proposal: Option<ProposalView>,
-    /// The reason for which the signer's ballot does not count as it was given, or that there is none.
+    /// Why the signer's ballot does not count as cast, or a reminder that the proposer has not voted yet.
     pub remark: Option<String>,
     /// A ballot's decision, for first-release scripts.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -104,10 +104,10 @@ impl CommandReport for StatementReport {
 }
 
 impl StatementReport {
-    /// Returns what there is to say about a command that was just submitted.
+    /// Builds the report for a command that was just submitted.
     ///
     /// # Errors
-    /// `vote.contradiction` where a ballot was taken as evidence against its voter: it does not count.
+    /// `vote.contradiction` if the ballot was recorded as evidence of equivocation, and so does not count.
     pub fn of(state: &State, command: &Command, recorded: &[Entry]) -> Result<Self, CliError> {
         let state = SettledState::new(state, state.now);
         let entries: Vec<u64> = recorded.iter().map(|entry| entry.seq).collect();
@@ -115,6 +115,7 @@ impl StatementReport {
         if let (Command::Vote(ballot), Some(Event::ByzantineDetected(_))) = (command, first) {
             return Err(contradiction(&state, ballot.content().voter, entries));
         }
+
         let hash = match command {
             Command::Propose(signed) => Some(hash_of(&signed.statement)),
             Command::Vote(signed) => Some(signed.content().proposal),
@@ -168,7 +169,8 @@ impl StatementReport {
         })
     }
 
-    /// The report for a proposal that repeats another vote, so that nothing was signed. It has the fields of the first run.
+    /// The report for a proposal that was not signed because it repeats an existing vote. It describes that vote, with
+    /// the same fields as the first run's report.
     pub fn repeated(state: &State, plan: &Plan) -> Self {
         let state = SettledState::new(state, state.now);
         let brief = plan.steps.first().and_then(|step| step.vote.as_ref());
@@ -191,7 +193,7 @@ impl StatementReport {
         }
     }
 
-    /// Adds the plan that the statement came from, and what became of its extras.
+    /// Adds the plan that the statement came from, and the outcome of the extra statements in that plan.
     pub fn with_plan(mut self, plan: WordedPlan, also_signed: Vec<AlsoSigned>) -> Self {
         let repeat = also_signed
             .iter()
@@ -228,7 +230,8 @@ fn contradiction(state: &State, voter: althing::values::id::NodeId, entries: Vec
         .detail("entries", entries)
 }
 
-/// Signs a key rotation or an anchor, and records it or writes it to a file. Nobody votes on these, so they have no plan.
+/// Signs a key rotation or an anchor, and records it or writes it to a file. Nobody votes on these, so they have no
+/// plan.
 pub fn sign(
     signing: &SigningArgs,
     session: &CliSession,
@@ -248,6 +251,7 @@ pub fn sign(
         statement_file::write(path, &command, output)?;
         return Ok(ExitReason::Ok);
     }
+
     let recorded = session.submit(std::slice::from_ref(&command))?;
     output.report(&StatementReport::of(
         &session.view()?.state,

@@ -1,4 +1,4 @@
-//! `althing simulate`: groups with dishonest members, and what other rules would do.
+//! `althing simulate`: simulate groups with dishonest members, and compare voting rules.
 
 use std::path::{Path, PathBuf};
 
@@ -111,6 +111,7 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
         SimulateCommand::Run(it) => {
             let report = Simulation::default().run_file(&read_scenario(&it.scenario)?, it.seed)?;
             let exit = exit(report.breach.is_some());
+
             if let Some(path) = &it.html {
                 write_text(path, &report.page(), output)?;
             }
@@ -124,6 +125,7 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
                         error => error,
                     })?;
             }
+
             output.report(&report);
             Ok(exit)
         }
@@ -140,6 +142,7 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
                     it.groups.iter().map(|path| read_scenario(path)).collect();
                 Sweep::over_files(&groups?, &RuleSet::ALL)?
             };
+
             if let Some(path) = &it.svg {
                 write_text(path, &sweep.to_svg(), output)?;
             }
@@ -149,7 +152,7 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
     }
 }
 
-/// Text with names from outside, line by line.
+/// Escapes and wraps text that may contain untrusted names, line by line.
 fn lines(text: &str) -> String {
     let mut wrapped = Text::new();
     for line in escaped_lines(text) {
@@ -202,13 +205,13 @@ struct SearchReport {
     accused: usize,
     times: Vec<VoteTimes>,
     counterexample: Option<Counterexample>,
-    /// That a third or more of the given scenario's weight is faulty.
+    /// Set if a third or more of the given scenario's weight is faulty.
     warning: Option<String>,
     #[serde(skip)]
     is_one_scenario: bool,
 }
 
-/// The smallest scenario that breaks the promise, and how it goes.
+/// The smallest scenario found that violates an invariant, and the report of its run.
 #[derive(Serialize)]
 struct Counterexample {
     scenario: String,
@@ -221,8 +224,10 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         let problem = "real nodes run only Althing's rules; leave out --rules or --mode";
         return Err(CliError::usage("scenario.value", problem));
     }
+
     let given = search.scenario.as_deref().map(read_scenario).transpose()?;
     found.is_one_scenario = given.is_some();
+
     let mut times = SearchTimes::default();
     for seed in search.from..search.from.saturating_add(search.runs) {
         let file = match (&given, search.rules) {
@@ -237,6 +242,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
             ),
         };
         let report = simulation.run_file(&file, seed)?;
+
         let passed = |status: &Option<ProposalStatus>| *status == Some(ProposalStatus::Passed);
         times.add(&report, found.is_one_scenario);
         found.runs += 1;
@@ -246,6 +252,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
         if given.is_some() && found.warning.is_none() {
             found.warning.clone_from(&report.warning);
         }
+
         if report.breach.is_some() {
             let smallest = simulation.smallest_file(&file, seed);
             found.counterexample = Some(Counterexample {
@@ -255,6 +262,7 @@ fn search(search: &SearchArgs) -> Result<SearchReport, CliError> {
             break;
         }
     }
+
     found.times = times.finish();
     Ok(found)
 }
@@ -275,12 +283,14 @@ impl CommandReport for SearchReport {
             self.passed,
             plural(self.accused, "member"),
         );
+
         for vote in &self.times {
             text += &lines(&vote.to_string());
         }
         if let Some(warning) = &self.warning {
             text += &lines(warning);
         }
+
         match &self.counterexample {
             None => format!("{text}{}\n", green("all invariants held")),
             Some(Counterexample { scenario, report }) => format!(

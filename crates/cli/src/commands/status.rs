@@ -1,4 +1,4 @@
-//! `althing status`: what waits for somebody, and what was decided since one looked.
+//! `althing status`: what needs attention, and what was decided since the user last looked.
 
 mod group;
 mod items;
@@ -57,7 +57,7 @@ pub fn run(
     }
     let authorizer = node.authorizer()?;
     let mut situation = Situation::now(node, &authorizer);
-    // The sentences in JSON are worded as the server's are.
+    // JSON output keeps the server's wording.
     if !output.is_json() {
         situation = situation.for_terminal();
     }
@@ -95,7 +95,7 @@ pub fn run(
         return subject::run(kind, &subject, &status, session, output);
     }
 
-    // After a failover, the same number may be another entry.
+    // After a failover, the sequence number that the user last saw may belong to a different entry.
     let since = session.memory().looked_at(view.state.ledger).map(|seen| {
         match Replication::of(node).has_entry(seen) {
             Ok(true) => seen.seq,
@@ -154,7 +154,7 @@ pub fn run(
     Ok(ExitReason::Ok)
 }
 
-/// Blocks hold even while the ledger can't be read, so the operator has to see them.
+/// Adds the local blocks to an error. They apply even while the ledger can't be read, so the operator must see them.
 fn with_blocks(mut error: CliError, session: &CliSession) -> CliError {
     for block in althing::authorization::Installation::at(session.ledger_dir())
         .blocks()
@@ -168,7 +168,7 @@ fn with_blocks(mut error: CliError, session: &CliSession) -> CliError {
     error
 }
 
-/// The member that `--as` names. The commands that sign take the name of its key, so that works here too.
+/// The member that `--as` names. Signing commands take a key's name there, so a key's name works here too.
 fn reader(state: &State, text: &str, session: &CliSession) -> Result<NodeId, CliError> {
     resolve::member(state, text).or_else(|error| {
         let key = session.keys().public(text).ok();
@@ -192,8 +192,8 @@ fn voters_here(state: &State, session: &CliSession) -> Result<Vec<NodeId>, CliEr
     Ok(voters)
 }
 
-/// A server has no voting key on purpose. So its absence is worth a line only while a vote is open, or if the key
-/// directory has the remains of a voting key, or a new one.
+/// Whether to tell the user that no voting key is here. A server has none on purpose, so this matters only while a vote
+/// is open, or if there is a member's signing journal or some other key.
 fn lacks_voting_key(state: &State, session: &CliSession) -> Result<bool, CliError> {
     if !voters_here(state, session)?.is_empty() {
         return Ok(false);

@@ -176,7 +176,8 @@ fn result(outcome: &StopSummary, revokes: bool, state: Option<&State>) -> Text {
     text
 }
 
-/// Machines on a database hear from the peers only if they have a machine key.
+/// The warning for a stop that is not in the database yet. Machines that use the database hear of such a stop from
+/// their peers only if they have a machine key.
 fn not_in_database(target: &FreezeTarget) -> String {
     let (what, argument) = match target {
         FreezeTarget::Everything => ("their models".to_owned(), "NAME".to_owned()),
@@ -207,7 +208,7 @@ pub fn run(
     session.expect_online()?;
     let intent = stop.intent()?;
     let key_name = session.key_name(stop.signer.as_deref())?;
-    // Typing a passphrase takes time, so it comes before the news from the others.
+    // Typing a passphrase takes time, so ask for it before syncing, to keep the synced state fresh.
     let key = match stop.dry_run {
         true => None,
         false => Some(session.signer(&key_name)?),
@@ -225,6 +226,7 @@ pub fn run(
     };
 
     let plan = planning::agree(&key, &intent, session)?;
+
     let mut is_stopped = false;
     let committed = session.commit(&mut key, &plan.plan)?;
     if let Some(outcome) = committed.stop_summary {
@@ -254,7 +256,8 @@ pub fn run(
     Ok(super::check::exit(is_stopped))
 }
 
-/// A warning for each stopped use of the target that may still be running, and one if the replicas can't fetch the stop.
+/// Returns a warning for each stopped use of the target that may still be running, and another if the replicas can't
+/// fetch the stop.
 fn loose_ends(target: &FreezeTarget, session: &CliSession) -> Result<Vec<String>, CliError> {
     let node = session.unsynced_node()?;
     let authorizer = node.authorizer()?;

@@ -48,9 +48,10 @@ pub fn run(
     let commands = statement_file::read(&submit.file)?;
     let node = session.writable_node()?;
     let mut results = Vec::new();
+
     for (index, command) in commands.iter().enumerate() {
         let submitted = match node.submit(std::slice::from_ref(command)) {
-            // What follows a kept statement is kept too.
+            // The node kept this statement to send later, so hand it the remaining statements too.
             Err(kept) if kept.is_kept() => {
                 let rest = &commands[index + 1..];
                 let refused = (!rest.is_empty())
@@ -65,6 +66,7 @@ pub fn run(
             .map_err(|failure| stopped_behind(failure, &results))?;
         results.push(result);
     }
+
     output.report(&SubmitReport { results });
     Ok(ExitReason::Ok)
 }

@@ -65,7 +65,7 @@ pub struct RevokeTokenArgs {
     id: String,
 }
 
-/// One token, without what only its owner knows.
+/// A token without its secret.
 #[derive(Serialize)]
 struct TokenView {
     id: String,
@@ -197,6 +197,7 @@ pub fn run(
                 let message = "--expires must be in the future";
                 return Err(CliError::usage("token.expires", message));
             }
+
             let mut scopes = create.scopes.clone();
             scopes.extend(create.operator.then_some(TokenScope::Check));
             scopes.sort_unstable();
@@ -205,8 +206,10 @@ pub fn run(
             if create.operator {
                 binding = binding.with_operator();
             }
+
             let new =
                 file.create_bound(create.name.clone(), scopes, create.expires, binding.clone())?;
+
             output.note("the token is shown only once: store it where only its user can read it");
             let hint = format!(
                 "the token was not shown: run `althing token revoke {}` and create another",
@@ -257,6 +260,7 @@ fn member_binding(
             None => Ok(unbound),
         };
     }
+
     let state = session.view()?.state;
     let candidates = match &create.member {
         Some(name) => vec![resolve::member(&state, name)?],
@@ -269,11 +273,13 @@ fn member_binding(
             members.map(|(member, _)| member).collect()
         }
     };
+
     let [member] = candidates[..] else {
         // Not an error: existing scripts create such tokens without --member.
         session.warn("this token will belong to the first member it signs for; use --member to choose one now");
         return Ok(unbound);
     };
+
     output.note(&format!(
         "this token signs for {} only",
         state.members.name_of(member)

@@ -53,9 +53,9 @@ pub struct VerifyArgs {
 #[derive(Serialize)]
 struct VerifyReport {
     ok: bool,
-    /// The ledger's id; none where it does not verify.
+    /// The ledger's id; `None` if the ledger does not verify.
     ledger: Option<LedgerId>,
-    /// The entries that are sound, from the first on.
+    /// The number of valid entries before the first problem.
     entries: u64,
     head: Option<Digest>,
     merkle_root: Option<Digest>,
@@ -124,7 +124,7 @@ impl VerifyReport {
 /// The most problems that a terminal shows.
 const SHOWN_PROBLEMS: usize = 10;
 
-/// The way out where a ledger is damaged.
+/// The hint for a damaged ledger.
 const REPAIR: &str = "nothing was changed; ask another member for their replica, or save the intact part with `althing repair \
  --out NEWDIR`";
 
@@ -140,10 +140,12 @@ pub fn run(
     if let Some(seq) = verify.explain {
         return explain::run(seq, session, output);
     }
+
     if verify.forget {
         session.expect_online()?;
         session.forget_all(output)?;
     }
+
     let verified = session.view_verifying_all().and_then(|view| {
         if let Some(file) = &verify.checkpoint {
             checkpoint::check_head(checkpoint::read(file)?.head(), &view, session)?;
@@ -153,6 +155,7 @@ pub fn run(
         }
         Ok(view)
     });
+
     let (report, exit) = match verified {
         Ok(view) => (sound(&view, session)?, ExitReason::Ok),
         Err(failure) => {
@@ -169,11 +172,12 @@ pub fn run(
             (unsound(&failure, session)?, exit)
         }
     };
+
     output.report(&report);
     Ok(exit)
 }
 
-/// Returns what there is to say of a ledger with which nothing is wrong.
+/// Builds the report for a ledger that verifies. It may still note a torn write or a head dated in the future.
 fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliError> {
     let seq = view.head.seq;
     let mut problems = Vec::new();
@@ -189,12 +193,14 @@ fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliErr
             message,
         ));
     }
+
     let (last, now) = (view.state.now, session.now());
     if last > now.saturating_add(MAX_CLOCK_LEAD) {
         let message =
             format!("the last entry is dated {last}, but this machine's clock says {now}");
         problems.push(VerifyFinding::new("clock.head-in-future", seq, 0, message));
     }
+
     Ok(VerifyReport {
         ok: true,
         ledger: Some(view.state.ledger),
@@ -205,7 +211,7 @@ fn sound(view: &LedgerView, session: &CliSession) -> Result<VerifyReport, CliErr
     })
 }
 
-/// What stopped the replay, and every line behind it that is damaged by itself.
+/// Builds the report for a ledger that does not verify: the error that stopped the replay, and every damaged line.
 fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, CliError> {
     let number = |name: &str| {
         failure
@@ -213,9 +219,10 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
             .get(name)
             .and_then(serde_json::Value::as_u64)
     };
+
     let reader = session.reader_to_examine()?;
     let mut problems = damaged_lines(&reader);
-    // A damaged line says best itself what is wrong with it.
+    // If the failing entry is among the damaged lines, keep that finding, which is more specific.
     let seq = number("seq").or_else(|| problems.first().map(|problem| problem.seq));
     if problems.iter().all(|problem| Some(problem.seq) != seq) {
         let (code, message) = (failure.code.clone(), failure.message.clone());
@@ -223,19 +230,21 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
         let first = VerifyFinding::new(code, seq.unwrap_or_default(), offset, message);
         problems.insert(0, first);
     }
+
     if let Some(first) = problems.first_mut() {
-        // Other commands send people here, where they need the next step.
+        // The hints of other commands point to `verify`, so its own hint must give the next step.
         let is_damage = failure.exit != ExitReason::Mismatch && failure.code != "event.unknown";
         let hint = is_damage.then(|| session.conversion().unwrap_or(REPAIR).to_owned());
         first.hint = hint.or_else(|| failure.hint.clone());
     }
     problems.truncate(MAX_PROBLEMS);
+
     Ok(VerifyReport {
         ok: false,
         ledger: None,
         entries: match seq {
             Some(seq) => seq.saturating_sub(1),
-            // Nothing is wrong with what is there, but it is not what was seen before.
+            // The entries are valid, but they are not the history that was expected.
             None => reader.tip().map_or(0, |tip| tip.head.seq),
         },
         head: None,
@@ -244,13 +253,14 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
     })
 }
 
-/// The first line that does not continue the chain, and every later one without the hash that it states: each line
-/// carries its own, so that all that were tampered with are named.
+/// Finds the first line that breaks the chain, and every later line that is malformed or does not match its own hash.
+/// Each line carries its hash, so later damage can be found without the chain.
 fn damaged_lines(reader: &LedgerReader) -> Vec<VerifyFinding> {
     let mut lines = LineReader::new(reader.reader());
     let mut chain = Some(ChainVerifier::new());
     let mut problems = Vec::new();
     let mut seq = 0;
+
     while let Ok(Some(raw)) = lines.next_line()
         && raw.ending == LineEnding::LineFeed
         && problems.len() < MAX_PROBLEMS
@@ -270,6 +280,7 @@ fn damaged_lines(reader: &LedgerReader) -> Vec<VerifyFinding> {
                 Err(error) => Some((error.code(), error.to_string())),
             },
         };
+
         if let Some((code, message)) = found {
             chain = None;
             problems.push(VerifyFinding::new(code, seq, raw.offset, message));

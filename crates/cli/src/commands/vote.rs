@@ -56,7 +56,7 @@ pub fn run(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
-    // The plan is made again if the ledger changes during the question.
+    // The closure runs again if the ledger changes during the confirmation prompt, so print the note only once.
     let said_none_is_open = Once::new();
     vote.signing.run(session, output, &|state| {
         let proposal = resolve::proposal(state, &vote.proposal)?;
@@ -75,6 +75,7 @@ pub fn run(
                 ));
             });
         }
+
         Ok(Intent::vote(
             proposal.id,
             vote.decision,

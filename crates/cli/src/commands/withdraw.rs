@@ -1,4 +1,4 @@
-//! `althing withdraw`: take one's own proposal back.
+//! `althing withdraw`: withdraw your own proposal.
 
 use clap::Args;
 

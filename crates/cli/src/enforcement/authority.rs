@@ -1,4 +1,4 @@
-//! Where a wrapper gets decisions and leaves evidence: a local ledger, or the server in `ALTHING_URL`.
+//! Where a wrapper gets decisions and writes records: a local ledger, or the server in `ALTHING_URL`.
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -44,7 +44,7 @@ pub enum Authority {
 }
 
 impl Authority {
-    /// Runs a wrapper's work, and sees to it that what it leaves behind is recorded.
+    /// Opens the authority and runs a wrapper's work. Afterwards, lets a local ledger's background worker finish.
     pub fn with<T>(
         session: &CliSession,
         token: &TokenArgs,
@@ -74,6 +74,7 @@ impl Authority {
         if token_file.is_some() {
             return Err(token_without_server());
         }
+
         session.sync_briefly()?;
         let node = session.node_for_records()?;
         session.warn_without_credentials(node);
@@ -83,6 +84,7 @@ impl Authority {
                 &error.to_string(),
             );
         });
+
         Ok(Self::Local {
             node: Arc::clone(node),
             records: Records::open(node.ledger())?,
@@ -108,7 +110,8 @@ impl Authority {
         }
     }
 
-    /// As in record verdicts, an agent may act under its own grant or under a delegation.
+    /// Checks whether the subject is allowed. As in record verdicts, an agent may act under its own grant or under a
+    /// delegation.
     pub fn decide(
         &self,
         kind: GrantKind,
@@ -138,7 +141,7 @@ impl Authority {
         }
     }
 
-    /// The local ledger as it is now, to explain a decision with.
+    /// The current state of the local ledger, for explaining a decision. `None` for a server or an unreadable ledger.
     pub fn authorizer(&self) -> Option<Authorizer> {
         match self {
             Self::Local { node, .. } => node.authorizer().ok(),
@@ -170,7 +173,7 @@ impl Authority {
         }
     }
 
-    /// Counts a denied call of a process that goes on running.
+    /// Counts a denied call in a process that keeps running.
     pub fn count_denial(&self, decision: &Decision, context: &Context) {
         match self {
             Self::Local {
@@ -245,10 +248,11 @@ impl Authority {
         context: Context,
         arguments: Option<Digest>,
     ) -> Result<(), CliError> {
-        // Naming another tool than the context does would mark the record as a conflict.
+        // Take the tool from the context, because a different tool would mark the record as a conflict.
         let tool = context.keys().find(|key| key.as_str() == "tool");
         let tool = tool.and_then(|key| context.get(key));
         let line = json!({"timestamp": self.now(), "tool": tool, "arguments_sha256": arguments});
+
         match self {
             Self::Local { records, .. } => {
                 let form = LogForm {

@@ -1,4 +1,4 @@
-//! The answer to a check as the command line uses it, whether a ledger, a receipt or a server gave it.
+//! The result of a check, in one form for all sources: a ledger, a receipt or a server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -11,7 +11,7 @@ use althing::{GrantId, GrantKind, Seconds, Subject, Timestamp};
 use althing_views::answer::AnswerView;
 use althing_views::authorizations::CheckView;
 
-/// The fields have the names of a check's JSON form. Older servers leave out the later ones.
+/// The field names match a check's JSON form. Older servers omit the fields that were added later.
 #[derive(Clone, Deserialize)]
 pub struct Decision {
     pub allowed: bool,
@@ -32,12 +32,13 @@ pub struct Decision {
     pub overridden: bool,
     staleness_seconds: Option<Seconds>,
     override_until: Option<Timestamp>,
-    /// The parameters of the check that a server answered with this. Empty if no server did.
+    /// The query parameters of the check, if a server answered it. Empty otherwise.
     #[serde(skip)]
     pub query: Box<[(&'static str, String)]>,
 }
 
-/// A newer server may have further causes. Its denial has to stop a wrapper at once, which an error would not.
+/// Reads an unknown cause, which a newer server may send, as `None`. A parse error would count as an outage, whereas a
+/// denial must stop the wrapper at once.
 fn known_denial<'de, D: Deserializer<'de>>(json: D) -> Result<Option<LocalDenial>, D::Error> {
     let name = Option::<String>::deserialize(json)?;
     Ok(name.and_then(|name| name.parse().ok()))
@@ -63,13 +64,14 @@ impl Decision {
         self.staleness_seconds.or(self.host_age_seconds)
     }
 
-    /// Returns whether an operator has suspended `--max-staleness`. Older servers say so only if it made a difference.
+    /// Returns whether an operator has suspended `--max-staleness`. Older servers report an override only if it changed
+    /// the answer.
     pub const fn has_override(&self) -> bool {
         self.override_until.is_some() || self.overridden
     }
 
-    /// How much longer the grant's freshness limit and the operator's let a wrapper rely on this answer; `None` if
-    /// neither applies.
+    /// How much longer a wrapper may rely on this decision under the grant's and the operator's freshness limits;
+    /// `None` if neither applies.
     pub fn remaining_freshness(&self, max_staleness: Option<Seconds>) -> Option<Duration> {
         let staleness = self.staleness().map_or(0, Seconds::get);
         let rest_of = |limit: Seconds| Duration::from_secs(limit.get().saturating_sub(staleness));

@@ -23,7 +23,7 @@ pub fn main() -> Option<ExitCode> {
     }
 }
 
-/// This program as a helper.
+/// A command that starts this program as the helper `role`.
 pub(super) fn helper(role: &str) -> io::Result<Command> {
     let program = env::current_exe()?;
     // An upgrade may have removed or replaced the file, but Linux can still start the one that is running.
@@ -36,14 +36,14 @@ pub(super) fn helper(role: &str) -> io::Result<Command> {
     Ok(helper)
 }
 
-/// A process that turns into `command`, as the leader of a new process group.
+/// A helper process that execs `command` as the leader of a new process group.
 pub(super) fn launcher(command: &[OsString]) -> io::Result<Command> {
     let mut launcher = tied_to_this_thread()?;
     launcher.args(command).process_group(0);
     Ok(launcher)
 }
 
-/// A process that turns into the command in its arguments. Linux kills it when the thread that started it ends.
+/// A helper process that execs the command in its arguments. Linux kills it when the thread that started it ends.
 pub fn tied_to_this_thread() -> io::Result<Command> {
     let mut launcher = helper(LAUNCHER)?;
     launcher.arg(std::process::id().to_string());
@@ -52,12 +52,14 @@ pub fn tied_to_this_thread() -> io::Result<Command> {
 
 fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
     let (wrapper, program) = (parse_pid(args.next()?.to_str()?), args.next()?);
-    // Covers a kill by path, which hits the watchdog too.
+
+    // Die with the wrapper, because killing processes by their executable's path kills the watchdog too.
     #[cfg(target_os = "linux")]
     let _ = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL));
     if getppid() != wrapper {
         return Some(ExitCode::FAILURE);
     }
+
     let mut command = Command::new(&program);
     // systemd addresses its sockets and its watchdog to one process id, which is the wrapper's.
     for variable in ["LISTEN_PID", "WATCHDOG_PID"] {
@@ -67,6 +69,7 @@ fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
     }
     // systemd 259 also names the wrapper by an inode number, which its library checks only if it is given.
     command.env_remove("LISTEN_PIDFDID");
+
     let error = command.args(args).exec();
     let _ = writeln!(io::stderr(), "error: cannot start {program:?}: {error}");
     // The exit codes that shells use.

@@ -16,10 +16,11 @@ use althing::{Context, GrantKind, Seconds};
 use althing_hosting::internal::{Changes, EnforcementPoints, Lease, Point, RENEWAL, UNLISTED};
 use althing_hosting::{HostError, Node};
 
-/// Expiry and staleness change no file. When either is near, a local ledger is asked again this often.
+/// How often to recheck a local ledger when expiry or staleness is near. Neither changes a file, so watching the
+/// directory would miss them.
 pub const TICK: Duration = Duration::from_secs(1);
 
-/// The shortest time between two questions to a server that does not hold a request until it has news.
+/// The shortest time between two requests to a server, in case the server does not long-poll.
 pub const POLL: Duration = Duration::from_millis(250);
 
 /// A check that has not returned after this time counts as unavailable.
@@ -31,13 +32,14 @@ pub struct Holder {
     lease: Lease,
     context: Context,
     changes: Option<Changes>,
-    /// When the next renewal is due. A server's requests renew the lease anyway, unless it has refused one.
+    /// When the next renewal is due. With a server, every wait renews the lease, so this only delays the retry after an
+    /// error.
     due: Instant,
     has_failed: bool,
     has_warning: bool,
     has_reported_outage: bool,
     has_expiring_token: bool,
-    /// The last decision, if it allowed.
+    /// The last decision, if it allowed the work.
     allowed: Option<Decision>,
     /// When the last decision gets too old for its grant's freshness limit or the operator's, if there is one.
     fresh_until: Option<Instant>,
@@ -48,8 +50,8 @@ pub struct Holder {
 }
 
 impl Holder {
-    /// Takes a lease on the grant in `decision`. The caller promises to end its work within `term` once it gets no
-    /// decisions, and asks for another one before it starts.
+    /// Takes a lease on the grant in `decision`. The caller must check again before it starts its work, and must end
+    /// that work within `term` if decisions stop arriving.
     ///
     /// This fails only on a replica that the group would not wait for. Any other failure is a warning, so that
     /// enforcement works on a full disk.
@@ -135,7 +137,7 @@ impl Holder {
     }
 
     fn ask(&mut self) -> Result<Decision, CliError> {
-        // A renewal does not say how stale the server's ledger is, so under a freshness limit only a check will do.
+        // A renewal does not say how stale the server's ledger is, so a freshness limit requires a full check.
         let has_limit = self.fresh_until.is_some() || self.authority.max_staleness().is_some();
         if std::mem::take(&mut self.is_unchanged)
             && !has_limit
@@ -150,13 +152,16 @@ impl Holder {
             self.fresh_until = fresh_until(&self.authority, decision, asked_at);
         }
         self.allowed = decision.as_ref().ok().filter(|it| it.allowed).cloned();
+
         if let Ok(decision) = &decision
             && decision.allowed
             && decision.grant != self.lease.grant
         {
             (self.lease.grant, self.due) = (decision.grant, Instant::now());
         }
-        // Other wrappers may have stopped during an outage, or before this one started.
+
+        // Deliver spooled stops after the first decision and after each outage, since other wrappers may have stopped
+        // meanwhile.
         if std::mem::replace(&mut self.has_spool, decision.is_err()) && decision.is_ok() {
             let authority = Arc::clone(&self.authority);
             let _ = thread::Builder::new().spawn(move || authority.deliver_spool());
@@ -164,7 +169,7 @@ impl Holder {
         decision
     }
 
-    /// Returns whether the last decision is too old for a freshness limit, which no tolerance outlasts.
+    /// Returns whether the last decision is too old for a freshness limit. `--tolerance` does not extend such a limit.
     pub fn is_past_freshness_limit(&self) -> bool {
         self.fresh_until.is_some_and(|end| Instant::now() >= end)
     }
@@ -180,8 +185,9 @@ impl Holder {
             Authority::Local { node, .. } => return self.wait_locally(node, longest),
             Authority::Remote(server) => server,
         };
+
         let renewed = (started >= self.due).then(|| self.renew_at(server, Some(longest)));
-        // News of a denial is acted on at once, but a server that keeps reporting it is not asked in a tight loop.
+        // Return at once on a new denial, but don't poll in a tight loop if the server keeps reporting it.
         let is_denied = matches!(renewed, Some(Ok(false)));
         if std::mem::replace(&mut self.was_denied, is_denied) || !is_denied {
             thread::sleep(POLL.saturating_sub(started.elapsed()));
@@ -205,7 +211,7 @@ impl Holder {
         }
     }
 
-    /// Returns whether the lease's grant still allows it a whole renewal period from now.
+    /// Returns whether the lease will still be allowed under the same grant one renewal period from now.
     fn is_allowed_at_renewal(&self, node: &Node) -> bool {
         let Some(period) = Seconds::new(RENEWAL.as_secs()) else {
             return false;
@@ -231,7 +237,7 @@ impl Holder {
         }
     }
 
-    /// Returns whether the lease is still allowed.
+    /// Renews the lease at the server, and returns whether it is still allowed.
     fn renew_at(&mut self, server: &Server, wait: Option<Duration>) -> Result<bool, HostError> {
         let reply = server.hold(&self.lease, wait);
         match &reply {
@@ -258,6 +264,7 @@ impl Holder {
                 self.report_renewal(Some(error.to_string()));
             }
         }
+
         self.is_unchanged = reply.as_ref().is_ok_and(|reply| reply["unchanged"] == true);
         reply.map(|reply| reply["allowed"] == true)
     }
@@ -275,7 +282,7 @@ impl Holder {
         self.has_failed = failure.is_some();
     }
 
-    /// Passes on the installation's warning when it begins.
+    /// Prints the installation's health warning when it first appears.
     fn report_health(&mut self, warning: Option<&str>) {
         if !self.has_warning
             && let Some(cause) = warning
@@ -290,7 +297,7 @@ fn fresh_until(authority: &Authority, decision: &Decision, asked_at: Instant) ->
     asked_at.checked_add(decision.remaining_freshness(authority.max_staleness())?)
 }
 
-/// The error of a start that the group has not denied, and that may succeed later.
+/// The error for a start that failed without a denial, and so may succeed later.
 fn unavailable(code: &str, message: String, hint: Option<&str>) -> CliError {
     let mut error = CliError::new(ExitReason::Failure, code, message);
     error.hint = hint.map(str::to_owned);

@@ -123,6 +123,7 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
     let no_pipes = || CliError::new(ExitReason::Failure, "run.start", "the server has no pipes");
     let (to_server, from_server) = process.take_pipes().ok_or_else(no_pipes)?;
     *lock(&guard.server) = Some(to_server);
+
     let (page_sender, pages) = channel();
     let responses = Responses::new(Arc::clone(guard), page_sender);
     let responses = thread::spawn(move || responses.relay(from_server));
@@ -154,7 +155,7 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
 
         guard.authority.tick();
         signals.wait(TICK);
-        // The time of a suspended job is no outage.
+        // Cap the elapsed time, so that time spent suspended does not count as an outage.
         lock(&guard.contact).add_silence(started.elapsed().min(TICK * 2));
     };
 
@@ -168,6 +169,7 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
         Err(Interruption::Unavailable(_)) => guard.end_leases("unavailable", false),
         Err(Interruption::Paused) => guard.end_leases("paused", false),
     }
+
     let _ = responses.join();
     if let Err(interruption) = &ending {
         answer_open_requests(guard, interruption);
@@ -175,7 +177,8 @@ fn relay(args: &McpArgs, guard: &Arc<Guard>, signals: &Signals) -> Result<ExitRe
     ending.map(ExitReason::Command).map_err(stopped)
 }
 
-/// Gives the client the reason for a stop. Clients don't show standard error, and would report only a closed connection.
+/// Tells the client why the server was stopped. Clients don't show standard error, and would report only a closed
+/// connection.
 fn answer_open_requests(guard: &Guard, interruption: &Interruption) {
     let reason = match interruption {
         Interruption::Denied(decision) => decision.sentence.clone(),

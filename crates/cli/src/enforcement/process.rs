@@ -30,13 +30,13 @@ const SETTLING: Duration = Duration::from_millis(300);
 /// What to run, and how.
 pub struct Launch<'a> {
     pub command: &'a [OsString],
-    /// Makes its standard input and output.
+    /// Creates the command's standard input and output.
     pub streams: fn() -> Stdio,
-    /// True if it must not see `ALTHING_TOKEN`.
+    /// True if the command must not see `ALTHING_TOKEN`.
     pub hides_token: bool,
     /// True if Python must not write `__pycache__`, which would change the digest of the model's folder.
     pub forbids_bytecode: bool,
-    /// With these, [`Supervised::poll`] has to be called regularly.
+    /// The watchdog's limits. If they are set, [`Supervised::poll`] must be called regularly.
     pub limits: Option<Limits>,
 }
 
@@ -71,6 +71,7 @@ impl<'a> Supervised<'a> {
         let _ = rustix::process::set_child_subreaper(Some(getpid()));
         let watchdog = Watchdog::start(launch.limits)?;
         let unrelated = children();
+
         let mut launcher = launcher(launch.command)?;
         if launch.hides_token {
             launcher.env_remove("ALTHING_TOKEN");
@@ -81,10 +82,12 @@ impl<'a> Supervised<'a> {
         launcher
             .stdin((launch.streams)())
             .stdout((launch.streams)());
+
         let child = launcher.spawn()?;
         watchdog.guard(child.id())?;
-        // Only now, so that the command inherits the effect of `nohup`.
+        // Handle SIGHUP only after the spawn, so that the command inherits the effect of `nohup`.
         signals.add(Signal::HUP)?;
+
         Ok(Self {
             leader: Pid::from_child(&child),
             child,

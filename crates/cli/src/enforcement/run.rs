@@ -37,7 +37,7 @@ use log::ResumeLog;
 use obstacle::Obstacle;
 use waiting::WaitReporter;
 
-/// A command that succeeds within this time and leaves a detached process behind is taken for a daemon's launcher.
+/// A command that succeeds within this time and leaves a detached process behind is treated as a daemon's launcher.
 const STARTUP: Duration = Duration::from_secs(30);
 
 /// Arguments of `run`.
@@ -79,7 +79,7 @@ pub struct RunArgs {
 }
 
 impl RunArgs {
-    /// The longest time between two signs of life. A long tolerance needs few, which makes an idle wrapper cheap.
+    /// The heartbeat interval. It grows with the tolerance, which makes an idle wrapper cheap.
     fn beat(&self) -> Duration {
         (self.tolerance / 6).clamp(lease::TICK, RENEWAL)
     }
@@ -162,8 +162,8 @@ pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError>
     })
 }
 
-/// Waits until the ledger's database can be read, if there is one. A wrapper may start before its database does, as after
-/// a power cut.
+/// Waits until the ledger's database can be read, if there is one. A wrapper may start before its database does, for
+/// example after a power cut.
 fn await_database(session: &CliSession, log: &mut ResumeLog) {
     while let Err(mut error) = session.fetch_database_once() {
         if let Some(hint) = error.hint.take() {
@@ -210,7 +210,7 @@ impl Wrapper<'_> {
                 (asked.as_ref()).is_ok_and(|(_, decision)| decision.is_out_of_scope());
             let needs_hash = is_allowed(&asked) || is_other_artifact && Instant::now() >= next_hash;
             if is_waiting && self.args.artifact.is_some() && needs_hash {
-                // The files may have been replaced meanwhile. Hashing them must not take over the machine.
+                // The files may have been replaced during the wait. `next_hash` limits how much CPU time hashing takes.
                 let started = Instant::now();
                 match context_and_files(&self.args.context, self.args.artifact.as_deref()) {
                     Ok((context, artifact)) => {
@@ -218,7 +218,7 @@ impl Wrapper<'_> {
                         self.artifact = artifact;
                     }
                     Err(error) if is_allowed(&asked) => return Err(error),
-                    // They are still being written.
+                    // The files may still be being written, so try again later.
                     Err(_) => {}
                 }
                 next_hash = Instant::now() + (started.elapsed() * 10).max(lease::TICK);
@@ -373,7 +373,7 @@ impl Wrapper<'_> {
             }),
         };
 
-        // A stop that was confirmed before the lease was there has not counted it, so the command must not start.
+        // A stop that was confirmed before the lease existed did not wait for it, so check again before starting.
         let decision = holder.decide();
         if let Some(code) = self.signals.termination() {
             lease::end(self.authority, lease, "not started", false);
@@ -449,6 +449,7 @@ impl Wrapper<'_> {
             if let Some(code) = exit_code {
                 return after_exit(process, code, started.elapsed());
             }
+
             for decision in decisions.try_iter() {
                 silence = Duration::ZERO;
                 outage = match decision {
@@ -460,6 +461,7 @@ impl Wrapper<'_> {
                     }
                 };
             }
+
             if outage.is_none() && silence > beat + HUNG {
                 let message = "the check does not return";
                 let error = CliError::new(ExitReason::Failure, "run.unavailable", message);
@@ -472,6 +474,7 @@ impl Wrapper<'_> {
             if let Some((error, _)) = outage.take_if(|outage| left(outage).is_zero()) {
                 return Ending::Unavailable(error);
             }
+
             let slept = Instant::now();
             self.signals.wait(
                 outage
@@ -479,7 +482,7 @@ impl Wrapper<'_> {
                     .map_or(beat, left)
                     .clamp(Duration::from_millis(1), beat),
             );
-            // The time of a suspended job is no outage.
+            // Cap the elapsed time, so that time spent suspended does not count as an outage.
             silence += slept.elapsed().min(beat);
         }
     }
@@ -501,7 +504,7 @@ fn is_allowed(asked: &Result<(GrantKind, Decision), CliError>) -> bool {
     asked.as_ref().is_ok_and(|(_, decision)| decision.allowed)
 }
 
-/// Found by asking, because a token for checks can't list grants.
+/// Finds out whether a name is a model or an agent by checking both, because a `check` token can't list grants.
 fn kind_of(name: &SubjectName, authority: &Authority) -> Result<GrantKind, CliError> {
     let has_grant = |kind| {
         let decision = authority.decide(kind, &name.subject(kind), &Context::default());
@@ -518,7 +521,8 @@ fn kind_of(name: &SubjectName, authority: &Authority) -> Result<GrantKind, CliEr
     }
 }
 
-/// Asks again whenever the decision may have changed, and wakes the supervisor unless it is still a yes.
+/// Starts a thread that checks again whenever the decision may have changed, and wakes the supervisor on a denial or an
+/// error.
 fn follow(mut holder: Holder, beat: Duration, waker: Waker) -> Receiver<News> {
     let (sender, receiver) = channel();
     thread::spawn(move || {
@@ -527,6 +531,7 @@ fn follow(mut holder: Holder, beat: Duration, waker: Waker) -> Receiver<News> {
             let asked_at = Instant::now();
             holder.wait(if was_available { beat } else { Duration::ZERO });
             let decision = holder.decide();
+
             if was_available && let Err(error) = &decision {
                 holder.warn_of_outage(
                     "no decision is available; the command stops if this lasts",
@@ -534,8 +539,9 @@ fn follow(mut holder: Holder, beat: Duration, waker: Waker) -> Receiver<News> {
                 );
             }
             was_available = decision.is_ok();
+
             let is_news = !decision.as_ref().is_ok_and(|decision| decision.allowed);
-            // A server that hangs shows it only by a timeout, so its outage counts from the request.
+            // A hung server is noticed only at the timeout, so date its outage from the start of the request.
             let has_hung = asked_at.elapsed() > beat + lease::TICK;
             let since = if has_hung { asked_at } else { Instant::now() };
             let news = match decision {
@@ -543,6 +549,7 @@ fn follow(mut holder: Holder, beat: Duration, waker: Waker) -> Receiver<News> {
                 Err(error) if holder.is_past_freshness_limit() => News::Stale(error),
                 Err(error) => News::Outage(error, since),
             };
+
             if sender.send(news).is_err() {
                 return;
             }

@@ -1,4 +1,4 @@
-//! The server in `ALTHING_URL`, and the ends of leases that wait on disk until it takes them.
+//! The client for the server in `ALTHING_URL`, and the disk spool for final lease updates that it has not received.
 
 mod checks;
 
@@ -36,7 +36,8 @@ pub fn server_url() -> Option<String> {
     Some(crate::address::url(&url).unwrap_or(url))
 }
 
-/// Whether an option is on the command line itself. The parsed arguments don't tell it from an environment variable.
+/// Whether an option is on the command line itself. The parsed arguments don't distinguish that from an environment
+/// variable.
 pub fn is_given(option: &str) -> bool {
     let mut own = env::args_os().take_while(|argument| argument != "--");
     own.any(|argument| argument.to_string_lossy().split('=').next() == Some(option))
@@ -64,6 +65,7 @@ impl Server {
     ) -> Result<Self, CliError> {
         let client = ServiceClient::new(url)
             .map_err(|error| CliError::usage(error.code(), format!("ALTHING_URL: {error}")))?;
+
         let token = match token_file {
             Some(path) if path == Path::new("-") => {
                 let message =
@@ -73,6 +75,7 @@ impl Server {
             Some(path) => Some(read_token(path)?),
             None => env::var("ALTHING_TOKEN").ok().map(Zeroizing::new),
         };
+
         let name = Digest::of(url.trim_end_matches('/').as_bytes()).to_string();
         let state = session.memory().dir();
         Ok(Self {
@@ -84,7 +87,8 @@ impl Server {
         })
     }
 
-    /// The file is read for every request. While it is being replaced, the last token stays in use.
+    /// Returns the token, rereading its file for every request. While the file is being replaced, the last token stays
+    /// in use.
     fn token(&self) -> Option<Zeroizing<String>> {
         let mut known = self.token.lock().unwrap_or_else(PoisonError::into_inner);
         // Opening a pipe again would wait for ever.
@@ -143,7 +147,7 @@ impl Server {
         })
     }
 
-    /// For a server of 0.1.0, which takes events but no leases.
+    /// Records a start or stop on a 0.1.0 server, which accepts events but not leases.
     pub fn record(&self, event: Option<RecordEvent>) {
         let sent = event.map(|event| self.send("/v1/records/event", &[], Some(&json!(event))));
         if let Some(Err(error)) = sent {
@@ -151,7 +155,7 @@ impl Server {
         }
     }
 
-    /// Sends a wrapper's last word on a lease. It is on disk first, so that neither an outage nor a crash loses it.
+    /// Sends the final update of a lease. It is spooled to disk first, so that neither an outage nor a crash loses it.
     pub fn send_or_spool(&self, lease: &Lease) {
         let spooled = self.spool(lease);
         match (self.deliver(lease), spooled) {
@@ -183,7 +187,8 @@ impl Server {
         Ok(())
     }
 
-    /// Delivers what earlier wrappers have spooled, unless another is doing so. `None` if some remain.
+    /// Delivers what earlier wrappers have spooled, unless another wrapper is doing so. Returns `None` if it could not
+    /// finish.
     pub fn deliver_spool(&self) -> Option<()> {
         let dir = self.spool.as_ref()?;
         let lock = files::open_lock(&dir.join("lock"), 0o600).ok()?;

@@ -24,7 +24,7 @@ const ENDING: [Signal; 3] = [Signal::TERM, Signal::INT, Signal::QUIT];
 /// [`Signals`] replaces it.
 pub struct Interrupts(Arc<AtomicBool>);
 
-/// While this lives, a signal ends the process at once. So it must not overlap with a lease or a command.
+/// While this guard exists, a signal ends the process at once, so it must not overlap with a lease or a command.
 #[must_use]
 pub struct Interruptible<'a>(&'a AtomicBool);
 
@@ -50,7 +50,7 @@ impl Drop for Interruptible<'_> {
     }
 }
 
-/// Handlers can't be removed, so a process has one of these for all the commands that it starts.
+/// The signal handlers. They can't be removed, so a process uses one instance for all the commands that it starts.
 pub struct Signals {
     received: RefCell<Vec<(Signal, Arc<AtomicBool>)>>,
     alarm: UnixStream,

@@ -16,13 +16,14 @@ fn held_by(group: Pid) -> Option<File> {
     open().filter(|terminal| tcgetpgrp(terminal) == Ok(group))
 }
 
-/// Returns false if this process does not have the terminal itself.
+/// Makes `group` the terminal's foreground group. Returns false if this process is not in the foreground itself.
 pub fn hand_to(group: Pid) -> bool {
     let terminal = group_of(getpid()).and_then(held_by);
     terminal.is_some_and(|terminal| tcsetpgrp(terminal, group).is_ok())
 }
 
-/// A background process must ignore SIGTTOU for this, which safe Rust cannot do but can inherit from a shell.
+/// Takes the terminal back from `group`. A background process must ignore SIGTTOU to do so. Safe Rust can't ignore a
+/// signal, so a helper inherits that setting from a shell.
 pub fn take_from(group: Pid) {
     if held_by(group).is_some()
         && let Ok(program) = std::env::current_exe()

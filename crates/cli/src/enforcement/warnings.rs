@@ -1,4 +1,5 @@
-//! A wrapper's messages. It shares standard error with the command, and must go on enforcing if nobody reads that.
+//! A wrapper's messages. The wrapper shares standard error with the command, and must keep enforcing even if writes to
+//! it block.
 
 use std::io::Write as _;
 use std::sync::OnceLock;
@@ -15,14 +16,14 @@ const LAST_WORDS: Duration = Duration::from_secs(5);
 
 static QUEUE: OnceLock<LogWriter> = OnceLock::new();
 
-/// Runs a wrapper, whose warnings are queued from now on.
+/// Runs a wrapper with its warnings written through a queue, so that they never block it.
 pub fn queued(
     wrapper: impl FnOnce() -> Result<ExitReason, CliError>,
 ) -> Result<ExitReason, CliError> {
     let (writer, _drain) = log_writer::start(256, drop);
     QUEUE.get_or_init(|| writer);
     wrapper().inspect_err(|error| {
-        // A supervisor has to see the exit.
+        // Exit even if writing the error blocks, because a supervisor has to see the exit.
         let code = error.exit.code();
         thread::spawn(move || {
             thread::sleep(LAST_WORDS);
@@ -31,7 +32,7 @@ pub fn queued(
     })
 }
 
-/// Writes to standard error. What nobody reads is lost.
+/// Writes to standard error, and ignores failures.
 pub fn write(text: &str) {
     let _ = match QUEUE.get() {
         Some(queue) => queue.clone().write_all(text.as_bytes()),
@@ -39,7 +40,7 @@ pub fn write(text: &str) {
     };
 }
 
-/// Standard output belongs to the wrapped command.
+/// Writes a warning to standard error, since standard output belongs to the wrapped command.
 pub fn warn(what: &str, cause: &str) {
     write(&format!("althing: warning: {what}: {}\n", escaped(cause)));
 }

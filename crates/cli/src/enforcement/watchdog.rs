@@ -1,6 +1,6 @@
 //! A process that ends the command if its wrapper is killed, paused or hung.
 //!
-//! The wrapper sends the command's process group on one line, and then a byte now and then.
+//! The wrapper sends the command's process group id on one line, followed by single bytes as heartbeats.
 
 use std::ffi::OsString;
 use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
@@ -20,7 +20,8 @@ const NAME: &str = "lease-watchdog";
 const ALIVE: u8 = b'.';
 const SUSPENDED: u8 = b'z';
 
-/// If the whole container was frozen, both processes wake up late, and the wrapper needs a moment to show that it lives.
+/// Extra time for a late heartbeat. If the whole container was frozen, both processes wake up late, and the wrapper
+/// needs a moment to send one.
 const SECOND_CHANCE: Duration = Duration::from_secs(1);
 
 /// How long a wrapper may be silent, and the time between SIGTERM and SIGKILL after that.
@@ -36,7 +37,7 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    /// Without limits, it acts only if the wrapper dies.
+    /// Starts the watchdog process. Without limits, it acts only if the wrapper dies.
     pub fn start(limits: Option<Limits>) -> io::Result<Self> {
         let (link, theirs) = UnixStream::pair()?;
         link.set_nonblocking(true)?;
@@ -67,12 +68,12 @@ impl Watchdog {
         let _ = (&self.link).write(&[SUSPENDED]);
     }
 
-    /// Returns true once after it has signaled the command.
+    /// Returns true once after the watchdog has signaled the command.
     pub fn has_fired(&self) -> bool {
         matches!((&self.link).read(&mut [0]), Ok(1))
     }
 
-    /// The group's id may be reused from now on, so it must not fire.
+    /// Ends the watchdog. The group's id may be reused once the command is gone, so the watchdog must not signal it.
     pub fn dismiss(&mut self) {
         if matches!(self.process.try_wait(), Ok(None)) {
             let _ = self.process.kill();
@@ -100,7 +101,8 @@ fn listen(link: &mut BufReader<UnixStream>, timeout: Option<Duration>) -> Heard 
 
 /// The helper process.
 pub fn main(args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
-    // Linux names a process after its file. Without /proc it keeps that name, and guards against everything else.
+    // Linux names a process after its executable. Without /proc the rename fails, which matters only for a kill by
+    // name.
     #[cfg(target_os = "linux")]
     let _ = std::fs::write("/proc/self/comm", NAME);
 
@@ -134,6 +136,7 @@ fn watch(
             Heard::End => return,
         };
     }
+
     let _ = link.get_ref().write(b"!");
     let _ = kill_process_group(group, Signal::TERM);
     // A wrapper that wakes up finishes the stop itself.

@@ -105,6 +105,7 @@ impl AliasArgs {
     pub(super) fn run(&self, output: &CliOutput) -> Result<ExitReason, CliError> {
         let session = &CliSession::new(&self.global)?;
         intercept(session, output)?;
+
         match &self.command {
             Alias::Authorization(args) => return authorize(args, session, output),
             Alias::Receipt {
@@ -122,6 +123,7 @@ impl AliasArgs {
                 {
                     return verify_receipt(&parsed, grant, *origin, session, output);
                 }
+
                 receipt::show(
                     &parsed,
                     key,
@@ -150,10 +152,12 @@ fn authorize(
     let question = Question::new(args.kind, &args.subject, &context);
     let found = check::moment(args.past, None, session)?;
     let answer = check::ask(question, &found, session)?;
+
     let (state, exit) = (found.settled(), check::exit(answer.allowed));
     let decision = Decision::from(&answer);
     let files = FilesDenial::default();
     let mut text = Verdict::new(&decision, &context, Some(&state), &files).text(Text::new());
+
     if args.verb == "why" {
         let answer = answer.why(&state);
         text.append(check::origins(&answer, &state));
@@ -199,11 +203,13 @@ fn apply_deadlines(
     let node = session.writable_node()?;
     let before = session.view()?.head.seq;
     node.record_deadlines()?;
+
     let state = session.view()?.state;
     let proposal = resolve::proposal(&state, id)?;
     let status = proposal_outcome(proposal, must_pass)
         .map_err(|error| CliError::from(error).detail("status", status_name(proposal.status)))?;
     let entries: Vec<u64> = (before + 1..=state.entries).collect();
+
     let text = fields(&[
         ("proposal", proposal.id.to_string()),
         ("status", status.to_owned()),
@@ -268,9 +274,11 @@ fn verify_receipt(
     } else {
         receipt.verify(&ReceiptTrust::Nobody, &MlDsaVerifier)?
     };
+
     let grant = verified
         .shown_grant()
         .ok_or(ReceiptError::Grant(verified.grant))?;
+
     // The old command took no context, so ask about one inside the grant's own scope.
     let mut context = Context::default();
     for (key, dimension) in grant.terms.scope.dimensions() {
@@ -285,6 +293,7 @@ fn verify_receipt(
         now: verified.as_of,
         max_age: Seconds::ZERO,
     });
+
     let (is_trusted, head) = (verified.basis.is_some(), receipt.checkpoint.head());
     let as_of = verdict
         .is_ok_and(|verdict| verdict.is_allowed())
@@ -311,6 +320,7 @@ fn verify_receipt(
             "granted_at": grant.granted_at,
         },
     });
+
     let outcome = match as_of {
         Some(at) => format!("decided by the group; authorized as of {at}"),
         None if is_trusted => {

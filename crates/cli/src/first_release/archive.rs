@@ -1,4 +1,4 @@
-//! What a migration copies: segments, predictions and tokens. Each step can be repeated.
+//! What a migration copies: segments, predictions and tokens. Each step is safe to repeat.
 
 use std::fs;
 use std::io::{self, Read as _};
@@ -14,7 +14,7 @@ use althing::storage::files;
 use althing_legacy::recorded_prediction;
 use althing_server::tokens::TokenFile;
 
-/// Predictions in one durable write.
+/// The number of predictions per durable write.
 pub(super) const BATCH: usize = 1000;
 
 /// Far above the 64 MiB at which a segment ends.
@@ -57,7 +57,8 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
     Ok(content)
 }
 
-/// Turns predictions into records. Nothing else writes records before the founding, so their count says where to resume.
+/// Turns predictions into records. Nothing else writes records before the founding, so the record count shows where to
+/// resume.
 pub(super) fn copy_predictions(old: &OldLedger, new: &CliSession) -> Result<(), CliError> {
     let mut log = PredictionLog::open(new.ledger_dir(), new.wait())?;
     let (mut done, mut batch) = (log.last_number(), Vec::new());

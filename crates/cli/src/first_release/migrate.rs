@@ -187,9 +187,11 @@ fn claim_destination(old: &OldLedger, new: &CliSession, dir: &Path) -> Result<Fi
     if real.starts_with(original) || OldLedger::exists(new) {
         return refuse("--out must be outside the old ledger");
     }
+
     fs::create_dir_all(dir).map_err(failed)?;
     let lock = File::open(dir).map_err(failed)?;
     lock.lock().map_err(failed)?;
+
     let names = files::list(dir).map_err(failed)?;
     let is_empty = names.iter().all(|name| name == "lost+found");
     if !is_empty && !names.iter().any(|name| name == ARCHIVE) && recorded_founding(dir)?.is_none() {
@@ -229,11 +231,13 @@ fn prepare(
         .exists()
         .then(|| FoundingFile::read(&path))
         .transpose()?;
+
     let mut founding = match &earlier {
         Some(file) => file.statement.content().clone(),
         None => history.founding(new.now())?,
     };
     history.check_founding(&founding)?;
+
     if let Some(name) = &args.host {
         let host = founding
             .founders
@@ -258,6 +262,7 @@ fn prepare(
         founding.host.node = local.map_or(founding.host.node, althing::Founder::node);
     }
     founding.host.url = args.url.clone().or(founding.host.url);
+
     match earlier {
         Some(file) if *file.statement.content() == founding => return Ok(file),
         Some(_) => new.warn("the host or its address changed, so every founder has to sign again"),
@@ -267,6 +272,7 @@ fn prepare(
             archive::copy_tokens(old, dir)?;
         }
     }
+
     let statement = Statement::new(founding)
         .map_err(|error| CliError::usage("founding.malformed", error.to_string()))?;
     let file = FoundingFile::unsigned(statement);
@@ -285,6 +291,7 @@ fn found(
     let founders = file.statement.content().founders.iter();
     let awaited = founders.filter(|founder| missing.contains(&founder.name.to_string()));
     let names = args.key_names(awaited.map(|founder| &founder.voting_key), new)?;
+
     if !names.is_empty() {
         file.confirm(new)?;
     }
@@ -292,9 +299,11 @@ fn found(
         file.sign(&name, &new.signer(&name)?)?;
         archive::write(&dir.join(FOUNDING), 0o644, &file)?;
     }
+
     if !file.missing().is_empty() {
         return Ok(Some(file));
     }
+
     let genesis = file.complete()?;
     genesis.validate(&MlDsaVerifier)?;
     let writer = LedgerWriter::found(
@@ -308,7 +317,8 @@ fn found(
 }
 
 impl MigrateArgs {
-    /// The names of those of `keys` that are here and that `--as` allows.
+    /// Returns the names of the `keys` whose secret is in the key directory, limited to those given with `--as`, if
+    /// any.
     fn key_names<'a>(
         &self,
         keys: impl Iterator<Item = &'a althing::PublicKey>,

@@ -33,7 +33,7 @@ use aliases::AliasArgs;
 use reading::ReadArgs;
 use source::OldLedger;
 
-/// Commands, with an option where one matters, that work whatever `--ledger` names.
+/// The commands that don't depend on `--ledger`. An entry with an option applies only if that option is given.
 const LEDGER_INDEPENDENT: &[&str] = &[
     "artifact",
     "check --receipt",
@@ -61,14 +61,16 @@ const LEDGER_INDEPENDENT: &[&str] = &[
 
 /// Retries a command line that today's parser rejected. Runs it, or returns today's equivalent or the error to show.
 pub fn retry(rejection: clap::Error) -> ControlFlow<ExitReason, Result<CliArgs, clap::Error>> {
-    // Help and the version are errors to clap.
+    // Clap reports `--help` and `--version` as errors.
     if !rejection.use_stderr() {
         return ControlFlow::Continue(Err(rejection));
     }
+
     let line = CommandLine::of_first_release();
     let finish = |output: &CliOutput, result: Result<ExitReason, CliError>| {
         ControlFlow::Break(result.unwrap_or_else(|failure| output.failure(&failure)))
     };
+
     if let Ok(read) = ReadArgs::try_parse_from(&line.words) {
         let output = CliOutput::new(&read.global);
         let result = CliSession::new(&read.global).and_then(|session| intercept(&session, &output));
@@ -76,6 +78,7 @@ pub fn retry(rejection: clap::Error) -> ControlFlow<ExitReason, Result<CliArgs, 
             return finish(&output, result);
         }
     }
+
     let translated = line.translated();
     if let Some(failure) = translated.retired() {
         let output = if line.has_option("--json") {
@@ -85,6 +88,7 @@ pub fn retry(rejection: clap::Error) -> ControlFlow<ExitReason, Result<CliArgs, 
         };
         return finish(&output, Err(failure));
     }
+
     if line.is_alias() {
         let alias = match AliasArgs::try_parse_from(&line.words) {
             Ok(alias) => alias,
@@ -93,6 +97,7 @@ pub fn retry(rejection: clap::Error) -> ControlFlow<ExitReason, Result<CliArgs, 
         let output = CliOutput::new(&alias.global);
         return finish(&output, alias.run(&output));
     }
+
     ControlFlow::Continue(CliArgs::parse_with(overview::daily(), &translated.words))
 }
 

@@ -17,7 +17,7 @@ use althing_views::layout::fields;
 
 const MAX_LINE_BYTES: u64 = 16 << 20;
 
-/// Entries are record numbers.
+/// The result of `predict record`. `first_entry` and `last_entry` are record numbers.
 #[derive(Default, Serialize)]
 struct PredictReport {
     recorded: u64,
@@ -72,11 +72,13 @@ fn record_all(
 ) -> Result<(), CliError> {
     let ledger = session.node_for_records()?.ledger().clone();
     let mut log = PredictionLog::open(session.dir()?, session.wait())?;
+
     let (mut batch, mut line) = (Vec::new(), 0);
     loop {
         line += 1;
         let read = read_line(&mut source, line == 1, &mut batch);
-        // Also before a read that may block: a pipe can stay quiet for hours.
+
+        // Also write the batch before a read that may block, because a pipe can stay quiet for hours.
         if read != Ok(true) || batch.len() == BATCH || !source.buffer().contains(&b'\n') {
             for recorded in log.append(&std::mem::take(&mut batch), &ledger)? {
                 report.recorded += 1;
@@ -86,6 +88,7 @@ fn record_all(
                 report.last_entry = Some(recorded.number);
             }
         }
+
         let malformed = |problem| {
             CliError::usage("prediction.malformed", format!("line {line}: {problem}"))
                 .detail("line", line)
@@ -106,9 +109,11 @@ fn read_line(
     source
         .read_line(&mut text)
         .map_err(|error| error.to_string())?;
+
     if text.trim().is_empty() {
         return Ok(!text.is_empty());
     }
+
     if is_first {
         text = text.trim_start_matches('\u{feff}').to_owned();
         // A single object may span several lines.
@@ -118,6 +123,7 @@ fn read_line(
                 .map_err(|error| error.to_string())?;
         }
     }
+
     let prediction = reported_prediction(&text, None, None);
     batch.push(prediction.map_err(|error| {
         error

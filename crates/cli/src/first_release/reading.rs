@@ -119,6 +119,7 @@ impl ReadArgs {
                 output.show(&Grants(report, text))?;
             }
         }
+
         output.note(
             "this is a first-release ledger, shown as it was written; `althing migrate` upgrades it",
         );
@@ -136,11 +137,13 @@ impl List {
         let Self::List { past, .. } = self;
         let asked = AsOf::new(past.as_known_at, past.at)
             .map_err(|error| CliError::usage(error.code(), error.to_string()))?;
+
         let whole = old.verified()?;
         let Some(point) = asked.known else {
             let at = session.now().max(whole.time());
             return Ok((whole, at));
         };
+
         let mut history = History::default();
         old.each_entry(|line| {
             let is_known = match point {
@@ -152,6 +155,7 @@ impl List {
             }
             Ok(is_known)
         })?;
+
         if history.head().seq == 0
             || matches!(point, HistoryPoint::Seq(seq) if seq > whole.head().seq)
         {
@@ -162,6 +166,7 @@ impl List {
                 message,
             ));
         }
+
         let at = asked.judged.unwrap_or(history.time());
         Ok((history, at))
     }
@@ -205,6 +210,7 @@ fn verify(old: &OldLedger, output: &CliOutput) -> ExitReason {
             return failure.exit;
         }
     };
+
     let report = json!({
         "ok": true,
         "format": 1,
@@ -222,6 +228,7 @@ fn verify(old: &OldLedger, output: &CliOutput) -> ExitReason {
         "The hashes, links and signatures of this first-release ledger are valid.\n\
          Its decisions were not recomputed. `althing migrate` upgrades it.\n{facts}"
     );
+
     if old.reader.tail().is_some() {
         output.note("an incomplete write at the end was ignored");
     }
@@ -231,6 +238,7 @@ fn verify(old: &OldLedger, output: &CliOutput) -> ExitReason {
 
 fn log(args: &LogArgs, old: &OldLedger, output: &CliOutput) -> Result<(), CliError> {
     let history = old.verified()?;
+
     let (mut newest, mut left) = (VecDeque::new(), args.limit.unwrap_or(usize::MAX));
     old.each_entry(|line| {
         let entry = history.audit_entry(line);
@@ -242,6 +250,7 @@ fn log(args: &LogArgs, old: &OldLedger, output: &CliOutput) -> Result<(), CliErr
                 || actor.starts_with(wanted)
                 || actor.trim_start_matches("did:pqaid:").starts_with(wanted)
         };
+
         let is_wanted = (args.operation.is_empty()
             || args.operation.iter().any(|wanted| wanted == line.operation))
             && args.since.is_none_or(|since| since <= line.timestamp)
@@ -251,6 +260,7 @@ fn log(args: &LogArgs, old: &OldLedger, output: &CliOutput) -> Result<(), CliErr
                 .as_ref()
                 .is_none_or(|wanted| proposal.starts_with(wanted))
             && args.actor.as_ref().is_none_or(is_actor);
+
         if is_wanted && left > 0 {
             let row = if output.is_json() {
                 raw(line)
@@ -272,6 +282,7 @@ fn log(args: &LogArgs, old: &OldLedger, output: &CliOutput) -> Result<(), CliErr
                     escaped(&parts.join(" "))
                 )
             };
+
             if args.reverse {
                 newest.push_front(row);
                 newest.truncate(left);
@@ -282,6 +293,7 @@ fn log(args: &LogArgs, old: &OldLedger, output: &CliOutput) -> Result<(), CliErr
         }
         Ok(left > 0 && !output.is_cut_off())
     })?;
+
     newest.iter().try_for_each(|row| output.text(row))
 }
 

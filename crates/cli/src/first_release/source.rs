@@ -30,7 +30,7 @@ impl OldLedger {
     pub(super) fn exists(session: &CliSession) -> bool {
         match session.upstream() {
             None => holds_first_release(session.ledger_dir()),
-            // A database that is cached here is today's, and costs no extra query.
+            // Only a current-format database has a local cache, so there is no need to query it.
             Some(_) if session.ledger_dir().exists() => false,
             Some(database) => {
                 matches!(first_line(database), Ok(Some(line)) if is_first_release(&line))
@@ -49,6 +49,7 @@ impl OldLedger {
             FileStore::create(&dir)?.catch_up(database)?;
             local_dir = local_data::released_dir(database, state);
         }
+
         let mut old = Self {
             reader: LedgerReader::open(&dir)?,
             dir,
@@ -56,6 +57,7 @@ impl OldLedger {
             known_heads: Vec::new(),
             _download: download,
         };
+
         let mut founding = History::default();
         each_line(&old.reader, |raw| Ok(founding.push(raw).map(|_| false)?))?;
         let pin = state.map(|state| state.join(format!("ledgers/{}.json", founding.ledger())));
@@ -69,6 +71,7 @@ impl OldLedger {
             CliError::new(ExitReason::Mismatch, code, format!("the ledger {problem} a checkpoint or the pinned head"))
                 .hint("get the full ledger from another member; to ignore the pinned head, use an empty --state DIR")
         };
+
         let mut history = History::default();
         each_line(&self.reader, |raw| {
             let seq = history.push(raw)?.seq;
@@ -81,6 +84,7 @@ impl OldLedger {
             }
             Ok(true)
         })?;
+
         if let Some(damage) = self.reader.refusal() {
             return Err(CliError::new(
                 ExitReason::ChainBroken,
@@ -88,6 +92,7 @@ impl OldLedger {
                 damage.to_string(),
             ));
         }
+
         if self
             .known_heads
             .iter()

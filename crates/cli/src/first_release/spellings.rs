@@ -1,9 +1,9 @@
-//! The first release's command lines, word by word: what is ignored, renamed or gone.
+//! The first release's commands and options that are ignored, renamed or removed.
 
 use crate::command_line::CommandLine;
 use crate::error::CliError;
 
-/// Flags that no longer change anything, after their commands.
+/// Flags that are accepted and ignored. A flag that follows a command applies only to that command.
 const IGNORED: &[&str] = &[
     "--no-snapshot",
     "--verbose",
@@ -27,7 +27,7 @@ const ALIASES: &[&str] = &[
     "predict",
 ];
 
-/// A command, an option, the start of its value, and the start of the word that replaces both.
+/// Renamed options, as (command, old option, prefix of its value, replacement for the option and that prefix).
 const RENAMED: &[(&str, &str, &str, &str)] = &[
     ("policy lint", "--file", "", ""),
     ("propose update-policy", "--file", "", ""),
@@ -42,7 +42,7 @@ const RENAMED: &[(&str, &str, &str, &str)] = &[
     ("receipt show", "--origin", "", "--group="),
 ];
 
-/// A command, its options that are gone (none if all of it is), and what to do instead.
+/// Removed features, as (command, removed options, hint). With no options, the whole command was removed.
 const RETIRED: &[(&str, &str, &str)] = &[
     (
         "checkpoint create",

@@ -1,13 +1,13 @@
-//! Hints for the guesses that no table could list. They come from the parser's own commands and options.
+//! Hints for guesses that are not in the table, derived from the parser's own commands and options.
 
 use clap::Command;
 
 use crate::command_line::CommandLine;
 
-/// Two words that share this many first letters are forms of one, like `delegate` and `delegation`.
+/// Words that share this many first letters count as forms of the same word, like `delegate` and `delegation`.
 const STEM: usize = 6;
 
-/// A longer list of commands is no help.
+/// The most commands to suggest; a longer list would not help.
 const MOST_COMMANDS: usize = 3;
 
 /// The options that take a key and a value, and the keys that people most often type as options.
@@ -22,7 +22,8 @@ const PAIRS: [(&str, &str); 2] = [
     ),
 ];
 
-/// Lists the options of the command that the line names. The keys of a grant are the likeliest guess, so it shows some.
+/// Lists the options of the command that the line names. An unknown option is most likely a context or scope key, so
+/// this adds an example of those.
 pub(super) fn options(root: &Command, line: &CommandLine) -> Option<String> {
     let (path, command) = named_command(root, line);
     let options = command.get_arguments().filter(|it| !it.is_hide_set());
@@ -62,7 +63,7 @@ pub(super) fn commands(root: &Command, line: &CommandLine, guess: &str) -> Optio
         return Some(format!("did you mean {}?", found.join(" or ")));
     }
 
-    // At the top, the list would be long, and the parser's own tip catches typing errors.
+    // At the top level the list would be long, and the parser's own tip catches typing errors.
     let (path, command) = named_command(root, line);
     let names = Vec::from_iter(subcommands(command)).join(", ");
     (path != root.get_name()).then(|| format!("`{path}` has these commands: {names}"))

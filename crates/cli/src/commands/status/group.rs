@@ -45,13 +45,13 @@ pub(super) struct StatusReport<'a> {
     /// Whether the decisions are those since this user's last `status`.
     #[serde(skip)]
     pub(super) has_looked: bool,
-    /// Whether the reader is a member who has never run a model or a server here, and has no use for news of replicas.
+    /// Whether the reader is a member who has never run a model or a server here, and so needs no replica warnings.
     #[serde(skip)]
     pub(super) only_votes: bool,
     /// Whether the reader may want to vote, and has no member's voting key.
     #[serde(skip)]
     pub(super) lacks_voting_key: bool,
-    /// The stops that are identical to one that the member has approved, and lack its approval.
+    /// Stops that the member has not approved, although it has approved an identical stop.
     #[serde(skip)]
     pub(super) unsigned_stops: Vec<ProposalId>,
     /// The members whom the pending stops may not have reached.
@@ -78,7 +78,7 @@ impl CommandReport for StatusReport<'_> {
             text.line(format!("Cluster at height {height}: {quorum}"));
         }
 
-        // A removed member has lost its seat, not its key.
+        // A removed member still has its key, so advice about a lost key would mislead.
         if self.lacks_voting_key && self.status.health.state() != Fault::Removed.name() {
             text.line(NO_VOTING_KEY);
         }
@@ -137,13 +137,13 @@ impl StatusReport<'_> {
         }
     }
 
-    /// Only its database can be out of a host's reach.
+    /// Whether the database is unreachable. On a host, `Unreachable` can only refer to the database.
     fn lacks_database(&self) -> bool {
         let health = &self.status.health;
         health.role() == Role::Host && health.state() == Fault::Unreachable.name()
     }
 
-    /// Why the host could not be reached, if that is the worst that is wrong with this installation.
+    /// Why the host could not be reached, if that is this installation's most serious fault.
     fn outage(&self) -> Option<&str> {
         let health = &self.status.health;
         let is_unreachable = health.role() == Role::Replica
@@ -155,7 +155,7 @@ impl StatusReport<'_> {
         self.trouble.as_deref()
     }
 
-    /// What needs attention, and has no list of its own.
+    /// The alerts and warnings that have no section of their own.
     fn attention(&self, alerts: &[Alert<'_>]) -> Text {
         let Situation { state, names, .. } = self.status.situation;
         let mut text = Text::new();
@@ -348,7 +348,7 @@ impl StatusReport<'_> {
 
     /// What this installation's records say of the subjects that are stopped.
     fn enforcement(&self) -> Text {
-        // The members' confirmations already tell of a stop that went as it should.
+        // Skip an uneventful stop if the members' confirmations already show it.
         let is_confirmed = |stop: &StopReport| {
             let mut confirmations = self.status.confirmations.iter();
             confirmations
@@ -400,7 +400,7 @@ pub(super) struct SeenHead {
     signed_at: Option<Timestamp>,
     members: Vec<String>,
     of: usize,
-    /// True if members with more than half of the weight have.
+    /// True if the signers hold more than half of the weight.
     is_settled: bool,
 }
 

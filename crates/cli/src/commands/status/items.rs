@@ -85,7 +85,7 @@ pub(super) fn freeze(
     text
 }
 
-/// Something that only this installation knows. Reasons are quoted below the warning.
+/// Formats an alert as a warning, with any reasons quoted below it.
 pub(super) fn alert(
     alert: Alert<'_>,
     state: &State,
@@ -144,7 +144,7 @@ fn pending(stop: &PendingStop, names: &Names<'_>) -> String {
     )
 }
 
-/// What was refused lately, under a heading.
+/// Lists the recently refused requests under a heading.
 pub(super) fn refused(state: &State, all: &[RefusalView]) -> Text {
     const SHOWN: usize = 5;
 
@@ -206,7 +206,7 @@ impl<'a> Stops<'a> {
         self.is_for_voter = true;
     }
 
-    /// The confirmations of one stop.
+    /// Formats the confirmations of one stop, and marks the stop as shown.
     pub(super) fn take(&mut self, proposal: ProposalId) -> Text {
         match self.unshown.iter().position(|it| it.proposal == proposal) {
             Some(index) => {
@@ -217,8 +217,9 @@ impl<'a> Stops<'a> {
         }
     }
 
-    /// The stops that are in force but not in the ledger yet, in the form of [`freeze`]. `not_reached` names the members
-    /// who may not have heard of them, which says more than their confirmations do.
+    /// The stops that are in force but not in the ledger yet, in the form of [`freeze`]. `not_reached` names the
+    /// members who may not have received a stop. They are shown instead of its confirmations, unless the subject is
+    /// still running.
     pub(super) fn unrecorded<'s>(
         &mut self,
         stops: impl Iterator<Item = &'s PendingStop>,
@@ -255,9 +256,9 @@ impl<'a> Stops<'a> {
         text
     }
 
-    /// The stops that were not taken, under a heading.
+    /// Lists the stops that have not been shown yet, under a heading.
     pub(super) fn rest(mut self) -> Text {
-        // A stop that has not taken effect everywhere is never pushed out by newer ones that have.
+        // The list is truncated, so put the stops that have not taken effect everywhere first.
         self.unshown
             .order_by(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
 
@@ -310,8 +311,9 @@ impl<'a> Stops<'a> {
     }
 }
 
-/// Colleagues who only vote confirm whenever they next run a command, so their silence is normal. If nothing else is
-/// amiss, this says only where the subject has stopped. A silent server has an alert of its own.
+/// Words a stop's confirmations for a member who only votes. Such members confirm whenever they next run a command, so
+/// missing confirmations are normal. If nothing else is wrong, this says only where the subject has stopped. A server
+/// that fails to confirm gets a separate alert.
 fn for_voter(stop: &ConfirmedStop) -> String {
     let members = &stop.members;
     let is_only_silence = members.with(Outcome::Unconfirmed).next().is_some()

@@ -56,7 +56,7 @@ pub(super) fn run(
     Ok(ExitReason::Ok)
 }
 
-/// As [`resolve`], but also for the names that the ledger does not know, and that were refused or blocked here.
+/// Like [`resolve`], but also accepts a name that the ledger does not know, if it was refused or blocked here.
 pub(super) fn resolve_here(
     name: &SubjectName,
     situation: &Situation<'_>,
@@ -79,7 +79,7 @@ pub(super) fn resolve_here(
     })
 }
 
-/// What `check` takes the name for, or else what has been proposed under it.
+/// Resolves a name as `check` does if it has grants, and otherwise by the proposals made under that name.
 pub fn resolve(name: &SubjectName, state: &State) -> Result<(GrantKind, Subject), CliError> {
     if let Ok((kind, subject)) = name.actor(state)
         && GrantKind::ALL
@@ -129,7 +129,7 @@ impl CommandReport for SubjectReport<'_> {
 
         text.gap();
         for alert in &status.alerts {
-            // The lists below have these.
+            // These alerts appear in the lists below.
             if !matches!(
                 alert,
                 Alert::Notice(_) | Alert::StillRunning(_) | Alert::LostLease(_)
@@ -183,7 +183,7 @@ impl CommandReport for SubjectReport<'_> {
 }
 
 impl SubjectReport<'_> {
-    /// Whether it may run, and the next thing that time alone changes about that.
+    /// Whether the subject may run, and when that next changes if nobody acts.
     fn headline(&self) -> String {
         let standing = &self.status.standing;
         let name = layout::name(self.state, &standing.subject);
@@ -202,7 +202,7 @@ impl SubjectReport<'_> {
         }
     }
 
-    /// "under 3 grants. The first ends on 2027-03-17 11:00 UTC."
+    /// The end of the headline, such as "under 3 grants. The first ends on 2027-03-17 11:00 UTC."
     fn allowing_grants(&self) -> String {
         let grants = self.status.standing.grants.iter();
         let allowing =

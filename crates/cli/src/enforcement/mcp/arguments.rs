@@ -9,13 +9,13 @@ use super::message::{Object, folded, scalar};
 use crate::error::CliError;
 use althing::{Context, Scope};
 
-/// Stands for an amount that the server would choose. Like any text, it exceeds every limit.
+/// The placeholder for an amount that the call leaves to the server. Like any non-number, it exceeds every limit.
 const OMITTED: &str = "(omitted)";
 
 /// The `--map` options: pairs of a context key and a path. Several tools may supply one key at different paths.
 pub struct Mappings(Vec<(String, String)>);
 
-/// What a request says.
+/// The parts of a request that can supply values for a check.
 #[derive(Default)]
 pub struct Input<'a> {
     pub arguments: Option<&'a RawValue>,
@@ -90,18 +90,21 @@ impl Mappings {
             let set = context.set(key, value);
             set.map_err(|error| error.to_string())
         };
+
         for key in self.0.iter().map(|(key, _)| key).collect::<BTreeSet<_>>() {
             let values = self.mapped(input, |mapped| mapped == key)?;
-            // With several values the key stays unset, which no list of allowed values admits.
+            // With several values the key stays unset, so a grant that restricts the key denies the call.
             if let (Some(value), 1) = (values.first(), values.len())
                 && !limits.iter().any(|limit| is_for(limit, key))
             {
                 set(key, value)?;
             }
         }
+
         for limit in limits {
             let name = limited(limit);
-            // Both spellings count, so a fixed value does not hide the call's.
+            // A limit applies to both `amount` and `max_amount`. If the fixed context has the first, put the call's
+            // value under the second, so that both are checked.
             let is_taken = base.keys().any(|key| key.as_str() == name);
             let key = if is_taken { limit } else { name };
             let values = self.amounts(input, limit)?;
@@ -113,6 +116,7 @@ impl Mappings {
                 set(key, &value)?;
             }
         }
+
         Ok((context, advice))
     }
 
@@ -185,6 +189,7 @@ impl Mappings {
         if let Some(field) = input.unanswered.iter().find(|field| is_for(limit, field)) {
             return Ok(Some(format!("State {field} in the answer.")));
         }
+
         let Some(declared) = &input.declared else {
             let name = limited(limit);
             let advice = format!(
@@ -192,6 +197,7 @@ impl Mappings {
             );
             return Ok((!is_stated).then_some(advice));
         };
+
         for (value, path, is_nested) in input.occurrences(&self.reached(declared, limit))? {
             if !collect_at(value, path, &mut BTreeSet::new())? {
                 let (path, place) = (
@@ -211,7 +217,7 @@ impl Mappings {
     }
 }
 
-/// `amount` for `max_amount`.
+/// The name of the value that a limit applies to: `amount` for `max_amount`.
 pub fn limited(limit: &str) -> &str {
     limit.strip_prefix("max_").unwrap_or(limit)
 }
@@ -233,7 +239,8 @@ fn leads_to(mapped: &str, declared: &[String]) -> bool {
     without_stars(mapped) == without_stars(&declared.join("."))
 }
 
-/// Servers parse strings as JSON, unless the argument is declared to be plain text.
+/// Refuses string arguments with JSON that could hide a limited value. Servers may parse a string as JSON, unless the
+/// argument is declared as plain text.
 fn refuse_json_strings(
     arguments: &RawValue,
     declared: Option<&Declared>,
@@ -276,7 +283,7 @@ fn items(array: &RawValue) -> Result<Vec<&RawValue>, String> {
     serde_json::from_str(array.get()).map_err(|error| error.to_string())
 }
 
-/// Adds the values at a path. Returns false if one is missing, in any item of an array on the way.
+/// Adds the values at a path to `values`. Returns false if the path is missing, even in just one item of an array.
 fn collect_at(
     value: Option<&RawValue>,
     path: &[String],
@@ -285,12 +292,14 @@ fn collect_at(
     let (Some(value), Some((key, rest))) = (value, path.split_first()) else {
         return Ok(false);
     };
+
     if value.get().starts_with('[') {
         let mut items = items(value)?.into_iter();
         return items.try_fold(true, |is_complete, item| {
             Ok(collect_at(Some(item), path, values)? && is_complete)
         });
     }
+
     if !value.get().starts_with('{') {
         // The official Python server parses a string where it expects an object.
         if is_json(&scalar(key, value)?) {
@@ -300,11 +309,13 @@ fn collect_at(
         }
         return Ok(false);
     }
+
     let object = Object::parse(value.get())?;
     let found = match key.as_str() {
         ANY_KEY => object.fields().map(|(_, field)| Some(field)).collect(),
         _ => vec![object.get(key)?],
     };
+
     let mut is_complete = true;
     for field in found {
         match field {
@@ -367,7 +378,8 @@ fn collect_named(
     Ok(())
 }
 
-/// A limit applies to each value, so the largest decides. One that is not a number exceeds them all.
+/// Returns the largest value, since a limit must hold for all of them. A value that is not a number counts as the
+/// largest.
 fn largest(values: BTreeSet<String>) -> Option<String> {
     let size = |value: &str| {
         let size = value.parse().ok().filter(|size: &f64| *size >= 0.0);

@@ -6,7 +6,7 @@ use serde_json::value::RawValue;
 
 use althing::{Context, Digest};
 
-/// The most tasks, and the most expected retries, that are remembered. An older one counts as a new call.
+/// How many tasks, and how many expected retries, are remembered. A request for a forgotten one counts as a new call.
 const MAX_REMEMBERED: usize = 10_000;
 
 /// A request that was allowed.
@@ -14,13 +14,14 @@ const MAX_REMEMBERED: usize = 10_000;
 pub struct Call {
     pub method: String,
     pub context: Context,
-    /// Covers the tool or resource and the arguments, which a retry repeats.
+    /// A hash of the tool or resource and the arguments, which a retry repeats.
     pub identity: Digest,
     /// Whether the client accepts a tool's result in response.
     pub takes_tool_result: bool,
 }
 
-/// The requests with one id that await a response. A client that reuses an id gets each response judged by all.
+/// The requests with one id that await a response. If a client reuses an id, each response is checked against all of
+/// these calls.
 #[derive(Clone, Default)]
 pub struct Pending {
     pub calls: Vec<Call>,
@@ -41,7 +42,7 @@ impl Pending {
 pub struct Calls {
     pending: BTreeMap<String, Pending>,
     tasks: VecDeque<(String, Call)>,
-    /// Calls that the server asked for more input, with the `requestState` that it gave.
+    /// The calls for which the server asked for more input, with the `requestState` that it gave.
     retries: VecDeque<(Option<String>, Call)>,
 }
 
@@ -97,7 +98,8 @@ impl Calls {
         remember(&mut self.retries, (state, call));
     }
 
-    /// Each request for input pays for one retry, so that a replay is recorded as a new call.
+    /// Returns whether the call is an expected retry. Each request for input allows only one retry, so a replay is
+    /// recorded as a new call.
     pub fn take_retry(&mut self, state: Option<&str>, call: &Call) -> bool {
         let mut retries = self.retries.iter();
         let found = retries.rposition(|(given, first)| given.as_deref() == state && first == call);
@@ -112,7 +114,7 @@ pub fn remember<T>(recent: &mut VecDeque<T>, item: T) {
     recent.push_back(item);
 }
 
-/// Servers parse an id and print it again, which can change its escapes, its precision or its type.
+/// Normalizes a request id. Servers parse an id and print it again, which can change its escapes, precision or type.
 pub fn key(id: &RawValue) -> String {
     let text = serde_json::from_str(id.get()).unwrap_or_else(|_| id.get().to_owned());
     let number = text.parse::<f64>();

@@ -43,7 +43,7 @@ pub fn tools(listing: &Value) -> BTreeMap<String, Declared> {
 
 struct Walk<'a> {
     root: &'a Value,
-    /// The references that are being followed and where each began, so that a recursive type ends.
+    /// The references being followed, each with the path where it began. Used to detect recursive types.
     references: Vec<(&'a str, ArgumentPath)>,
     nodes: usize,
     declared: Declared,
@@ -55,6 +55,7 @@ impl<'a> Walk<'a> {
         if self.nodes > MAX_NODES || depth > MAX_DEPTH {
             return None;
         }
+
         let known = self.declared.paths.len();
         for (name, property) in schema["properties"].as_object().into_iter().flatten() {
             let has_content = ["contentMediaType", "contentSchema"]
@@ -66,6 +67,7 @@ impl<'a> Walk<'a> {
             let path = self.declare(path, name);
             self.visit(property, &path, depth + 1)?;
         }
+
         let patterns = schema["patternProperties"].as_object().into_iter();
         let entries = patterns.flat_map(Map::values);
         let others = ["additionalProperties", "unevaluatedProperties"].map(|key| &schema[key]);
@@ -75,6 +77,7 @@ impl<'a> Walk<'a> {
                 self.visit(entry, &path, depth + 1)?;
             }
         }
+
         for keyword in [
             "items",
             "prefixItems",
@@ -97,6 +100,7 @@ impl<'a> Walk<'a> {
                 self.visit(part, path, depth + 1)?;
             }
         }
+
         for keyword in ["dependentSchemas", "dependencies"] {
             for part in schema[keyword]
                 .as_object()
@@ -106,12 +110,14 @@ impl<'a> Walk<'a> {
                 self.visit(part, path, depth + 1)?;
             }
         }
+
         for keyword in ["$ref", "$dynamicRef", "$recursiveRef"] {
             if let Some(reference) = schema[keyword].as_str() {
                 self.follow(reference, path, depth)?;
             }
         }
-        // The default of a free-form object is all that shows its keys.
+
+        // A free-form object declares no properties, so take its keys from its default value.
         if self.declared.paths.len() == known {
             self.declare_keys(&schema["default"], path);
         }
@@ -123,6 +129,7 @@ impl<'a> Walk<'a> {
             self.declared.loops.insert((path.to_vec(), start.clone()));
             return Some(());
         }
+
         let fragment = percent_decode_str(reference.strip_prefix('#')?).decode_utf8_lossy();
         let target = self.root.pointer(&fragment);
         let target = target.or_else(|| anchored(self.root, &fragment, &mut self.nodes))?;

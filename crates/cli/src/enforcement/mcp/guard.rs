@@ -1,4 +1,4 @@
-//! Judges calls, and holds what the two directions of a connection share.
+//! Checks calls, and holds the state that the request and response relays share.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
@@ -23,9 +23,10 @@ pub struct Guard {
     pub agent: Subject,
     pub context: Context,
     pub mappings: Mappings,
-    /// Starts the ids of the guard's own requests, whose responses the client must not see.
+    /// The id prefix of the guard's own requests, whose responses the client must not see.
     pub own_id: String,
-    /// The longest that a job goes on without a decision: until it is cancelled, and then until the server is killed.
+    /// The longest that a job can run without a decision: the time until it is cancelled, plus the time until the
+    /// server is killed.
     pub term: Duration,
     pub contact: Mutex<Contact>,
     pub calls: Mutex<Calls>,
@@ -82,7 +83,7 @@ impl Guard {
     /// Returns the context in which a request is allowed, or the text of its denial.
     ///
     /// Only a decision tells which limits apply, and an amount can select another grant with other limits, so this
-    /// asks until no new limit appears. `declared` is called only if there is one.
+    /// checks repeatedly until no new limit appears. `declared` is called only if a limit applies.
     pub fn judge(
         self: &Arc<Self>,
         base: &Context,
@@ -93,13 +94,15 @@ impl Guard {
         loop {
             let found = self.mappings.context(base, &input, &limits);
             let (context, advice) = found.map_err(|problem| failed("check", &problem))?;
+
             if let Some((_, decision)) = allowed.filter(|(known, _)| *known == context) {
                 let is_new = self.hold(&context, &decision);
-                // A stop that was confirmed before the lease was there has not counted it, so ask once more.
+                // A stop that was confirmed before a new lease existed did not wait for that lease, so check again.
                 if !is_new.map_err(|error| failed("check", &with_hint(&error)))? {
                     return Ok(context);
                 }
             }
+
             let decision = self.decide(&context);
             let decision = decision.map_err(|error| failed("check", &error.message))?;
             if !decision.allowed {
@@ -107,21 +110,25 @@ impl Guard {
                 let sentences: Vec<_> = [decision.sentence].into_iter().chain(advice).collect();
                 return Err(sentences.join(" "));
             }
+
             if limits.is_empty() && !decision.obligations.is_empty() {
                 input.declared = declared();
             }
+
             // The listing does not reveal the limits of a grant that needs a mapped value.
             if input.arguments.is_some() && input.declared.is_some() {
                 for limit in decision.obligations.keys() {
                     self.warn_if_unreached(limit, lock(&self.tools).values());
                 }
             }
+
             limits.extend(decision.obligations.keys().cloned());
             allowed = Some((context, decision));
         }
     }
 
-    /// Warns about each limit that applies to some tool, and that none of those tools has an argument for.
+    /// Warns about each limit that matches no argument of the tools it applies to, and each `--map` path that no tool
+    /// declares.
     pub fn warn_of_unreached_limits(&self) {
         let tools = lock(&self.tools).clone();
         let mut limited_tools = BTreeMap::<String, Vec<&Declared>>::new();

@@ -1,8 +1,9 @@
 //! The work that the server may be doing. A job is open from an allowed call until the server shows that it has ended.
 //!
-//! A cancellation shows nothing. A server that obeys it sends no response, and neither does one that ignores it and
-//! works on. So a ping follows each of ours. Once that is answered, the server has read the cancellation and kept
-//! silent, and only its exit can show that the call has ended.
+//! Sending a cancellation does not prove that the work has ended: a server that obeys it sends no response, and neither
+//! does a server that ignores it and keeps working. So the guard sends a ping after each cancellation. Once the ping is
+//! answered, the server has read the cancellation without responding to the call, and only its exit can prove that the
+//! call has ended.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -14,17 +15,18 @@ use super::calls::key;
 use super::message::{Object, single_line};
 use althing::Context;
 
-/// The time that the server gets to end a job after a stop, before it is ended itself.
+/// How long the server gets to end a cancelled job before the wrapper stops the server.
 pub const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 
 const FINAL_STATUSES: [&str; 3] = ["completed", "failed", "cancelled"];
 
-/// The start of the ids of the requests that follow a job, after the guard's own prefix.
+/// The id prefix of the requests that cancel or poll a job. It follows the guard's own prefix.
 pub const REQUEST_PREFIX: &str = "job-";
 
 struct Job {
     context: Context,
-    /// Since 2026-07-28, each request carries the protocol version and the client's capabilities.
+    /// The call's protocol metadata. Since MCP 2026-07-28, each request carries the protocol version and the client's
+    /// capabilities.
     meta: Map<String, Value>,
     handle: Handle,
     cancelled_at: Option<Instant>,
@@ -40,7 +42,7 @@ impl Job {
     }
 }
 
-/// How the server knows a job.
+/// How the server identifies a job.
 enum Handle {
     Request(Box<RawValue>),
     Task(String),
@@ -73,8 +75,8 @@ impl Jobs {
         self.requests.entry(key(id)).or_default().push(job);
     }
 
-    /// Takes a response, which may turn a call into a task. `is_last` is false while other requests with its id await
-    /// theirs, because then it may be any one's.
+    /// Handles a response, which may turn a call into a task. `is_last` is false while other requests with the same id
+    /// are pending; their jobs all stay open, because the response could belong to any of them.
     pub fn answered(&mut self, id: &RawValue, result: &Object<'_>, is_last: bool) {
         let key = key(id);
         let calls = self.requests.get(&key).and_then(|calls| calls.last());
@@ -95,7 +97,8 @@ impl Jobs {
         self.take_status(&result.object("task").unwrap_or_default());
     }
 
-    /// Takes the response to one of the requests that [`cancel`](Self::cancel) made. An error answers a ping too.
+    /// Handles the response to a request that [`cancel`](Self::cancel) made. An error also counts as an answer to a
+    /// ping.
     pub fn take_own_response(&mut self, id: &str, result: &Object<'_>) {
         for job in self.requests.values_mut().flatten() {
             job.awaited_ping.take_if(|ping| ping == id);
@@ -103,7 +106,7 @@ impl Jobs {
         self.take_status(result);
     }
 
-    /// Takes what a result or a notification says of a task.
+    /// Closes a task's job if a result or notification reports a final status.
     pub fn take_status(&mut self, task: &Object<'_>) {
         let status = task.text("status").unwrap_or_default();
         if let Some(id) = task.text("taskId")
@@ -135,12 +138,14 @@ impl Jobs {
             .values_mut()
             .flatten()
             .chain(self.tasks.values_mut());
+
         let mut lines = String::new();
         for job in jobs.filter(|job| job.context == *context) {
             let is_first = job.cancelled_at.is_none();
             job.cancelled_at.get_or_insert_with(Instant::now);
             self.own_requests += 1;
             let request_id = format!("{own_id}{REQUEST_PREFIX}{}", self.own_requests);
+
             match &job.handle {
                 Handle::Request(id) if is_first => {
                     let params =
@@ -170,6 +175,7 @@ impl Jobs {
                 }
             }
         }
+
         lines
     }
 
@@ -178,7 +184,7 @@ impl Jobs {
         self.all().any(Job::is_silent)
     }
 
-    /// Returns whether a job is still open after its time to end.
+    /// Returns whether a cancelled job is still open after `CANCEL_TIMEOUT`.
     pub fn is_overdue(&self) -> bool {
         let mut cancelled = self.all().filter_map(|job| job.cancelled_at);
         cancelled.any(|at| at.elapsed() > CANCEL_TIMEOUT)
@@ -189,7 +195,7 @@ impl Jobs {
 pub fn created_task(result: &Object<'_>) -> Option<String> {
     match result.text("resultType").as_deref() {
         Some("task") => result.text("taskId"),
-        // The form of 2025-11-25.
+        // The format of MCP 2025-11-25.
         _ => result.object("task").unwrap_or_default().text("taskId"),
     }
 }

@@ -1,7 +1,8 @@
-//! One lease for each grant that has allowed a call. It ends once the grant no longer allows and its jobs have ended.
+//! One lease for each grant that has allowed a call. The lease ends once the grant no longer allows the agent and its
+//! jobs have ended.
 //!
-//! After a stop, the guard cancels the jobs that are denied now, and after a long outage it cancels all of them. If
-//! one stays open, the server is ended. An idle server does no work, so it survives any outage.
+//! After a stop, the guard cancels the jobs that are denied, and after a long outage it cancels all of them. If a job
+//! stays open, the wrapper stops the server. An idle server does no work, so it survives any outage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -32,7 +33,8 @@ pub enum Interruption {
 }
 
 impl Guard {
-    /// Call this before an allowed call is forwarded. Returns whether it has taken a new lease.
+    /// Takes a lease on the decision's grant if there is none yet, and returns whether it did. Call this before
+    /// forwarding an allowed call.
     pub fn hold(
         self: &Arc<Self>,
         context: &Context,
@@ -71,7 +73,7 @@ impl Guard {
                 if decision.allowed && decision.grant == grant {
                     continue;
                 }
-                // Another grant may allow the first call, but not all that this one did.
+                // Another grant may allow the call that took this lease but not the other open jobs, so check each job.
                 if guard.cancel_denied_jobs() {
                     pause = POLL;
                 } else if !decision.allowed && guard.end_if_idle(grant, decision.cause()) {
@@ -93,7 +95,8 @@ impl Guard {
         }
     }
 
-    /// Cancels the open jobs that get no decision now. Those under a grant with a longer freshness limit may get one.
+    /// Cancels the open jobs whose check fails. A job under a grant with a longer freshness limit may still get a
+    /// decision.
     fn cancel_undecided_jobs(self: &Arc<Self>) {
         let contexts = lock(&self.jobs).contexts();
         for context in contexts {
@@ -106,12 +109,14 @@ impl Guard {
     fn cancel_for_outage(self: &Arc<Self>, context: &Context, problem: String) {
         lock(&self.leases).interruption = Some(Interruption::Unavailable(problem));
         let lines = lock(&self.jobs).cancel(context, &self.own_id);
-        // A write to a server that no longer reads would block the caller, which has to end that server.
+        // Write on another thread: a server that has stopped reading would block the caller, which must stay free to
+        // stop that server.
         let guard = Arc::clone(self);
         thread::spawn(move || guard.send(&lines));
     }
 
-    /// Cancels the open jobs that are denied now. Returns whether there are any, or may be.
+    /// Cancels the open jobs that are denied. Returns true if any job is denied, or could not be checked or given a
+    /// lease.
     fn cancel_denied_jobs(self: &Arc<Self>) -> bool {
         let contexts = lock(&self.jobs).contexts();
         let mut has_any = false;
@@ -126,7 +131,7 @@ impl Guard {
                     lock(&self.leases).interruption =
                         Some(Interruption::Denied(Box::new(decision)));
                     let lines = lock(&self.jobs).cancel(&context, &self.own_id);
-                    // A server that does not take them is ended, like one that ignores them.
+                    // Ignore a failed write: the job then becomes overdue, and the wrapper stops the server.
                     let _ = self.send(&lines);
                 }
                 Err(_) => has_any = true,
@@ -160,7 +165,7 @@ impl Guard {
         if !lock(&self.jobs).has_silent_call() {
             return None;
         }
-        // A write to a server that no longer reads would hold the lock forever.
+        // Don't wait for the lock: a write to a server that has stopped reading holds it forever.
         self.server.try_lock().ok()?.take();
         lock(&self.leases).interruption.clone()
     }
@@ -173,14 +178,14 @@ impl Guard {
         lock(&self.leases).interruption.clone()
     }
 
-    /// Call this if the server has survived SIGKILL.
+    /// Keeps the leases from expiring. Call this if the server has survived SIGKILL.
     pub fn withdraw_terms(&self) {
         for lease in self.close_leases() {
             lease::withdraw_term(&self.authority, lease);
         }
     }
 
-    /// Call this once the server is gone.
+    /// Ends all leases. Call this once the server is gone.
     pub fn end_leases(&self, cause: &str, is_denied: bool) {
         for lease in self.close_leases() {
             lease::end(&self.authority, lease, cause, is_denied);

@@ -1,4 +1,4 @@
-//! Strict parsing of a client's JSON-RPC message. Whatever a server might read differently is refused.
+//! Strict parsing of a client's JSON-RPC message. Anything that a server might parse differently is refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -19,7 +19,8 @@ impl<'a> Object<'a> {
             .map_err(|error| format!("expected one JSON object, and no batch: {error}"))
     }
 
-    /// A field that is not null. Another letter case is an error, because Go's parser would accept it.
+    /// Returns a field unless it is null. A key that differs only in case is an error, because Go's parser would accept
+    /// it.
     pub fn get(&self, name: &str) -> Result<Option<&'a RawValue>, String> {
         let wanted = folded(name);
         if let Some(key) = self
@@ -44,7 +45,8 @@ impl<'a> Object<'a> {
         self.get(name)?.map(|value| scalar(name, value)).transpose()
     }
 
-    /// A field as the client will read it from the server, whatever other keys there are.
+    /// Returns the non-null field with exactly this name, ignoring keys that differ in case, as a client reads a
+    /// server's message.
     pub fn exact(&self, name: &str) -> Option<&'a RawValue> {
         self.0
             .get(name)
@@ -75,7 +77,8 @@ pub fn scalar(name: &str, value: &RawValue) -> Result<String, String> {
     }
 }
 
-/// Through upper case, so that `ſ` matches `s` as it does in Go. C parsers end a key at NUL.
+/// Normalizes a key for comparison. Uppercases it first, so that `ſ` matches `s` as in Go, and cuts it at NUL, as C
+/// parsers do.
 pub fn folded(key: &str) -> String {
     let key = key.split('\0').next().unwrap_or_default();
     key.to_uppercase().to_lowercase()
@@ -88,7 +91,8 @@ pub fn check_keys(text: &str) -> Result<(), String> {
         .map_err(|error| error.to_string())
 }
 
-/// Valid JSON without any character that a line reader could split it at, such as Python's at a carriage return.
+/// Turns JSON into one line, replacing the characters that a reader might take for a line break. Python, for example,
+/// splits lines at a carriage return.
 pub fn single_line(json: &str) -> String {
     let mut line = json.trim().replace('\r', " ");
     for (separator, escape) in [

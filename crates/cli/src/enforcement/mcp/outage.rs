@@ -1,6 +1,6 @@
 //! Tells when a session has gone without decisions for longer than its tolerance.
 //!
-//! A lease asks only once per renewal, so that much of a silence may have passed before the outage began.
+//! A lease may check only once per renewal period, so up to one period of silence may predate the outage.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use althing_hosting::internal::RENEWAL;
 
 pub struct Contact {
     tolerance: Duration,
-    /// The time since the last decision or, after a failure, the least that the outage has lasted.
+    /// The time since the last decision or, after a failed check, a lower bound on the length of the outage.
     silence: Duration,
-    /// Why the last check gave none.
+    /// Why the last check failed, if it did.
     failure: Option<String>,
 }
 
@@ -42,7 +42,7 @@ impl Contact {
         self.silence += time;
     }
 
-    /// What is wrong, once the tolerance has run out.
+    /// The cause of the outage, once it has outlasted the tolerance.
     pub fn outage(&self) -> Option<String> {
         if let Some(failure) = &self.failure {
             return (self.silence >= self.tolerance).then(|| failure.clone());

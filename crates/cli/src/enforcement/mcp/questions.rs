@@ -8,7 +8,8 @@ use super::calls::{key, remember};
 use super::message::Object;
 use althing::Digest;
 
-/// A call's identity and a key of its `inputRequests`. Before 2026-07-28, only the id of the server's request.
+/// Identifies a form: a call's identity and a key of its `inputRequests`. Before MCP 2026-07-28, only the id of the
+/// server's request.
 type Name = (Option<Digest>, String);
 
 #[derive(Default)]
@@ -27,7 +28,7 @@ impl Questions {
         self.add((None, key(id)), request);
     }
 
-    /// The fields that `inputResponses` leaves to the server.
+    /// The form fields that `inputResponses` omits, and so leaves to the server.
     pub fn omitted_in(&self, call: Digest, answers: Option<&RawValue>) -> Vec<String> {
         let answers = answers.and_then(|answers| Object::parse(answers.get()).ok());
         let omitted = answers
@@ -40,7 +41,7 @@ impl Questions {
         omitted.flatten().collect()
     }
 
-    /// The fields that the response to a request of the server leaves to it.
+    /// The form fields that the client's response to the server's request `id` omits.
     pub fn omitted_by(&self, id: &RawValue, answer: &Object<'_>) -> Vec<String> {
         self.omitted(&(None, key(id)), answer)
     }

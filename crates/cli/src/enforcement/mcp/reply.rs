@@ -101,7 +101,8 @@ impl<'de> Visitor<'de> for Ids<'_> {
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<(), A::Error> {
         while let Some(key) = fields.next_key::<String>()? {
             match key.as_str() {
-                // The id of a response is the server's, and means another request to the client.
+                // This is a response, so its id belongs to the server. The client would match a reply to a different
+                // request.
                 "result" | "error" => {
                     self.0.clear();
                     break;

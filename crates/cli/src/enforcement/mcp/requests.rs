@@ -18,7 +18,7 @@ use althing::{Context, Digest};
 
 const MAX_MESSAGE_BYTES: usize = 32 << 20;
 
-/// The longest wait for one page of the server's tools, and the most pages.
+/// The timeout for one page of the server's tool listing.
 const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_PAGES: usize = 100;
 
@@ -54,7 +54,7 @@ impl Requests {
         }
     }
 
-    /// Closes the server's input when the client's ends.
+    /// Relays the client's messages, and closes the server's input when the client's input ends.
     pub fn relay(mut self) -> io::Result<()> {
         let outcome = self.relay_lines();
         lock(&self.guard.server).take();
@@ -71,7 +71,7 @@ impl Requests {
                 return Ok(());
             }
             if read == MAX_MESSAGE_BYTES && !line.ends_with(b"\n") {
-                // The TypeScript client writes the id last.
+                // Read on to find the id, which the TypeScript client writes last.
                 let mut rest = RestOfLine(Some(&mut client));
                 let message = BufReader::new(line.as_slice().chain(&mut rest));
                 Refusal::Invalid("it is larger than 32 MiB".to_owned()).answer(message)?;
@@ -85,21 +85,24 @@ impl Requests {
         }
     }
 
-    /// Returns the line for the server.
+    /// Checks and records one message from the client, and returns the line to send to the server.
     fn admit(&mut self, line: &[u8]) -> Result<String, Refusal> {
         let guard = Arc::clone(&self.guard);
         let _admitting = lock(&guard.admitting);
+
         let text = str::from_utf8(line).map_err(|error| error.to_string())?;
         let message = Object::parse(text)?;
         check_keys(text)?;
         let id = message.get("id")?;
-        // Without a method, it responds to a request of the server, which then gets the refusal.
+
+        // A message without a method answers a request from the server, so any refusal goes to the server.
         let Some(method) = message.scalar("method")? else {
             return match (self.check_elicited(&message), id) {
                 (Err(refusal), Some(id)) => Ok(refusal.response(id)),
                 (checked, _) => checked.map(|()| single_line(text)),
             };
         };
+
         let is_unchecked =
             UNCHECKED.contains(&method.as_str()) || method.starts_with("notifications/");
         if !is_unchecked && id.is_none() {
@@ -109,6 +112,7 @@ impl Requests {
                     .into(),
             );
         }
+
         let call = match method.as_str() {
             _ if is_unchecked => None,
             "tools/call" => Some(self.call_tool(&message.object("params")?)?),
@@ -122,6 +126,7 @@ impl Requests {
             }
             _ => Some(self.call_method(&method, &message)?),
         };
+
         if let Some(id) = id {
             // A request about a task starts no work of its own.
             if let Some(call) = call.as_ref().filter(|_| !method.starts_with("tasks/")) {
@@ -133,7 +138,8 @@ impl Requests {
         Ok(single_line(text))
     }
 
-    /// Before 2026-07-28, a server asks for input with a request of its own. That names no call, so all must allow the answer.
+    /// Checks the client's answer to a form. Before MCP 2026-07-28, a server asks for input with its own request, which
+    /// names no call, so the answer must be allowed for every call in progress.
     fn check_elicited(&self, response: &Object<'_>) -> Result<(), Refusal> {
         let result = response.object("result")?;
         let (Some(id), Some(action)) = (response.get("id")?, result.scalar("action")?) else {
@@ -142,6 +148,7 @@ impl Requests {
         if action == "decline" || action == "cancel" {
             return Ok(());
         }
+
         let answers = result.get("content")?;
         let unanswered = lock(&self.guard.questions).omitted_by(id, &result);
         let (calls, mut with_amount) = (lock(&self.guard.calls).in_progress(), None);
@@ -151,6 +158,7 @@ impl Requests {
                 with_amount = Some(Call { context, ..call });
             }
         }
+
         with_amount.map_or(Ok(()), |call| {
             self.record(&call, answers).map_err(Refusal::Denied)
         })
@@ -168,10 +176,12 @@ impl Requests {
             unanswered: lock(&self.guard.questions).omitted_in(identity(params)?, answers),
             declared: None,
         };
+
         let guard = Arc::clone(&self.guard);
         let deny = |text| Refusal::denied(text, takes_tool_result("tools/call", params));
         let base = guard.context_for(&tool).map_err(deny)?;
         let judged = guard.judge(&base, input, || self.declared(&tool, params));
+
         let (call, is_retry) = self.identify("tools/call", judged.map_err(deny)?, params)?;
         if !is_retry {
             self.record(&call, arguments).map_err(deny)?;
@@ -209,6 +219,7 @@ impl Requests {
                 call
             }
         };
+
         let answers = message.object("params")?.get("inputResponses")?;
         let unanswered = lock(&self.guard.questions).omitted_in(origin.identity, answers);
         let call = Call {
@@ -217,14 +228,15 @@ impl Requests {
             identity: origin.identity,
             takes_tool_result: false,
         };
-        // The first record does not show an amount that is stated only now.
+
+        // The answers state an amount that the original call's record lacks, so record the call again.
         if call.context != origin.context {
             self.record(&call, answers).map_err(Refusal::Denied)?;
         }
         Ok(call)
     }
 
-    /// A subscription to a task delivers what `tasks/get` would.
+    /// Checks a subscription to tasks like `tasks/get`, because it delivers the same data.
     fn listen(&self, message: &Object<'_>) -> Result<(), Refusal> {
         let filter = message.object("params")?.object("notifications")?;
         let tasks = filter.get("taskIds")?.map_or("[]", RawValue::get);
@@ -251,7 +263,7 @@ impl Requests {
         judged.map_err(Refusal::Denied)
     }
 
-    /// Also returns whether the request is a retry that the server asked for.
+    /// Builds the `Call` for a request, and returns whether the request is a retry that the server asked for.
     fn identify(
         &self,
         method: &str,
@@ -270,7 +282,7 @@ impl Requests {
         Ok((call, is_retry))
     }
 
-    /// Recorded before it is forwarded, so that no crash leaves an action without a record.
+    /// Records a call. This happens before forwarding, so that a crash can't leave an action without a record.
     fn record(&self, call: &Call, input: Option<&RawValue>) -> Result<(), String> {
         let Guard {
             authority, agent, ..
@@ -280,7 +292,8 @@ impl Requests {
         recorded.map_err(|error| failed("record", &error.message))
     }
 
-    /// A client need not list the tools before it calls one, so the guard does if necessary.
+    /// Returns a tool's declared arguments. A client need not list the tools before it calls one, so the guard lists
+    /// them if necessary.
     fn declared(&mut self, tool: &str, params: &Object<'_>) -> Option<Declared> {
         if !lock(&self.guard.tools).contains_key(tool) {
             self.list_tools(params);
@@ -293,12 +306,14 @@ impl Requests {
         if self.is_awaiting_page {
             self.pages.try_recv().ok()?;
         }
+
         // Since 2026-07-28, each request carries the protocol version and the client's capabilities.
         let meta = params.get("_meta").ok().flatten();
         let meta = meta.and_then(|meta| serde_json::from_str::<Map<_, _>>(meta.get()).ok());
         let mut meta = meta.unwrap_or_default();
         meta.remove("progressToken");
         let mut params = json!({"_meta": meta});
+
         for _ in 0..MAX_PAGES {
             self.own_requests += 1;
             let id = format!("{}{}", self.guard.own_id, self.own_requests);
@@ -313,7 +328,8 @@ impl Requests {
     }
 }
 
-/// A client that asks for a task, as in 2025-11-25, accepts only a task or a protocol error.
+/// Whether a refusal can be sent as a tool result. A client that asks for a task, as in MCP 2025-11-25, accepts only a
+/// task or a protocol error.
 fn takes_tool_result(method: &str, params: &Object<'_>) -> bool {
     method == "tools/call" && params.exact("task").is_none()
 }

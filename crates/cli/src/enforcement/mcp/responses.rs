@@ -39,7 +39,7 @@ impl Responses {
         }
     }
 
-    /// Whole lines only, so that a denial never lands inside a response.
+    /// Relays the server's output in whole lines, so that a denial is never written in the middle of a response.
     pub fn relay(mut self, server: ChildStdout) -> io::Result<()> {
         let (mut server, mut line) = (BufReader::new(server), Vec::new());
         while server.read_until(b'\n', &mut line)? > 0 {
@@ -68,6 +68,7 @@ impl Responses {
             }
             return Ok(false);
         }
+
         match (message.text("method").as_deref(), message.exact("id")) {
             (None, Some(id)) => self.response_passes(id, message),
             (Some("notifications/tasks" | "notifications/tasks/status"), _) => {
@@ -85,7 +86,8 @@ impl Responses {
         }
     }
 
-    /// It could be the result of any call: the Python client reads `NaN`, for example.
+    /// A line that we can't parse may still be any call's result (the Python client accepts `NaN`, for example), so it
+    /// passes only if all calls in progress are allowed.
     fn unreadable_line_passes(&mut self) -> bool {
         let calls = lock(&self.guard.calls).in_progress();
         calls
@@ -95,18 +97,20 @@ impl Responses {
 
     fn response_passes(&mut self, id: &RawValue, message: &Object<'_>) -> io::Result<bool> {
         let pending = lock(&self.guard.calls).answered(id).unwrap_or_default();
-        // Also if the result is withheld: a task that the client never hears of still runs.
+        // Track the job even if the result is withheld: a task that the client never hears of still runs.
         let result = message.object("result").unwrap_or_default();
         lock(&self.guard.jobs).answered(id, &result, pending.is_last());
         if pending.is_listing {
             self.read_listing(message);
         }
+
         for call in &pending.calls {
             if let Some(text) = self.objection(&call.context) {
                 let refusal = Refusal::denied(text, call.takes_tool_result);
                 return refusal.send(id).map(|()| false);
             }
         }
+
         if let Some(call) = pending.calls.into_iter().next_back() {
             self.expect_follow_ups(call, &result);
         }
@@ -133,6 +137,7 @@ impl Responses {
         if let Some(call) = &origin {
             lock(&self.guard.questions).asked_in(call.identity, params);
         }
+
         let context = origin.map_or_else(
             || self.guard.context_for("tasks/get"),
             |call| Ok(call.context),
@@ -140,6 +145,7 @@ impl Responses {
         let Some(text) = context.map_or_else(Some, |context| self.objection(&context)) else {
             return Ok(true);
         };
+
         // Ends the subscription, whose client would otherwise wait forever.
         let meta = params.object("_meta").unwrap_or_default();
         if let Some(id) = meta.exact("io.modelcontextprotocol/subscriptionId")
@@ -173,7 +179,7 @@ impl Responses {
         ))
     }
 
-    /// Returns the cursor of the next page.
+    /// Stores the tools in one page of a listing, and returns the cursor of the next page.
     fn read_listing(&mut self, message: &Object<'_>) -> Option<Value> {
         let listing: Value = serde_json::from_str(message.exact("result")?.get()).ok()?;
         lock(&self.guard.tools).extend(catalog::tools(&listing));

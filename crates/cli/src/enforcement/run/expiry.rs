@@ -1,4 +1,4 @@
-//! Staying for a dead predecessor's lease to expire, as after a quick reboot.
+//! Delays the wrapper's exit until a dead predecessor's lease has expired, for example after a quick reboot.
 //!
 //! Without a server, no process would be left to sign that the lease has ended, and the member would stay "still
 //! running".
@@ -12,7 +12,7 @@ use crate::enforcement::warnings::warn;
 use althing::Seconds;
 use althing_hosting::internal::EnforcementPoints;
 
-/// A supervisor is waiting for the wrapper's exit code.
+/// The longest delay. It is short because a supervisor is waiting for the wrapper's exit code.
 const LONGEST: Duration = Duration::from_secs(60);
 
 /// Returns once no counted lease is about to expire, or at a signal.

@@ -1,4 +1,5 @@
-//! The log of `run --resume`. It has every start, stop and new reason to wait, so its last line is always true.
+//! The log of `run --resume`. It has every start, stop and new reason to wait, so its last line shows the current
+//! state.
 //!
 //! Its lines are never wrapped, because log collectors take each line for one event.
 
@@ -16,7 +17,7 @@ pub(super) struct ResumeLog {
     is_on: bool,
     /// What the log last gave as the reason to wait.
     obstacle: Option<String>,
-    /// What it last said about the files.
+    /// What the log last said about the files.
     files: Option<String>,
 }
 

@@ -16,7 +16,7 @@ use althing_views::wording::model_files::changed_files;
 /// A denial or an outage, both as the wrapper's error and as words for the log of `--resume`.
 pub(super) struct Obstacle {
     pub error: CliError,
-    /// In a few words, and escaped.
+    /// The reason in a few words, escaped for the terminal.
     pub reason: String,
     /// How denied files differ from the approved ones.
     pub files: Option<String>,
@@ -127,7 +127,8 @@ impl Obstacle {
         }
     }
 
-    /// What tells one obstacle from another. The message of an outage may count its seconds, so its code is used.
+    /// A key for telling whether the obstacle has changed. An outage uses its code, because its message may include the
+    /// elapsed time.
     pub fn identity(&self) -> &str {
         match self.error.exit {
             ExitReason::Refused => &self.reason,

@@ -1,4 +1,4 @@
-//! Tells the installation that `run --resume` is holding its command down, so that the status can show it.
+//! Tells the installation that `run --resume` is waiting to start its command, so that the status can show it.
 
 use std::time::Instant;
 
@@ -63,7 +63,8 @@ impl<'a> WaitReporter<'a> {
     }
 
     fn send(&self, wrapper: &WaitingWrapper) {
-        // The wrapper's log has the cause anyway. A lost report is renewed, and a lost end is forgotten in time.
+        // Failure is harmless: the wrapper's log has the cause, a lost report is sent again, and a stale report
+        // expires.
         let _ = self.authority.note_waiting(self.id, wrapper);
     }
 }

@@ -1,4 +1,4 @@
-//! Checks that a server answers. It decides; this side adds only its own operator's freshness limit.
+//! Checks against a remote server. The server decides; the client only adds the local operator's freshness limit.
 
 use serde::Deserialize as _;
 use serde_json::Value;
@@ -12,7 +12,7 @@ use althing::{Context, GrantKind, Seconds, Subject};
 use althing_views::layout::{duration, elapsed};
 
 impl Server {
-    /// Asks a wrapper's question, in which an agent's delegations count too.
+    /// Runs a wrapper's check, in which an agent's delegations count too.
     pub fn decide(
         &self,
         kind: GrantKind,
@@ -24,7 +24,7 @@ impl Server {
             asked.push(("delegations", true.to_string()));
         }
         match self.check(asked) {
-            // An older server does not know that parameter. Any other error is the answer.
+            // An older server rejects the `delegations` parameter. Any other error is returned as it is.
             Err(error) if kind == GrantKind::Agent && error.code == "request.query" => {
                 self.ask_older_server(subject, context)
             }
@@ -38,6 +38,7 @@ impl Server {
             let checked = self.check(query(kind, agent, context));
             checked.map(|(decision, _)| decision)
         };
+
         match ask(None) {
             Ok(decision) if decision.kind != GrantKind::Model => Ok(decision),
             // The server knows no agent of this name.
@@ -59,7 +60,7 @@ impl Server {
         }
     }
 
-    /// Returns the answer, also as the server's JSON. A yes that is too stale for this machine is an error.
+    /// Returns the decision and the server's JSON. An allowing decision that is too stale for this machine is an error.
     pub fn check(&self, query: Vec<(&'static str, String)>) -> Result<(Decision, Value), CliError> {
         let json = self.send("/v1/check", &query, None)?;
         let mut decision = Decision::deserialize(&json).map_err(|error| {
@@ -78,7 +79,7 @@ impl Server {
         let (Some(limit), Some(staleness)) = (self.max_staleness, decision.staleness()) else {
             return Ok(());
         };
-        // The age is rounded down, so an equal one is past the limit.
+        // The age is rounded down, so an age equal to the limit is already past it.
         if staleness < limit {
             return Ok(());
         }
@@ -98,7 +99,7 @@ impl Server {
         self.max_staleness
     }
 
-    /// Puts a denied question to the gate, which counts what it denies for all of the server's clients together.
+    /// Repeats a denied check at the server's gate, which counts the denials of all clients together.
     pub fn count_denial(&self, decision: &Decision) {
         let token = self.token();
         let header = token

@@ -62,7 +62,8 @@ impl GrantRow {
     }
 }
 
-/// Signs whatever the local keys can until nothing changes, and returns the resulting state.
+/// Signs proposals and ballots with the local keys until there is nothing left to sign, and returns the resulting
+/// state.
 pub(super) fn advance(
     args: &MigrateArgs,
     history: &History,
@@ -79,11 +80,13 @@ pub(super) fn advance(
     if names.is_empty() {
         return Ok(state);
     }
+
     let mut keys = names
         .iter()
         .map(|name| session.signer(name))
         .collect::<Result<Vec<_>, _>>()?;
     session.writable_node()?;
+
     loop {
         let mut signed = 0;
         for key in &mut keys {
@@ -95,7 +98,7 @@ pub(super) fn advance(
     }
 }
 
-/// Takes every step that one member can take now; returns how many.
+/// Signs every proposal and ballot that one member can sign at this point, and returns how many were recorded.
 fn round(
     args: &MigrateArgs,
     history: &History,
@@ -106,6 +109,7 @@ fn round(
     let now = session.signing_time()?.max(recorded.now);
     let state = recorded.settled(now);
     let member = key.member(&state)?;
+
     let (mut steps, mut shown) = (Vec::new(), String::new());
     for (_, _, step) in history.plan(&state, now.max(history.time()))? {
         let (verb, action): (_, &Action) = match &step {
@@ -130,9 +134,11 @@ fn round(
         );
         steps.push(step);
     }
+
     if !steps.is_empty() {
         session.confirm(&shown)?;
     }
+
     let (mut signed, mut is_over_budget) = (0, false);
     for step in steps {
         let intent = match step {
@@ -151,6 +157,7 @@ fn round(
             Err(error) => return Err(error),
         }
     }
+
     if is_over_budget {
         session.warn("a member has used today's statement budget; another member can continue, or repeat this tomorrow");
     }
