@@ -28,7 +28,7 @@ pub struct BlockChange {
     pub changed: bool,
     pub recorded: bool,
     pub warnings: Vec<String>,
-    /// Why a change that is in force is not in the records.
+    /// Why the change could not be recorded. It is in force regardless.
     #[serde(skip)]
     pub record_error: Option<RecordsError>,
 }
@@ -36,7 +36,8 @@ pub struct BlockChange {
 impl BlockChange {
     pub const SCHEMA: &'static str = "althing.block/1";
 
-    /// Warns of a block that stops nothing, because its name is unknown. It stays in force, since it may be meant.
+    /// Warns if the blocked subject has never had a grant, which suggests a typo. The block stays in force, because it
+    /// may be intended.
     pub fn check_name(&mut self, state: &State) {
         let mut kinds = GrantKind::ALL.iter();
         if !self.blocked || kinds.any(|kind| !state.grants.of(*kind, &self.subject).is_empty()) {
@@ -90,7 +91,7 @@ impl BlockOrder<'_> {
     }
 }
 
-/// The blocks in force. Who set them and why is not for other members to see.
+/// Returns the blocks in force. Other members don't get to see who set a block or why.
 pub fn visible(authorizer: &Authorizer, access: Access) -> Vec<Block> {
     let mut blocks = authorizer.blocks().to_vec();
     if access == Access::Foreign {

@@ -61,9 +61,9 @@ pub struct PlannedRow {
     pub draft: ProposalDraft,
     /// The owner's mail address, which is kept beside the ledger.
     pub address: Option<String>,
-    /// The cells that were not taken as written, and what was done instead.
+    /// Notes on the cells that were not used as written, and on what was done instead.
     pub notes: Vec<String>,
-    /// Whether it seems to sum up the other rows.
+    /// Whether the row looks like a totals row rather than a system.
     pub is_total: bool,
 }
 
@@ -132,7 +132,7 @@ pub struct ImportPlan {
 }
 
 impl ImportPlan {
-    /// Leaves out the rows that sum up the others, for an interface in which no row can be unticked.
+    /// Skips the totals rows. This is for interfaces in which the user can't deselect a row.
     #[must_use]
     pub fn without_totals(mut self) -> Self {
         for row in self.today.extract_if(.., |row| row.is_total) {
@@ -165,11 +165,13 @@ impl ImportPlan {
             reading: reading(register),
             ..Self::default()
         };
+
         for number in &register.lower_header_rows {
             let place = register.place(*number);
             plan.skipped
                 .push(format!("{place}: it is read as part of the header"));
         }
+
         let mut rows = Vec::from_iter(
             register
                 .rows
@@ -181,6 +183,7 @@ impl ImportPlan {
         rows.order_by(|((stage, _), _, cells)| {
             *stage == Stage::Retired && register.doubt(cells).is_none()
         });
+
         let read = Vec::from_iter(rows.iter().map(|(_, _, cells)| {
             Row::read(register, cells, day_first).map(|row| history.identify(register, row))
         }));
@@ -202,6 +205,7 @@ impl ImportPlan {
                 Ok(row) => listed.add(&history, row),
                 Err(_) => listed.add_unread(names.clone()),
             }
+
             if let Some(doubt) = register.doubt(cells) {
                 unreadable.extend(names.map(|name| (name, place.clone())));
                 let standing = row.as_ref().map_or("", |row| history.standing(row));
@@ -214,6 +218,7 @@ impl ImportPlan {
             if row.is_err() && stage != Stage::Retired {
                 unreadable.extend(names.clone().map(|name| (name, place.clone())));
             }
+
             let mut row = match (row, stage) {
                 (Ok(row), Stage::InUse | Stage::Retired) => row,
                 (Err(problem), Stage::InUse) => {
@@ -233,6 +238,7 @@ impl ImportPlan {
                     continue;
                 }
             };
+
             let earlier = seen.get(&row.key());
             let outcome = match (earlier, stage) {
                 (_, Stage::Retired) => {
@@ -267,6 +273,7 @@ impl ImportPlan {
                     _ => Some(history.update(&row, &terms.scope)),
                 },
             };
+
             history.note_name(&row.facts.name);
             seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
             match outcome.unwrap_or_else(|| {
@@ -291,7 +298,7 @@ impl ImportPlan {
                     proposal_id,
                     place: Some(place),
                 }),
-                // A use is revoked as a whole or not at all.
+                // All proposals for a row must fit in today's allowance, so that a use is never revoked in part.
                 Outcome::Propose(_, actions, _) if plan.today.len() + actions.len() > allowance => {
                     plan.deferred += 1;
                 }
@@ -304,6 +311,7 @@ impl ImportPlan {
                 }
             }
         }
+
         plan.missing = listed.missing(state, &history, now);
         plan
     }
@@ -365,7 +373,7 @@ impl ImportPlan {
     }
 }
 
-/// Which columns are read for what, and which are not.
+/// Describes which column each field is read from, and which columns are ignored.
 fn reading(register: &Register) -> String {
     let short = |heading: &str| escaped(&shortened(&one_line(heading), 60));
     let read = Field::ALL.into_iter().filter_map(|field| {
@@ -379,6 +387,7 @@ fn reading(register: &Register) -> String {
     if !register.other_sheets.is_empty() {
         text += &format!(" Only the sheet “{}” is read.", short(&register.sheet));
     }
+
     let header = &register.header;
     let unread = header.headings.iter().enumerate();
     let unread =
@@ -387,6 +396,7 @@ fn reading(register: &Register) -> String {
     if !unread.is_empty() {
         text += &format!(" These columns are ignored: {}.", shortened(&unread, 200));
     }
+
     let mut cells = register.rows.iter().flat_map(|(_, cells)| {
         header
             .positions

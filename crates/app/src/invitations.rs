@@ -73,7 +73,7 @@ pub struct Invitation {
     pub keys: Option<MemberKeys>,
     /// The hash of the link's secret.
     pub sha256: Digest,
-    /// Present if it is for a secretary, whom the ledger does not know.
+    /// Set if the invitation is for a secretary. Secretaries are not recorded in the ledger.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secretary: Option<Appointment>,
 }
@@ -95,7 +95,7 @@ pub fn spoken(digest: &Digest) -> String {
 }
 
 impl Invitation {
-    /// 96 bits over everything that the admission takes from the claim, and the ledger.
+    /// A 96-bit hash of the ledger's id and of everything that the admission takes from the invitee's claim.
     pub fn fingerprint(&self, state: &State) -> Option<String> {
         let keys = self.keys.as_ref()?;
         let claim = json!([
@@ -132,7 +132,7 @@ impl Invitation {
             .map_or(self.name.as_str(), Name::as_str)
     }
 
-    /// Whether it brought this member here, whatever key they have by now.
+    /// Whether `member` was admitted through this invitation, even if their key has changed since.
     pub fn brought(&self, member: NodeId, state: &State) -> bool {
         self.keys.as_ref().is_some_and(|keys| keys.node == member)
             && self.secretary.is_none()
@@ -185,7 +185,8 @@ impl<'a> Invitations<'a> {
         Ok(content)
     }
 
-    /// The group's names, with those under which its founders were invited. A damaged file only loses the latter.
+    /// The group's names, plus the display names from its members' invitations. If the file is damaged, only the
+    /// ledger's names are used.
     pub fn names(&self) -> Names<'a> {
         let content = self.content().unwrap_or_default();
         let admitted = content.invitations.into_iter().filter(|invitation| {
@@ -209,10 +210,10 @@ impl<'a> Invitations<'a> {
             .ok_or(InvitationError::Unknown)
     }
 
-    /// Whom a typed name means: the member or invitee who is shown by it, or else someone new.
+    /// Resolves a typed name to the member or invitee with that display name, or else to a new person.
     ///
-    /// "Asa" is not "Åsa", so that inviting one never cancels the other's link. If the person `is_known` to be
-    /// here already, the accents may be left out.
+    /// "Asa" and "Åsa" are different people, so inviting one never cancels the other's link. If `is_known` says that
+    /// the person already exists, the accents may be left out.
     pub fn identify(
         &self,
         typed: &PersonName,
@@ -222,11 +223,13 @@ impl<'a> Invitations<'a> {
         let members = self.state.members.iter();
         let mut known =
             Vec::from_iter(members.map(|(node, member)| (member.name.clone(), names.person(node))));
+
         for invitation in self.list()? {
             if invitation.is_secretary() || !invitation.is_admitted(self.state) {
                 known.push((invitation.name.clone(), invitation.shown_name().to_owned()));
             }
         }
+
         let is_taken = known.iter().any(|(name, _)| *name == typed.name);
         // A name as the ledger spells it is never ambiguous.
         if is_taken && typed.display_name.is_none() {
@@ -238,6 +241,7 @@ impl<'a> Invitations<'a> {
                 ..typed.clone()
             });
         }
+
         if is_taken && !is_known {
             return Ok(typed.clone().made_distinct());
         }
@@ -291,7 +295,8 @@ impl<'a> Invitations<'a> {
         self.add(person, replaces, None, expires_at)
     }
 
-    /// As [`invite`](Self::invite), for a secretary. One of the same name stays until the new key is confirmed.
+    /// Like [`invite`](Self::invite), for a secretary. An existing secretary of the same name stays until the new key
+    /// is confirmed.
     pub fn invite_secretary(
         &self,
         person: &PersonName,
@@ -364,6 +369,7 @@ impl<'a> Invitations<'a> {
             let key = Some(keys.voting_key.fingerprint());
             let is_new = !self.state.members.knows_key(&keys.voting_key)
                 && all.iter().all(|other| other.key() != key);
+
             let invitation = all
                 .iter_mut()
                 .find(|invitation| invitation.has_secret(secret));
@@ -371,6 +377,7 @@ impl<'a> Invitations<'a> {
             if invitation.keys.is_some() {
                 return Err(InvitationError::Used);
             }
+
             let node = invitation
                 .replaces
                 .unwrap_or_else(|| NodeId::of_first_key(&keys.voting_key));
@@ -381,6 +388,7 @@ impl<'a> Invitations<'a> {
             {
                 return Err(InvitationError::Claim);
             }
+
             invitation.keys = Some(keys);
             Ok(())
         })

@@ -1,8 +1,8 @@
 //! What the command line and the server both do on an installation. Not a stable interface.
 //!
-//! `althing-hosting` has the node and knows no wording, and `althing-views` has the wording and knows no node. Whatever
-//! needs both belongs here, so that neither interface assembles it for itself. This crate has no HTTP, HTML or
-//! terminal code.
+//! `althing-hosting` has the node but no user-facing text, and `althing-views` has the text but no node. Code that
+//! needs both belongs here, so that the two interfaces don't duplicate it. This crate has no HTTP, HTML or terminal
+//! code.
 
 #[doc(hidden)]
 pub mod blocks;
@@ -29,7 +29,7 @@ pub mod webhook;
 #[doc(hidden)]
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Access {
-    /// One of its own users, who also sees its records, its unsent statements and the reasons for its blocks.
+    /// A user of this installation, who also sees its records, its unsent statements and the reasons for its blocks.
     Own,
     /// Another member of the group.
     Foreign,

@@ -1,7 +1,7 @@
 //! What the server has mailed to its own list of addresses, and whom it can't reach, kept in `LEDGER/mail.json`.
 //!
-//! The file is an array of the keys that every listed address has been sent, and releases read nothing but such an
-//! array. So whatever else there is to keep is one more string in it, which they take for an outdated key.
+//! The file is an array with the keys of the items that every listed address has been sent. Earlier releases can read
+//! only such an array, so all other state is encoded as one extra string, which they treat as an outdated key.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -15,11 +15,11 @@ use althing::side_files::MAIL;
 /// Starts the string that holds the JSON of [`Backlog`].
 const BACKLOG: &str = "backlog/1:";
 
-/// An address that is owed mail which could not be delivered.
+/// An address to which mail could not be delivered.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MailFailure {
     pub address: String,
-    /// The first of the failed attempts.
+    /// The time of the first failed attempt.
     pub since: Timestamp,
     /// Why the last attempt failed.
     pub error: String,
@@ -42,7 +42,7 @@ struct Backlog {
 }
 
 impl MailLog {
-    /// A damaged file counts as none, which costs one repeated message.
+    /// Reads the log. A damaged file is treated as missing, which at worst repeats a message.
     pub fn read(dir: &Path) -> io::Result<Self> {
         let mut keys: BTreeSet<String> = match MAIL.load(dir) {
             Ok(Some(keys)) => keys,
@@ -75,12 +75,12 @@ impl MailLog {
         MAIL.store(dir, &keys)
     }
 
-    /// The keys of what a listed address knows; `None` before its first mail.
+    /// The keys of the items that a listed address has been sent; `None` before its first mail.
     pub fn sent_to(&self, address: &str) -> Option<&BTreeSet<String>> {
         self.ahead.get(address).or(self.sent_to_all.as_ref())
     }
 
-    /// Notes that `address`, which is one of `listed`, now knows `keys`.
+    /// Records that `address`, which is one of `listed`, has been sent the items in `keys`.
     pub fn note_sent(&mut self, address: &str, keys: BTreeSet<String>, listed: &[&str]) {
         self.ahead.insert(address.to_owned(), keys.clone());
         self.ahead

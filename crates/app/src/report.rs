@@ -1,4 +1,4 @@
-//! Gathers what the report for an auditor is made of.
+//! Gathers the data for the auditor's report.
 
 use std::io;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! What an installation knows at one instant: the group's state, its names, the records and the health.
 //!
-//! A command, a request or a round of mail loads one [`Situation`], and asks it everything. The list of what needs
-//! attention comes from it (`status`), and so do the stops that nothing enforces (`switch_off`).
+//! Each command, request or round of mail loads one [`Situation`] and reads everything from it, including the alerts
+//! (`status`) and the unenforced stops (`switch_off`).
 
 use std::cell::OnceCell;
 use std::io;
@@ -21,7 +21,7 @@ use althing_views::wording::names::Names;
 
 pub struct Situation<'a> {
     pub node: &'a Node,
-    /// Has the installation's health, blocks and pending stops, which are always those of the present.
+    /// The source of the installation's health, blocks and pending stops. These are current even if `state` is past.
     pub authorizer: &'a Authorizer,
     /// The group, now or in the past.
     pub state: SettledState<'a>,
@@ -29,7 +29,7 @@ pub struct Situation<'a> {
     /// The only system that the reader has asked about.
     pub(crate) subject: Option<Subject>,
     cache: Option<&'a RecordCache>,
-    /// Read when they are first needed, since most pages do without them.
+    /// Loaded lazily, because most pages don't need the records.
     records: OnceCell<io::Result<Arc<UseCounts>>>,
 }
 
@@ -79,7 +79,7 @@ impl<'a> Situation<'a> {
     /// Leaves out the warnings about software, if the records show that none is connected. This reads the records.
     #[must_use]
     pub fn for_board(mut self) -> Self {
-        // Records that can't be read may hide some.
+        // If the records can't be read, assume that software is connected.
         let has_seen = self.records().map_or(true, |records| {
             let mut grants = self.state.grants.iter();
             !records.names.is_empty()
@@ -108,7 +108,7 @@ impl<'a> Situation<'a> {
         ledger_dir(self.node)
     }
 
-    /// The installation's records, the same for every reader. This waits for the disk.
+    /// The installation's records, the same for every reader. The first call blocks on disk I/O.
     pub fn records(&self) -> Result<&UseCounts, &io::Error> {
         let read = || {
             let empty = RecordCache::default();

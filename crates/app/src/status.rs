@@ -1,4 +1,4 @@
-//! The one status, which the terminal, `/v1/status`, *Today*, mail and the metrics show.
+//! The status that the terminal, `/v1/status`, *Today*, mail and the metrics all share.
 //!
 //! [`Status::of`] gathers what one reader may know, and [`Status::alerts`] lists what of that needs attention. The
 //! interfaces only filter that list and lay it out.
@@ -47,13 +47,13 @@ pub use sentences::cause_of_wait;
 pub use subject::SubjectStatus;
 pub use token::ExpiringToken;
 
-/// Who asks for the status.
+/// Who is asking for the status, and the context that the caller supplies.
 pub struct Inquiry<'a> {
     pub vocabulary: Vocabulary<'a>,
     /// The member whose vote is "your vote".
     pub member: Option<NodeId>,
     pub access: Access,
-    /// The server owns the token file, so the caller looks them up.
+    /// The caller supplies the expiring tokens, because the token file belongs to the server.
     pub expiring_tokens: Vec<ExpiringToken>,
     /// Where the Python package keeps the records that it has not delivered.
     pub state_directory: Option<&'a Path>,
@@ -132,7 +132,7 @@ impl<'a> Status<'a> {
 
         let points = EnforcementPoints::of(node);
         let confirmations = match &situation.subject {
-            // Every member would seem to be silent.
+            // This installation receives no confirmations, so every member would wrongly appear silent.
             _ if !points.receives_confirmations(authorizer.state()) => Vec::new(),
             Some(subject) => points.recent_stops_of(authorizer, subject),
             None => points.recent_stops(authorizer),
@@ -164,7 +164,7 @@ impl<'a> Status<'a> {
         })
     }
 
-    /// What this installation has refused lately. A gate that refuses is doing its job, so this is only information.
+    /// The recent refusals at this installation. They are not alerts, because a gate that refuses is doing its job.
     pub fn refusals(&self, only: Option<&Subject>) -> Vec<Refusal> {
         match self.own.records {
             Some(records) => Refusal::all(self.situation.authorizer, records, only),
@@ -172,7 +172,7 @@ impl<'a> Status<'a> {
         }
     }
 
-    /// The wrappers that wait although their subject may run. That is an outage which the group has not asked for.
+    /// The wrappers that are waiting although their subject may run. Each is an outage that the group did not decide.
     pub fn held_down(&self) -> impl Iterator<Item = &WaitingWrapper> {
         self.own.waiting.iter().filter(|wrapper| {
             let standing = self
@@ -183,7 +183,7 @@ impl<'a> Status<'a> {
         })
     }
 
-    /// Whether a pending stop knows more about `vote` than the ledger does, so that the ledger's count would mislead.
+    /// Whether a pending stop is ahead of the ledger's record of `vote`, so that the ledger's tally would mislead.
     pub fn is_outdated(&self, vote: &ProposalState) -> bool {
         self.pending_stops.iter().any(|stop| stop.is_ahead_of(vote))
     }
@@ -203,7 +203,7 @@ impl<'a> OwnFacts<'a> {
             node, authorizer, ..
         } = situation;
 
-        // `althing leases` and the server's log report the files that can't be read.
+        // Read errors are ignored here, because `althing leases` and the server's log report them.
         let points = EnforcementPoints::of(node);
         let mut leases = points.leases().unwrap_or_default();
         leases.retain(|lease| lease.needs_operator());
@@ -270,7 +270,8 @@ fn overdue_anchor(situation: &Situation<'_>, account: &Completeness) -> Option<R
     is_overdue.then_some(RecordGap::Unanchored { count, since })
 }
 
-/// Accounts for the installation's records. It names no member, whose anchors might be those of another machine.
+/// Checks how complete the installation's records are. No member is passed, because a member's anchors might come from
+/// another machine.
 fn completeness(
     situation: &Situation<'_>,
     state_directory: Option<&Path>,

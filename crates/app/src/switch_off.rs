@@ -1,6 +1,6 @@
 //! The stops that nothing is known to enforce, from the ledger, the members' confirmations and the records.
 //!
-//! The status, the pages, the inventory, mail and the report all ask here, so that they agree.
+//! The status, the pages, the inventory, mail and the report all use this module, so that they agree.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -17,14 +17,15 @@ fn keeps_inventory(state: &State) -> bool {
 }
 
 impl Situation<'_> {
-    /// The latest ending that is in force for each use, or `only` for those of one subject.
+    /// For each use, the latest ending that is in force but not known to be enforced. `only` selects one subject.
     pub fn unenforced(&self, only: Option<&Subject>) -> Vec<StoppedUse> {
         self.keep_unenforced(StoppedUse::in_force(&self.state, &self.names, only))
     }
 
     /// The stops that need attention now, because nobody has recorded that the use is off.
     ///
-    /// Only the pages can record that. A group that keeps no inventory may never serve them, and would be warned for ever.
+    /// Only the web pages can record that. A group without an inventory may never serve the pages, so it gets no
+    /// warnings, which it could never clear.
     pub fn not_switched_off(&self) -> Vec<StoppedUse> {
         if !keeps_inventory(&self.state) {
             return Vec::new();
@@ -46,7 +47,8 @@ impl Situation<'_> {
         self.keep_unenforced(stopped.collect())
     }
 
-    /// The endings that no freeze or revocation names and whose time `is_wanted`, such as expiries and rejections.
+    /// The unenforced endings other than freezes and revocations, such as expiries and rejections, whose time satisfies
+    /// `is_wanted`.
     pub fn unenforced_without_stop(
         &self,
         is_wanted: impl Fn(Timestamp) -> bool,
@@ -57,7 +59,7 @@ impl Situation<'_> {
         self.keep_unenforced(ended)
     }
 
-    /// Those of the stops that apply to an unenforced use. A group that keeps no inventory has none.
+    /// The ids of those `stops` that apply to an unenforced use. Empty if the group keeps no inventory.
     pub fn unenforced_decisions(&self, stops: &[ConfirmedStop]) -> BTreeSet<ProposalId> {
         if !keeps_inventory(&self.state) {
             return BTreeSet::new();

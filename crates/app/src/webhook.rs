@@ -1,4 +1,4 @@
-//! How far the webhook has come, and why it is stuck, kept in `LEDGER/webhook.json`.
+//! The webhook's delivery progress and latest failure, kept in `LEDGER/webhook.json`.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -12,9 +12,10 @@ use althing::{Digest, Timestamp};
 /// What the receiver has accepted.
 #[derive(Serialize, Deserialize)]
 pub struct WebhookCursor {
-    /// Releases start over if this is not their address. Its path may be a secret.
+    /// The receiver's URL, whose path may be a secret. Earlier releases start over if it differs from the configured
+    /// URL.
     pub url: String,
-    /// The last entry.
+    /// The number of the last entry that was delivered.
     pub entry: u64,
     /// The host's term when it was delivered. Absent in files from earlier releases.
     pub term: Option<u64>,
@@ -32,7 +33,7 @@ pub struct WebhookCursor {
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WebhookFailure {
-    /// The first of the failed attempts.
+    /// The time of the first failed attempt.
     pub since: Timestamp,
     /// Why the last attempt failed.
     pub error: String,
@@ -41,7 +42,7 @@ pub struct WebhookFailure {
 }
 
 impl WebhookCursor {
-    /// A damaged file counts as none.
+    /// Reads the cursor. A damaged file is treated as missing.
     pub fn read(dir: &Path) -> io::Result<Option<Self>> {
         let text = WEBHOOK.read(dir)?;
         Ok(text.and_then(|text| serde_json::from_str(&text).ok()))
@@ -51,7 +52,7 @@ impl WebhookCursor {
         WEBHOOK.store(dir, self)
     }
 
-    /// Stores the outcome of the latest attempt. A failure that goes on keeps its start.
+    /// Stores the outcome of the latest attempt. A continuing failure keeps its original start time.
     pub fn note_outcome(dir: &Path, mut failure: Option<WebhookFailure>) -> io::Result<()> {
         let Some(mut cursor) = Self::read(dir)? else {
             return Ok(());
@@ -76,7 +77,8 @@ pub struct StuckWebhook {
 }
 
 impl StuckWebhook {
-    /// `head` is the number of the ledger's last entry. The server logs a file that can't be read.
+    /// Returns the current failure, if any. `head` is the number of the ledger's last entry. Read errors are ignored,
+    /// because the server logs them.
     pub fn find(dir: &Path, head: u64) -> Option<Self> {
         let cursor = WebhookCursor::read(dir).ok()??;
         Some(Self {

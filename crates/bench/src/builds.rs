@@ -1,4 +1,4 @@
-//! Other builds of the program, such as another profile or the last release, beside this one.
+//! Compares this build with other builds of the program, such as another profile or the last release.
 
 use std::path::{Path, PathBuf};
 

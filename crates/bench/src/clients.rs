@@ -12,10 +12,10 @@ use crate::{BARE_LOOP, Outcome, ROUNDS, bare_loop, compare, timed, writes_of};
 /// The number of clients.
 const CLIENTS: usize = 64;
 
-/// The number of records of each client in a turn.
+/// The number of records that each client sends per round.
 const REQUESTS: usize = 500;
 
-/// Has many clients record one prediction after the other, beside a loop that only makes the same writes.
+/// Times many clients that record predictions, compared with a loop that only makes the same disk writes.
 pub fn record() -> Outcome {
     let dir = with_grant()?;
     let mut serve = command(dir.path(), "serve --listen 127.0.0.1:0 --json")?;
@@ -32,6 +32,7 @@ fn measure(server: &mut Child, records: &Path) -> Outcome {
     BufReader::new(server.stdout.as_mut().ok_or("no output")?).read_line(&mut told)?;
     let address = told.split('"').find_map(|it| it.strip_prefix("http://"));
     let address = address.ok_or("the server did not start")?;
+
     let (mut syncs, mut seconds) = (0, 0.0);
     compare(
         &mut [("64 clients of `serve` record predictions", &mut || {
@@ -42,7 +43,8 @@ fn measure(server: &mut Child, records: &Path) -> Outcome {
             bare_loop(&writes[std::mem::replace(&mut syncs, writes.len())..])
         })],
     )?;
-    // Smaller groups would slow the loop down and flatter the ratio, so the rate goes with it.
+
+    // Print the rate too, because fewer records per sync would slow down the reference loop and flatter the ratio.
     let count = ROUNDS * CLIENTS * REQUESTS;
     let (rate, group) = (count as f64 / seconds, count / syncs);
     println!("| the same | | {rate:.0} records a second, {group} a sync |");
@@ -58,6 +60,7 @@ fn all_clients(address: &str) -> Outcome {
          content-type: application/json\r\ncontent-length: {}\r\n\r\n{body}",
         body.len()
     );
+
     let mut clients = Vec::new();
     for _ in 0..CLIENTS {
         let mut client = TcpStream::connect(address)?;
@@ -65,10 +68,11 @@ fn all_clients(address: &str) -> Outcome {
         client.write_all(request.as_bytes())?;
         clients.push(client);
     }
+
     let mut answer = vec![0; 4_096];
     for left in (0..REQUESTS).rev() {
         for client in &mut clients {
-            // So short an answer comes in one piece.
+            // The response is short enough to arrive in one read.
             let read = client.read(&mut answer)?;
             let text = str::from_utf8(&answer[..read])?;
             if !text.contains(" 200 ") || !text.contains("\"recorded\":1,\"denied\":0") {

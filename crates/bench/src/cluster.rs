@@ -19,7 +19,7 @@ const PROGRAM: &str = "althing-cluster";
 const VOTES: usize = 20;
 const WRAPPERS: usize = 5;
 
-/// One way.
+/// The one-way latency of the slow network.
 const DELAY: Duration = Duration::from_millis(200);
 
 /// Measures each fault in a cluster of its own.
@@ -33,13 +33,14 @@ pub fn measure() -> Outcome {
     stop_latency("200 ms between nodes", None)
 }
 
-/// The fourth node gets `signal`. Without one, the network is slow.
+/// Measures how long stops take after sending `signal` to the fourth node, or on a slow network if it is `None`.
 fn stop_latency(fault: &str, signal: Option<&str>) -> Outcome {
     let dir = new_dir()?;
     let nodes = start(dir.path(), signal.is_none())?;
     let at = |node: usize, line: &str| command(&dir.path().join(format!("node{node}")), line);
     // A node may not have decided the last height yet.
     let approve = |node, id: &str| until(|| output(&mut at(node, &format!("vote {id} approve"))?));
+
     let propose = |action: String| -> Outcome<String> {
         let proposed = output(&mut at(
             1,
@@ -50,14 +51,17 @@ fn stop_latency(fault: &str, signal: Option<&str>) -> Outcome {
         approve(2, id)?;
         Ok(id.to_owned())
     };
+
     let mut revocations = Vec::new();
     for model in 0..VOTES {
         approve(3, &propose(format!("authorize-model m{model}"))?)?;
         revocations.push(propose(format!("revoke-model m{model}"))?);
     }
+
     if let (Some(signal), Some(node)) = (signal, nodes.last()) {
         output(Command::new("kill").args([signal, &node.0.id().to_string()]))?;
     }
+
     // Each deciding vote is one height, so the fourth node is the first proposer of every fourth.
     let (mut stopped, mut recorded) = (Vec::new(), Vec::new());
     for (model, id) in revocations.iter().enumerate() {
@@ -75,6 +79,7 @@ fn stop_latency(fault: &str, signal: Option<&str>) -> Outcome {
             wrapper.0.wait()?;
         }
     }
+
     for (what, mut seconds) in [
         ("reaches `run` as SIGTERM", stopped),
         ("is in the ledger", recorded),
@@ -107,6 +112,7 @@ fn start(dir: &Path, is_slow: bool) -> Outcome<Vec<Running>> {
     )?;
     let addresses = (first..first + 4).map(|port| format!("127.0.0.1:{port}"));
     let addresses: Vec<_> = addresses.collect();
+
     let on_node = |node: usize, line: &str| {
         let mut program = Command::new(PROGRAM);
         program.args(line.split(' ')).env_remove("ALTHING_KEYS");
@@ -115,6 +121,7 @@ fn start(dir: &Path, is_slow: bool) -> Outcome<Vec<Running>> {
             .arg(dir.join(format!("node{}", node + 1)));
         program
     };
+
     let mut nodes = Vec::new();
     for (node, own) in addresses.iter().enumerate() {
         if is_slow {
@@ -126,6 +133,7 @@ fn start(dir: &Path, is_slow: bool) -> Outcome<Vec<Running>> {
         }
         nodes.push(Running::start(&mut on_node(node, "run"))?);
     }
+
     for node in 0..addresses.len() {
         until(|| {
             let status = output(&mut on_node(node, "status --json"))?;
@@ -134,6 +142,7 @@ fn start(dir: &Path, is_slow: bool) -> Outcome<Vec<Running>> {
                 .ok_or("nodes are missing")?)
         })?;
     }
+
     Ok(nodes)
 }
 

@@ -1,4 +1,4 @@
-//! How soon a vote stops a process, and what a decision at the gate costs beside Open Policy Agent.
+//! How soon a vote stops a process, and what a decision at the gate costs compared with Open Policy Agent.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -117,7 +117,7 @@ pub fn serve(dir: &Path) -> Outcome<(Running, SocketAddr)> {
     listening(command(dir, "serve --log error")?.arg("--listen"))
 }
 
-/// From starting the command that casts the deciding vote, to SIGTERM in processes on a replica.
+/// Measures the time from starting the command that casts the deciding vote until processes on a replica get SIGTERM.
 fn stop_latency() -> Outcome {
     let (host, replica) = (with_grant()?, new_dir()?);
     let at_host = |line: &str| output(&mut command(host.path(), line)?);
@@ -203,6 +203,7 @@ fn gate_cost() -> Outcome {
         // A member may make 100 proposals a day.
         group.wait(1_000);
     }
+
     let (ledger, files) = (new_dir()?, new_dir()?);
     drop(group.writer_in(ledger.path()));
     import_key(0, ledger.path())?;
@@ -211,6 +212,7 @@ fn gate_cost() -> Outcome {
         files.path().join("data.json"),
         json!({"grants": grants, "frozen": {}}).to_string(),
     )?;
+
     let options = "run --server --skip-version-check --log-level error gate.rego data.json --addr";
     let opa = listening(
         Command::new("opa")
@@ -234,7 +236,7 @@ fn gate_cost() -> Outcome {
     };
     let denying = |denial| move |model| if is_revoked(model) { denial } else { ":true}" };
 
-    // A server replays its whole ledger once after its start, and opens a lease with each grant's first request. Neither
+    // A server replays its whole ledger once at start-up, and opens a lease with each grant's first request. Neither
     // is the cost of a decision, so both servers get a round that is not counted.
     load(&opa, ask_opa, denying(":false}"))?;
     althing.0.await_idle()?;

@@ -1,4 +1,4 @@
-//! A command on a long ledger that has no snapshot, beside a program that only hashes the same bytes.
+//! Times a command on a long ledger without a snapshot, compared with a program that only hashes the same bytes.
 
 use std::fs;
 use std::io::Read as _;
@@ -25,7 +25,7 @@ struct Replayed {
 impl Replayed {
     fn by(build: Option<PathBuf>) -> Outcome<Self> {
         let dir = filled(VOTES)?;
-        // At the time of the last entry, so that no deadline has come.
+        // Run at the time of the last entry, so that no deadline has passed.
         let now = Ledger::open(dir.path())?.view()?.state.now;
         let line = format!("authorization list --json --now {now}");
         let replayed = Self { dir, line, build };
@@ -33,7 +33,7 @@ impl Replayed {
         Ok(replayed)
     }
 
-    /// Removes a directory of what the program remembers, and returns the command that will therefore replay.
+    /// Deletes one of the program's cache directories, and returns a command that therefore has to replay the ledger.
     fn without(&self, cache: &str) -> Outcome<Process> {
         let cache = self.dir.path().join(cache);
         if cache.exists() {

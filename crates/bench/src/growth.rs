@@ -1,4 +1,4 @@
-//! How time and memory grow with the ledger, and a check beside Cedar.
+//! How time and memory grow with the ledger, and how a check compares with Cedar.
 
 mod fixture;
 
@@ -41,12 +41,14 @@ fn grow(dimension: Dimension, unit: &str, small: usize, size: usize) -> Outcome 
     let mut large = Fixture::new(dimension, size)?;
     let mut tenth = (size / 10, Fixture::new(dimension, size / 10)?);
     let mut small = (small, Fixture::new(dimension, small)?);
+
     if let (Some(most), Some(less)) = (memory(&large)?, memory(&tenth.1)?) {
         println!(
             "| peak memory with {size} {unit} | {} | {most} MiB against {less} MiB |",
             tenth.0
         );
     }
+
     let mut row = |what: &str, (other_size, other): &mut (usize, Fixture), measure: Measure| {
         compare(
             &mut [(&format!("{what} with {size} {unit}"), &mut || {
@@ -55,6 +57,7 @@ fn grow(dimension: Dimension, unit: &str, small: usize, size: usize) -> Outcome 
             &mut [(&other_size.to_string(), &mut || measure(other))],
         )
     };
+
     row("check", &mut small, |ledger| ledger.check())?;
     row("replay", &mut tenth, |ledger| ledger.replay())?;
     if dimension == Dimension::OpenProposals {
@@ -88,8 +91,10 @@ pub fn cedar() -> Outcome {
         println!("| check | Cedar | skipped: run `pip install cedarpy` |");
         return Ok(());
     }
+
     let (subject, context) = question()?;
     let question = Question::new(GrantKind::Model, &subject, &context);
+
     for size in [1, 100, 10_000] {
         let fixture = Fixture::new(Dimension::Grants, size)?;
         let authorizer = fixture.reader.authorizer()?;
@@ -101,6 +106,7 @@ pub fn cedar() -> Outcome {
                     .parse()?,
             )
         };
+
         compare(
             &mut [
                 (
@@ -123,7 +129,7 @@ pub fn cedar() -> Outcome {
     Ok(())
 }
 
-/// Compares `status` and `/v1/ledger` at a million records with a tenth of that, after one call.
+/// Compares `status` and `/v1/ledger` at a million records with a tenth of that, after a warm-up call.
 pub fn summaries() -> Outcome {
     let prepare = |lines| -> Outcome<_> {
         let dir = with_grant()?;
@@ -137,6 +143,7 @@ pub fn summaries() -> Outcome {
             path => timed(|| pages::page(address, path)),
         })
     };
+
     let (large, tenth) = (prepare(1_000_000)?, prepare(100_000)?);
     for call in ["status", "/v1/ledger"] {
         large(call)?;

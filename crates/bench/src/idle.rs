@@ -1,7 +1,7 @@
-//! What peers send each other while nothing happens.
+//! Measures the traffic between peers in an idle group.
 //!
-//! Every member serves, and ten announce an address: a full mesh of 100 does not fit on one machine. One announces that
-//! of a proxy, which counts the HTTP bytes in both directions.
+//! Every member runs a server, but only ten announce an address, because a full mesh of 100 does not fit on one
+//! machine. One member announces the address of a proxy, which counts the HTTP bytes in both directions.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -12,12 +12,12 @@ use std::time::Duration;
 use crate::members::{Server, free_address, group};
 use crate::{Outcome, new_dir};
 
-/// The most bytes for each peer in a period.
+/// The limit on the bytes per peer in one period.
 const LIMIT: usize = 1_000;
 const PERIOD: Duration = Duration::from_secs(30);
 const PERIODS: u32 = 3;
 
-/// How often the benchmark looks for the end of the first exchanges.
+/// How many times the benchmark checks whether the start-up traffic has died down.
 const SETTLING: usize = 60;
 
 const ANNOUNCING: usize = 10;
@@ -34,6 +34,7 @@ fn measure(members: usize) -> Outcome {
     let root = new_dir()?;
     let dir = |member: usize| root.path().join(member.to_string());
     drop(group(members, members)?.writer_in(&dir(0)));
+
     let start = |member, host| {
         let address = free_address();
         let url = match member {
@@ -42,9 +43,11 @@ fn measure(members: usize) -> Outcome {
         };
         Server::start(None, member, &dir(member), host, (address, url))
     };
+
     let host = start(0, None)?;
     let replicas = (1..members).map(|member| start(member, Some(&host)));
     let _replicas = replicas.collect::<Outcome<Vec<_>>>()?;
+
     let peers = members - 1;
     // Addresses are still spreading at first.
     let has_settled = (0..SETTLING).any(|_| {
@@ -55,11 +58,13 @@ fn measure(members: usize) -> Outcome {
     if !has_settled {
         return Err("the peers never became idle".into());
     }
+
     thread::sleep(PERIOD * PERIODS);
     let connections = CONNECTIONS.load(Relaxed);
     if connections < peers {
         return Err(format!("only {connections} of {peers} peers are polling").into());
     }
+
     let bytes = BYTES.load(Relaxed) as f64 / peers as f64 / f64::from(PERIODS);
     println!(
         "| idle traffic of each of {peers} peers, on {connections} connections | the limit of 1 kB in 30 s | {:.2} × |",

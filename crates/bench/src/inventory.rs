@@ -1,4 +1,5 @@
-//! The inventory, *Today*, one system's page and `status` with many uses, beside the page budget or another build.
+//! Times the inventory, *Today*, one system's page and `status` with many uses, against the time limit or another
+//! build.
 
 use std::io::{BufRead as _, BufReader};
 use std::net::SocketAddr;

@@ -1,6 +1,7 @@
-//! How long Althing takes beside programs that do a part of its work. `docs/reference/performance.md` explains it.
+//! Compares Althing with programs that do part of its work. `docs/reference/performance.md` explains the method.
 //!
-//! All take turns, and each is compared with what ran at the same time. So there are ratios, and no times.
+//! The programs run in alternating rounds, and each is compared with its peers in the same round. The results are
+//! therefore ratios, not absolute times.
 
 #![allow(
     clippy::disallowed_methods,
@@ -60,10 +61,10 @@ Needs openssl, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA ne
 /// Number of members, each of whom votes once on each proposal.
 const MEMBERS: usize = 64;
 
-/// Number of times that everybody has a turn.
+/// Number of rounds in a comparison. Each workload runs once per round.
 const ROUNDS: usize = 5;
 
-/// Number of votes that are recorded in a turn.
+/// Number of votes that are recorded per round.
 const VOTES: usize = 5 * MEMBERS;
 
 type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
@@ -71,11 +72,11 @@ type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 /// A part of the table, by its name.
 type Part = (&'static str, fn() -> Outcome);
 
-/// Work that says how many seconds it took.
+/// A named workload that returns how many seconds it took.
 type Work<'a> = (&'a str, &'a mut dyn FnMut() -> Outcome<f64>);
 
 fn main() -> ExitCode {
-    // It is the program that it measures, too.
+    // This binary also acts as the `althing` program that it measures.
     if env::var_os(program::BENCHED).is_some() {
         return program::main();
     }
@@ -110,12 +111,14 @@ fn run() -> Outcome {
         ("records", records::log),
         ("builds", builds::measure),
     ];
+
     let wanted = env::args().nth(1);
     let wanted = |name: &str| wanted.as_deref().is_none_or(|it| it == name);
     if !parts.iter().any(|(name, _)| wanted(name)) {
         println!("{USAGE}");
         return Ok(());
     }
+
     println!("| Althing | beside | takes |\n| --- | --- | --- |");
     let mut parts = parts.iter().filter(|(name, _)| wanted(name));
     parts.try_for_each(|(_, part)| part())
@@ -166,7 +169,7 @@ fn bare_loop(writes: &[usize]) -> Outcome<f64> {
     })
 }
 
-/// A directory with a ledger of so many votes.
+/// Creates a directory with a ledger of `entries` votes.
 fn filled(entries: usize) -> Outcome<TempDir> {
     let (group, ballots) = ballots(entries);
     let dir = new_dir()?;
@@ -194,18 +197,20 @@ fn served(dir: &Path, writer: LedgerWriter<FileStore>) -> Outcome<SocketAddr> {
     Ok(address.recv()?)
 }
 
-/// Times durable votes, beside programs that write the same bytes without verifying or deciding anything.
+/// Times durable votes, compared with programs that write the same bytes without verifying or deciding anything.
 fn write() -> Outcome {
     let (group, ballots) = ballots(2 * ROUNDS * VOTES);
     let dir = new_dir()?;
     let events = dir.path().join("events");
     let texts = ballots.iter().take(VOTES).map(serde_json::to_string);
     fs::write(&events, texts.collect::<Result<Vec<_>, _>>()?.join("\n"))?;
+
     let options = LedgerOptions {
         clock: Arc::new(move || group.now),
         ..LedgerOptions::default()
     };
     let ledger = Ledger::with_writer(group.writer_in(&dir.path().join("ledger")), options)?;
+
     let submit = |ballots: &[Command]| -> Outcome {
         for ballot in ballots {
             ledger.submit(ballot.clone())?;
@@ -220,6 +225,7 @@ fn write() -> Outcome {
             members.try_for_each(|it| it.join().map_err(|_| "a thread panicked")?)
         })
     };
+
     let (alone, at_once) = ballots.split_at(ROUNDS * VOTES);
     let (mut alone, mut at_once) = (alone.chunks(VOTES), at_once.chunks(VOTES));
     compare(
@@ -242,13 +248,13 @@ fn write() -> Outcome {
     )
 }
 
-/// A group that signs as groups do.
+/// A test group that uses real ML-DSA signatures.
 fn group() -> TestGroup {
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa65);
     TestGroup::signing(signatures, Policy::default(), &[1; MEMBERS])
 }
 
-/// A group with open votes, and so many ballots that decide none of them.
+/// A group with open votes, and `count` ballots that decide none of them.
 fn ballots(count: usize) -> (TestGroup, Vec<Command>) {
     let mut group = group();
     let mut ballots = Vec::with_capacity(count);
@@ -262,14 +268,14 @@ fn ballots(count: usize) -> (TestGroup, Vec<Command>) {
     (group, ballots)
 }
 
-/// A directory on the disk of the build: one in memory would make every sync free.
+/// Creates a temporary directory next to the executable. On a RAM-backed file system, syncs would cost nothing.
 fn new_dir() -> Outcome<TempDir> {
     let program = env::current_exe()?;
     let dir = program.parent().ok_or("a program without a directory")?;
     Ok(tempfile::tempdir_in(dir)?)
 }
 
-/// Lets a program in Python record events, by its own clock.
+/// Has a Python reference program record the events, and returns the seconds that it measured itself.
 fn peer(name: &str, how: &str, events: &Path) -> Outcome<f64> {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/peers.py");
     let dir = new_dir()?;
@@ -304,6 +310,7 @@ fn compare<'a>(ours: &mut [Work<'a>], peers: &mut [Work<'a>]) -> Outcome {
         let all = ours.iter_mut().chain(peers.iter_mut());
         rounds.push(all.map(|(_, work)| work()).collect::<Outcome<Vec<f64>>>()?);
     }
+
     for (one, (work, _)) in ours.iter().enumerate() {
         for (other, (peer, _)) in (ours.len()..).zip(peers.iter()) {
             let ratios = rounds.iter().map(|seconds| seconds[one] / seconds[other]);

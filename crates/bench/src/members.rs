@@ -17,8 +17,8 @@ use crate::{Outcome, output};
 /// A founding has at most this many members.
 const FOUNDERS: usize = 64;
 
-/// A group of so many members, founded now. The first `voters` have nearly all of the weight, which keeps the ledger of a
-/// large group short.
+/// A group of `members` members, founded now. The first `voters` have nearly all of the weight, which keeps the ledger
+/// of a large group short.
 pub fn group(members: usize, voters: usize) -> Outcome<TestGroup> {
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
     let weight = |member| if member < voters { 1_000 } else { 1 };
@@ -58,7 +58,7 @@ pub fn command_of(build: Option<&Path>, dir: &Path, line: &str) -> Outcome<Comma
         return Ok(own);
     };
     let mut other = with_build(build, &own);
-    // With these variables, another build of the benchmark is the program too.
+    // These variables make another build of the benchmark act as `althing` too.
     other.envs(own.get_envs().filter_map(|(name, it)| Some((name, it?))));
     Ok(other)
 }
@@ -70,7 +70,7 @@ pub struct Server {
 }
 
 impl Server {
-    /// Starts a member of a [`group`] in `dir`, as a replica of `host` if there is one. It announces `url` to its peers.
+    /// Starts a member of a [`group`] in `dir`, as a replica of `host` if given. It announces `url` to its peers.
     pub fn start(
         build: Option<&Path>,
         member: usize,
@@ -120,7 +120,7 @@ impl Server {
         Ok(server)
     }
 
-    /// Lets it end in order.
+    /// Shuts the server down gracefully, and waits for it to exit.
     pub fn shut_down(mut self) -> Outcome {
         self.signal("TERM")?;
         self.process.wait()?;

@@ -11,20 +11,22 @@ use super::{Outcome, compare, filled, served, timed};
 /// The number of votes in the ledger.
 const VOTES: usize = 100_000;
 
-/// The most bytes of a page.
+/// The size limit for a page, in bytes.
 const LONGEST: usize = 100_000;
 
-/// Shows every page, beside the time that it may take.
+/// Times every page against the limit of 100 ms.
 pub fn show() -> Outcome {
     let dir = filled(VOTES)?;
     let writer = LedgerWriter::open_dir(dir.path(), LockTimeout::default())?;
     let address = served(dir.path(), writer)?;
+
     let list = page(address, "/proposals")?;
     let decision = list
         .split("href=\"")
         .find(|it| it.starts_with("/proposals/"));
     let decision = decision.and_then(|it| it.split('"').next());
     let decision = decision.ok_or("no decision on the page")?;
+
     for path in [
         "/",
         "/proposals",

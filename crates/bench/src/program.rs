@@ -10,12 +10,13 @@ use tempfile::TempDir;
 
 use crate::{Outcome, new_dir, output};
 
-/// The variable that makes this program `althing`. It names a file for the status of the process at its end.
+/// The environment variable that makes this binary act as `althing`. It names the file to which the process writes its
+/// status on exit.
 pub const BENCHED: &str = "ALTHING_BENCHED";
 
 const CPU_TIMES: &str = "cpu-times";
 
-/// The allocator of the program.
+/// The same allocator that `althing` uses.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -28,7 +29,7 @@ pub fn main() -> ExitCode {
     code
 }
 
-/// Writes this process's status to `file`, and adds its CPU time to a file beside that.
+/// Writes this process's status to `file`, and appends its CPU time to a file in the same directory.
 pub fn report_usage(file: &Path) {
     let used = clock_gettime(ClockId::ProcessCPUTime);
     let line = format!("{}.{:09}\n", used.tv_sec, used.tv_nsec);
@@ -36,7 +37,7 @@ pub fn report_usage(file: &Path) {
         .create(true)
         .append(true)
         .open(file.with_file_name(CPU_TIMES));
-    // The directory may be gone by now, and then nobody asks.
+    // Ignore errors: the directory may be gone already, and then nothing will read these files.
     let _ = times.and_then(|mut times| times.write_all(line.as_bytes()));
     if let Ok(status) = fs::read("/proc/self/status") {
         let _ = fs::write(file, status);
@@ -50,7 +51,7 @@ pub fn take_cpu_time(dir: &Path) -> Outcome<f64> {
     Ok(times.lines().map(str::parse::<f64>).sum::<Result<_, _>>()?)
 }
 
-/// A command line about the ledger in a directory, which holds keys and memory, too.
+/// Builds an `althing` command for the ledger in `dir`, which also holds the keys and the state directory.
 pub fn command(dir: &Path, line: &str) -> Outcome<Process> {
     let mut althing = Process::new(std::env::current_exe()?);
     althing.stdin(Stdio::null());
@@ -74,7 +75,7 @@ pub fn with_build(build: &Path, command: &Process) -> Process {
     other
 }
 
-/// The most memory that the last command had, in MiB. Only Linux tells.
+/// The peak memory of the last command, in MiB. It is only available on Linux.
 pub fn peak_memory(dir: &Path) -> Option<u64> {
     let status = fs::read_to_string(dir.join("status")).ok()?;
     let kibibytes = status.split_once("VmHWM:")?.1.split_whitespace().next()?;

@@ -22,11 +22,12 @@ pub const RECORD: &str =
     "record prediction --subject did:example:x --context environment=prod --json";
 const FIND: &str = "records find --person p7";
 
-/// Records a log, verifies it, and looks for a person, beside programs that do a part of that.
+/// Records a log, verifies it, and searches it for a person, compared with programs that do part of that work.
 pub fn log() -> Outcome {
     let dir = with_grant()?;
     let (dir, records) = (dir.path(), dir.path().join("records"));
     let log = write_log(dir, LINES, PERSONS)?;
+
     compare(
         &mut [(&format!("records {LINES} lines durably"), &mut || {
             record(dir, &log)
@@ -46,6 +47,7 @@ pub fn log() -> Outcome {
             }),
         ],
     )?;
+
     compare(
         &mut [("verifies these records", &mut || run(dir, VERIFY))],
         &mut [(OPENSSL, &mut || openssl(&records))],
@@ -57,6 +59,7 @@ pub fn log() -> Outcome {
             ("the limit of 1 s", &mut || Ok(1.0)),
         ],
     )?;
+
     growth(dir)
 }
 
@@ -65,6 +68,7 @@ pub fn formats() -> Outcome {
     let dir = with_grant()?;
     let (dir, lines) = (dir.path(), LINES / 2);
     let (log, table) = (write_log(dir, lines, PERSONS)?, dir.join("log.csv"));
+
     let mut file = BufWriter::new(File::create(&table)?);
     writeln!(
         file,
@@ -79,6 +83,7 @@ pub fn formats() -> Outcome {
         )?;
     }
     file.into_inner()?.sync_all()?;
+
     compare(
         &mut [
             ("checks and imports a JSON Lines file", &mut || {
@@ -133,7 +138,7 @@ pub fn write_log(dir: &Path, lines: usize, persons: usize) -> Outcome<PathBuf> {
     Ok(path)
 }
 
-/// Records a log in the place of all records so far. The grant has to allow each line.
+/// Deletes the existing records, and times recording a log. The grant has to allow every line.
 pub fn record(dir: &Path, log: &Path) -> Outcome<f64> {
     record_with(dir, log, None)
 }

@@ -1,8 +1,8 @@
 //! A running group, and the time from the deciding ballot of a revocation to its denial at each replica.
 //!
 //! Each replica is a member, which logs in and cosigns. The clock starts before the ballot is sent, and stops when a
-//! replica's `/v1/check` says no. Whichever way the stop takes, one thread asks the replicas in turn, on connections that
-//! are open already. The server that is given the ballot does not count.
+//! replica's `/v1/check` denies the model. Whichever route the stop takes, one thread polls the replicas over
+//! connections that are already open. The server that receives the ballot is not measured.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -22,7 +22,7 @@ use crate::{Outcome, new_dir, output};
 /// The pause between two rounds of checks.
 const BETWEEN_CHECKS: Duration = Duration::from_millis(2);
 
-/// The least pause before each revocation.
+/// The minimum pause before each revocation.
 const PACE: Duration = Duration::from_millis(500);
 
 /// A group counts as idle if its average server uses less CPU time than this during one [`PACE`].
@@ -41,23 +41,24 @@ pub struct Layout {
     pub announcing: usize,
     /// True if the replicas' addresses are those of a [`Switchboard`].
     pub has_proxies: bool,
-    /// The least length of the ledger.
+    /// The minimum length of the ledger.
     pub entries: u64,
     pub revocations: usize,
 }
 
 /// A group whose members all serve, with revocations that each lack one ballot.
 pub struct Group {
-    /// By member. They are dropped before their directory.
+    /// The servers, indexed by member. Declared before `root`, so that they stop before their directory is deleted.
     servers: Vec<Server>,
     root: TempDir,
     build: Option<PathBuf>,
     pub switchboard: Switchboard,
     /// The deciding ballots that are left, each with its model.
     ballots: Vec<(usize, Command)>,
-    /// The member whose server is given the ballots, and the header that lets them in.
+    /// The member whose server receives the ballots, and the authorization header for that server.
     entrance: (usize, String),
-    /// The connections on which ballots were sent. The reply waits for a hung host, and the stop doesn't.
+    /// The connections on which ballots were sent. Their replies are not read, because a hung host delays the reply but
+    /// not the stop.
     submissions: Vec<Client>,
 }
 
@@ -70,7 +71,7 @@ pub struct Revocation {
 }
 
 impl Group {
-    /// Starts a group of another build or else of this one, and returns once its members have got to know each other.
+    /// Starts a group that runs `build`, or else this build. Returns once the members have discovered each other.
     pub fn start(build: Option<&Path>, layout: Layout) -> Outcome<Self> {
         let root = new_dir()?;
         let dir = |member: usize| root.path().join(member.to_string());
@@ -131,7 +132,7 @@ impl Group {
         self.await_confirmations(self.servers.len())
     }
 
-    /// Waits until every replica has so many enrolments and confirmations.
+    /// Waits until every replica has at least `count` enrolments and confirmations in total.
     pub fn await_confirmations(&self, count: usize) -> Outcome {
         (1..self.servers.len()).try_for_each(|member| {
             let dir = CONFIRMATIONS.path(&self.dir(member));
@@ -152,7 +153,7 @@ impl Group {
         self.servers.iter().map(Server::cpu_time).sum()
     }
 
-    /// Revokes so many models, one after the other. Returns the time to each denial at each replica.
+    /// Revokes `count` models, one after the other. Returns the time to each denial at each replica.
     pub fn revoke(&mut self, count: usize) -> Outcome<Vec<Duration>> {
         let mut delays = Vec::new();
         for _ in 0..count {

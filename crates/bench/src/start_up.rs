@@ -1,4 +1,4 @@
-//! The CPU time and memory of one command on a long history, beside a short history with the same live state.
+//! The CPU time and memory of one command on a long history, compared with a short history with the same live state.
 //!
 //! The history is models that were approved and later revoked, renewals of the ten live grants, and state records. It
 //! ends 40 days ago, and the last renewals are from today.
@@ -48,11 +48,13 @@ pub fn measure() -> Outcome {
     if let Some(dir) = std::env::var_os(OPEN_ONLY) {
         return open_node(Path::new(&dir));
     }
+
     let entries = std::env::args()
         .nth(2)
         .map_or(Ok(100_000), |it| it.parse())?;
     let long = installation(entries)?;
     let short = installation(SHORT)?;
+
     let commands: [(&str, Measure); 7] = [
         ("`check`", |dir| run(dir, "check live-0")),
         ("opening a `Node`", node),
@@ -62,6 +64,7 @@ pub fn measure() -> Outcome {
         ("`vote`", vote),
         ("`stop`", stop),
     ];
+
     for (name, measure) in commands {
         measure(long.path())?;
         measure(short.path())?;
@@ -83,10 +86,11 @@ pub fn measure() -> Outcome {
             );
         }
     }
+
     state_records()
 }
 
-/// Only the last command of `measure` counts.
+/// Sums the CPU time of `REPEATS` runs of `measure`. Only the last command of each run counts.
 fn cpu_time(dir: &Path, measure: Measure) -> Outcome<f64> {
     let mut seconds = 0.0;
     for _ in 0..REPEATS {
@@ -118,7 +122,7 @@ fn open_node(dir: &Path) -> Outcome {
     Ok(answer.is_allowed().then_some(()).ok_or("denied")?)
 }
 
-/// This includes the server's shutdown.
+/// Starts a server, makes one check and shuts the server down. The measured time includes the shutdown.
 fn first_answer(dir: &Path) -> Outcome {
     take_cpu_time(dir)?;
     let server = Server::serve(dir, "open", free_address(), None)?;
@@ -149,7 +153,7 @@ fn stop(dir: &Path) -> Outcome {
     run(dir, "stop live-1 --reason Drill --as member-0")
 }
 
-/// A host's directory with about so many entries, three members' keys, and a snapshot.
+/// A host's directory with roughly `entries` entries, three members' keys, and a snapshot.
 fn installation(entries: u64) -> Outcome<TempDir> {
     let signatures = SignatureMode::MlDsa(KeyAlgorithm::MlDsa44);
     let mut group = TestGroup::signing(signatures, Policy::default(), &WEIGHTS);
@@ -241,8 +245,10 @@ fn state_records() -> Outcome {
         }
         Ok(group.bytes())
     };
+
     let with = history(true)?;
     let without = history(false)?;
+
     compare(
         &mut [(
             "a full replay of 1000 grants and 1000 state records",

@@ -25,7 +25,7 @@ const WITH_PEERS: Layout = Layout {
     ..WITHOUT_PEERS
 };
 
-/// The revocations on each route of the large group. They give about as many denials as those of the others.
+/// The revocations on each route of the large group, chosen to give about as many denials as the other layouts.
 const LARGE_REVOCATIONS: usize = 4;
 
 const LARGE: Layout = Layout {
@@ -137,7 +137,7 @@ fn is_link_of_chain(caller: usize, called: usize) -> bool {
     caller.min(called) >= 3 || caller.abs_diff(called) == 1
 }
 
-/// Shows that no stop gets around the chain: without member 3's links to the later members, it ends there.
+/// Verifies that no stop bypasses the chain: with member 3's links to later members cut, the stop must end there.
 fn check_chain(group: &mut Group) -> Outcome {
     group.switchboard.restrict(|caller, called| {
         is_link_of_chain(caller, called) && (caller <= 3) == (called <= 3)

@@ -13,7 +13,7 @@ type Rule = fn(usize, usize) -> bool;
 
 struct Lines {
     rule: Rule,
-    /// The caller and its socket for each forwarded connection, by its port and the member that it calls.
+    /// The caller and socket of each forwarded connection, keyed by the caller's port and the called member.
     open: BTreeMap<(u16, usize), (usize, TcpStream)>,
 }
 
@@ -82,8 +82,8 @@ impl Switchboard {
         outcome
     }
 
-    /// Reads a request up to the first member that it names, who is the sender of both a poll and an exchange. Returns
-    /// that member, and what was read.
+    /// Reads a request up to the first member id in it, which identifies the sender in both polls and exchanges.
+    /// Returns that member and the bytes read.
     fn identify(&self, mut client: &TcpStream) -> io::Result<(usize, Vec<u8>)> {
         let (mut start, mut buffer) = (Vec::new(), [0; 1_024]);
         while let read @ 1.. = client.read(&mut buffer)? {

@@ -40,11 +40,13 @@ fn share_of_a_core(count: usize, has_server: bool) -> Outcome<f64> {
     at_host("propose authorize-model m0 --title T --approve")?;
     let token: Value = serde_json::from_str(&at_host("token create replica --scope read --json")?)?;
     let token = token["secret"].as_str().ok_or("no token")?;
+
     let (host_server, address) = serve(host.path())?;
     output(&mut command(
         replica.path(),
         &format!("join http://{address} --token {token}"),
     )?)?;
+
     let server = has_server.then(|| serve(replica.path())).transpose()?;
     let url = server
         .as_ref()
@@ -57,19 +59,22 @@ fn share_of_a_core(count: usize, has_server: bool) -> Outcome<f64> {
             .into_iter()
             .chain([host_server]),
     );
+
     let total = || {
         processes
             .iter()
             .map(|Running(child)| cpu_time(child.id()))
             .sum::<Duration>()
     };
+
     thread::sleep(PERIOD / 4);
     let before = total();
     thread::sleep(PERIOD);
     Ok(total().saturating_sub(before).as_secs_f64() / PERIOD.as_secs_f64())
 }
 
-/// The time of a process's threads and descendants. Clock ticks would round most wrappers down to nothing.
+/// The CPU time of a process's threads and descendants. It reads `schedstat`, because clock ticks would round most
+/// wrappers down to zero.
 fn cpu_time(pid: u32) -> Duration {
     let threads = fs::read_dir(format!("/proc/{pid}/task"))
         .into_iter()

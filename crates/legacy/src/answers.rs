@@ -1,4 +1,4 @@
-//! Today's answers in the first release's JSON. Nothing is decided here.
+//! Converts current answers to the first release's JSON format. Nothing is decided here.
 
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
@@ -42,10 +42,12 @@ pub fn why_answer(mut answer: Value, state: &State) -> Value {
         });
         extend(origin, old);
     }
+
     for freeze in items(&mut answer, "freezes") {
         let old = json!({"id": freeze["by"], "decision": decision(freeze, "by", state)});
         extend(freeze, old);
     }
+
     extend(
         &mut answer,
         json!({"schema": "althing.authorization-why/1"}),
@@ -149,7 +151,7 @@ pub fn proposal_outcome(
             "close.before-deadline",
             format!("voting is open until {}", proposal.deadline),
         )),
-        // No count ended these, so no `close` of the first release could have succeeded.
+        // These ended without a tally, so the first release's `close` could not have succeeded on them.
         ProposalStatus::Withdrawn | ProposalStatus::Superseded => Err(LegacyError::new(
             "proposal.closed",
             format!("the proposal's status is {status}"),
@@ -188,6 +190,7 @@ fn decision(object: &Value, name: &str, state: &State) -> Option<Value> {
         .proposals
         .get(field::<ProposalId>(object, name).ok()?)?;
     let (content, end) = (&proposal.content, proposal.ended.as_ref()?);
+
     let electorate = proposal.electorate.iter().map(|(node, elector)| {
         let ballot = elector.vote.as_ref().map(|vote| {
             let ballot = vote.ballot.content();
@@ -201,6 +204,7 @@ fn decision(object: &Value, name: &str, state: &State) -> Option<Value> {
             "ballot": ballot,
         })
     });
+
     Some(json!({
         "proposal_id": proposal.id,
         "kind": content.action.kind(),

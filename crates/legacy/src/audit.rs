@@ -26,6 +26,7 @@ impl History {
             &statement["voter"],
             &statement["new_key"]["node"],
         ];
+
         let has_subject = !matches!(
             line.operation,
             "vote_cast" | "byzantine_detected" | "node_added" | "node_removed"
@@ -33,6 +34,7 @@ impl History {
         let proposal = id
             .filter(|_| has_subject)
             .and_then(|id| self.proposals.get(&id.parse::<ProposalId>().ok()?));
+
         json!({
             "timestamp": line.timestamp,
             "operation": line.operation,
@@ -97,7 +99,7 @@ fn data_of(line: &Line<'_>) -> Value {
     let Ok(prediction) = raw_field(line.data, "prediction") else {
         return parse(line.data);
     };
-    // Field by field, because an output summary may hold numbers that no float can.
+    // Parse field by field, because an output summary may hold numbers that don't fit in a float.
     let get = |object, name| raw_field(object, name).map(parse).ok();
     json!({
         "model": get(prediction, "model"),

@@ -1,4 +1,4 @@
-//! The founding that succeeds a first-release ledger.
+//! Builds the founding of the ledger that replaces a first-release ledger.
 
 use std::collections::BTreeSet;
 
@@ -34,6 +34,7 @@ impl History {
             })
         });
         let founders = founders.collect::<Result<Vec<_>, LegacyError>>()?;
+
         let (count, most) = (founders.len(), Genesis::MAX_FOUNDERS);
         let host = founders.first().filter(|_| count <= most).ok_or_else(|| {
             let message = format!(
@@ -42,6 +43,7 @@ impl History {
             );
             LegacyError::new("migrate.members", message)
         })?;
+
         let nonce = format!("{NONCE_PREFIX}{}:{}", self.head().seq, self.head().hash);
         Ok(Founding {
             created_at,
@@ -92,6 +94,7 @@ impl History {
                 ));
             }
         }
+
         for member in self
             .members
             .values()
@@ -102,6 +105,7 @@ impl History {
                 member.name
             ));
         }
+
         for (id, proposal) in &self.proposals {
             if let status @ ("voting" | "queued") = proposal.status {
                 let (kind, subject, title) = (
@@ -115,6 +119,7 @@ impl History {
                 ));
             }
         }
+
         for (id, grant) in &self.grants {
             if matches!(self.own_status(grant, at), "revoked" | "expired") {
                 continue;
@@ -132,6 +137,7 @@ impl History {
                 ));
             }
         }
+
         notes.extend(policy::differences(&self.policy));
         notes
     }

@@ -52,6 +52,7 @@ impl History {
             });
             rows.insert(*id, row);
         }
+
         let rows: Vec<Value> = rows.into_values().collect();
         json!({"schema": "althing.authorizations/1", "at": at, "authorizations": rows})
     }
@@ -98,6 +99,7 @@ impl History {
             at: line.timestamp,
             is_revoked: false,
         };
+
         let mut action = match (grant.kind, grant.parent) {
             (GrantKind::Delegation, Some(parent)) if self.grants.contains_key(&parent) => {
                 data.clone()
@@ -109,6 +111,7 @@ impl History {
             }
             _ => return Err(LegacyError::malformed("invalid parent grant")),
         };
+
         action["proposal_id"] = json!(id);
         let signed = [
             "kind",
@@ -120,6 +123,7 @@ impl History {
             "expires_at",
             "artifact_digest",
         ];
+
         self.execute(&action, &signed)?;
         self.grants.insert(id, grant);
         Ok(())

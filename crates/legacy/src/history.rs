@@ -76,14 +76,17 @@ impl History {
             ));
         }
         self.check_founders_come_first(line)?;
+
         if matches!(
             line.operation,
             "prediction_recorded" | "recovery_recorded" | "checkpoint_recorded"
         ) {
             return Ok(());
         }
+
         let data: Value = serde_json::from_str(line.data).map_err(LegacyError::malformed)?;
         self.check_signatures(line, &data)?;
+
         let statement = &data["statement"];
         match line.operation {
             "ledger_created" => {

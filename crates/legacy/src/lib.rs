@@ -83,7 +83,7 @@ fn field<T: DeserializeOwned>(object: &Value, name: &str) -> Result<T, LegacyErr
         .map_err(|error| LegacyError::malformed(format!("{name}: {error}")))
 }
 
-/// A JSON string, or nothing for any other value.
+/// Returns the text of a JSON string, or an empty string for any other value.
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }

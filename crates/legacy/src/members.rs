@@ -11,7 +11,7 @@ pub(crate) struct Member {
     pub(crate) name: String,
     pub(crate) weight: Weight,
     pub(crate) key: PublicKey,
-    /// Evidence may be signed with any of them.
+    /// Kept because evidence may be signed with any earlier key.
     pub(crate) former_keys: Vec<PublicKey>,
     pub(crate) status: &'static str,
 }
@@ -63,11 +63,13 @@ impl History {
             terms["proposal_id"] = data["admitted_by"]["proposal"].clone();
             self.execute(&terms, &["node", "key", "name", "weight"])?;
         }
+
         if id != NodeId::of_first_key(&key) {
             return Err(LegacyError::malformed(
                 "the member's id does not match its key",
             ));
         }
+
         let member = Member {
             name: field(data, "name")?,
             weight: field(data, "weight")?,

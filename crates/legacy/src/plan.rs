@@ -47,6 +47,7 @@ impl History {
                 && (proposal.kind().starts_with("revoke-") || proposal.kind() == "emergency-freeze")
         });
         let pending: BTreeSet<&str> = pending.map(|proposal| proposal.subject()).collect();
+
         let mut steps: IndexMap<GrantId, (Subject, GrantStep)> = IndexMap::new();
         for (id, grant) in &self.grants {
             let parent = grant
@@ -57,6 +58,7 @@ impl History {
             {
                 continue;
             }
+
             let (subject, terms) = (&grant.terms.subject, grant.terms.clone());
             let step = if let Some(until) = self.frozen_until(grant, at) {
                 GrantStep::Withheld(format!("the subject is frozen until {until}"))
@@ -75,6 +77,7 @@ impl History {
             };
             steps.insert(*id, (subject.clone(), step));
         }
+
         Ok(steps
             .into_iter()
             .map(|(id, (subject, step))| (id, subject, step))
@@ -134,6 +137,7 @@ impl<'a> Successor<'a> {
                 );
             }
         }
+
         Self {
             state,
             by_old_id,
@@ -155,6 +159,7 @@ impl<'a> Successor<'a> {
                 proposal.status == ProposalStatus::Open,
             )
         });
+
         let rules = self
             .state
             .constitution
@@ -165,6 +170,7 @@ impl<'a> Successor<'a> {
             .max();
         let is_too_deep = matches!(draft.action, Action::Delegation { parent, .. }
             if self.state.grants.lineage(parent).count() > Grants::MAX_DELEGATIONS);
+
         match best.map(|proposal| (proposal.id, proposal.status)) {
             Some((id, ProposalStatus::Passed)) => GrantStep::Granted(id),
             // A grant that is proposed after a revocation would undo it (CON-15).

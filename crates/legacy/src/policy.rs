@@ -1,4 +1,4 @@
-//! Today's equivalent of a first-release policy.
+//! Translates a first-release policy to the current format.
 
 use std::collections::BTreeMap;
 
@@ -45,7 +45,7 @@ fn rule(policy: &Value, kind: &str) -> Value {
         .collect()
 }
 
-/// Requirements for whatever the old rules asked of grants beyond today's built-in rule.
+/// Builds a policy with a requirement for each kind of grant whose old rule was stricter than the built-in rule.
 pub(crate) fn translate(policy: &Value) -> Result<Policy, LegacyError> {
     let early: bool = field(policy, "early_decision")?;
     let mut requirements = Vec::new();
@@ -86,11 +86,13 @@ pub(crate) fn differences(policy: &Value) -> Vec<String> {
             ));
         }
     }
+
     if policy["predictions"] == "refuse" {
         notes.push(
             "Unauthorized predictions were refused; now they are recorded and flagged.".to_owned(),
         );
     }
+
     for (name, same, today) in [
         ("early_decision", json!(true), "it is kept for grants only"),
         ("delegation_depth", json!(3), "it is now 3"),

@@ -1,4 +1,4 @@
-//! First-release predictions as today's records.
+//! Converts first-release predictions to the current record format.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::signatures::raw_field;
 const MAX_FIGURES: usize = 256;
 const MAX_FIGURE_BYTES: usize = 64;
 
-/// Serializes as the record's output: the fields that a record has no place of its own for.
+/// A first-release prediction. The fields with no counterpart in a record are serialized as the record's output.
 #[derive(Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 struct Report {
@@ -46,8 +46,8 @@ struct Report {
     first_release_entry: Option<u64>,
 }
 
-/// Reads the input of `predict record` or `/v1/predictions`. `recorder` applies if it names none, and an idempotency
-/// `key` becomes its request id.
+/// Reads the input of `predict record` or `/v1/predictions`. `recorder` is the default for an input without one, and an
+/// idempotency `key` becomes the request id.
 ///
 /// # Errors
 /// `prediction.malformed`, or `idempotency.request-id` if it has a request id other than `key`.
@@ -100,6 +100,7 @@ impl Report {
             }
             _ => return Err(malformed("expected either input_digest or input")),
         };
+
         let is_figure = |text: &str| {
             text.len() <= MAX_FIGURE_BYTES
                 && text.starts_with(|first: char| first == '-' || first.is_ascii_digit())
@@ -114,6 +115,7 @@ impl Report {
                 "output_summary: expected at most {MAX_FIGURES} numbers"
             )));
         }
+
         let output = serde_json::to_string(&self).map_err(malformed)?;
         Ok(
             Prediction::new(self.model, self.model_version, input, output)

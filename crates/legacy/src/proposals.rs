@@ -81,6 +81,7 @@ impl History {
                 "total_weight": proposal.total_weight,
             })
         });
+
         json!({"schema": "althing.proposals/1", "proposals": proposals.collect::<Vec<_>>()})
     }
 

@@ -1,4 +1,4 @@
-//! First-release receipts: shown, but not verified, because that takes the old rules.
+//! First-release receipts. They are shown but not verified, because verifying them would need the old rules.
 
 use althing::chain::line::Line;
 use serde_json::{Value, json};
@@ -12,6 +12,7 @@ pub fn describe_receipt(bytes: &[u8]) -> Option<Value> {
     if !is_first_release(text(&receipt["entries"][0]["line"]).as_bytes()) {
         return None;
     }
+
     let event = |operation: &str, id: &str| {
         let entries = receipt["entries"].as_array()?.iter();
         let lines = entries.filter_map(|entry| Line::decode(text(&entry["line"]).as_bytes()).ok());
@@ -22,6 +23,7 @@ pub fn describe_receipt(bytes: &[u8]) -> Option<Value> {
                 (data[id] == receipt["grant"]).then_some((line, data))
             })
     };
+
     let grant = event("authorization_granted", "grant_id").map(|(line, data)| {
         let terms = &data["terms"];
         json!({
@@ -35,6 +37,7 @@ pub fn describe_receipt(bytes: &[u8]) -> Option<Value> {
             "granted_at": line.timestamp,
         })
     });
+
     let mut checkpoint = text(&receipt["checkpoint"]).lines();
     Some(json!({
         "grant": grant,

@@ -32,11 +32,13 @@ impl History {
             "key_rotated" => ("rotation", self.signer(&statement["new_key"], "node")?),
             _ => return Ok(()),
         };
+
         if field::<LedgerId>(statement, "ledger")? != self.ledger() {
             return Err(LegacyError::malformed(
                 "the statement was signed for another ledger",
             ));
         }
+
         for claim in [&statement["action"], &statement["new_key"]] {
             if claim.get("key").is_some() {
                 check_possession(claim)?;

@@ -13,16 +13,17 @@ use crate::detect::{Flow, Origin};
 use crate::queue::Queue;
 use crate::{CHUNK_BYTES, ImportReport, Importer, LogError, Result};
 
-/// A signal or a failed write is noticed after this much silence.
+/// How long one poll waits for input. A signal or a failed write is noticed between polls.
 const POLL: Timespec = Timespec {
     tv_sec: 0,
     tv_nsec: 100_000_000,
 };
 
-/// How long input is still accepted after a signal, and how long detection waits for more.
+/// How long input is still accepted after a signal, and how long format detection waits for more input.
 const GRACE: Duration = Duration::from_secs(1);
 
-/// A larger table or document waits for its check in an unnamed temporary file.
+/// Rows that must be validated before they are recorded are buffered in memory up to this size, and in a temporary file
+/// beyond it.
 const SPOOL_BYTES: usize = 8 << 20;
 
 impl Importer {
@@ -32,6 +33,7 @@ impl Importer {
             Queue::new(self, None),
         );
         decoder.set_tolerance(self.tolerance());
+
         let read = self.read_stream(input.as_fd(), &mut decoder, &mut queue);
         if let Err(mut error) = queue.finish().and(read) {
             error.message += &match queue.durable {
@@ -47,6 +49,7 @@ impl Importer {
             };
             return Err(error);
         }
+
         self.count_skipped(decoder.notes())?;
         report.add(&queue.report, decoder.notes(), 0);
         Ok(())
@@ -63,13 +66,15 @@ impl Importer {
         let (mut chunk, mut flow, mut rows) = (vec![0; CHUNK_BYTES], Flow::More, 0_u64);
         let (mut first_input, mut stopped_at, mut is_spooling, mut has_warned) =
             (None, None, false, false);
+
         while flow != Flow::End {
             let read = read_some(input, &mut chunk)?;
             first_input = first_input.or_else(|| read.map(|_| Instant::now()));
             let is_late =
                 |since: Option<Instant>| since.is_some_and(|since| since.elapsed() > GRACE);
             flow = match read {
-                // Ctrl-C also ends the program that feeds the pipe. In half a line, a name would stay readable.
+                // Ctrl-C also ends the program that feeds the pipe, so the last line may be cut off. Recording that
+                // fragment would leave a name in it readable.
                 Some(0) if self.is_stopped() && !decoder.is_between_lines() => {
                     return Err(LogError::unreadable(
                         "interrupted in the middle of the input",
@@ -85,6 +90,7 @@ impl Importer {
                 _ if is_late(first_input) => Flow::Idle,
                 _ => Flow::More,
             };
+
             stopped_at = stopped_at.or_else(|| self.is_stopped().then(Instant::now));
             decoder.push(&chunk[..read.unwrap_or(0)], flow, &mut |format, row| {
                 rows += 1;
@@ -96,6 +102,7 @@ impl Importer {
                 Ok(spool.write_all(row).and_then(|()| spool.write_all(b"\n"))?)
             })?;
             queue.flush()?;
+
             if is_spooling
                 && read.is_none()
                 && flow == Flow::Idle
@@ -109,6 +116,7 @@ impl Importer {
                 (self.progress)(&format!("read {rows} rows"));
             }
         }
+
         checker.finish()?;
         spool.rewind()?;
         BufReader::new(spool.get_mut())
@@ -123,7 +131,7 @@ impl Importer {
     }
 }
 
-/// Returns the number of bytes read, 0 at the end, and `None` after silence or a signal.
+/// Returns the number of bytes read: 0 at the end of the input, or `None` if the poll timed out or was interrupted.
 fn read_some(input: BorrowedFd<'_>, chunk: &mut [u8]) -> io::Result<Option<usize>> {
     match poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&POLL)) {
         Ok(0) | Err(Errno::INTR) => return Ok(None),

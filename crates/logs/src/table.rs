@@ -25,6 +25,7 @@ impl Table {
         refuse_binary(&text)?;
         text.push(b'\n');
         let text = without_bom(&text);
+
         let dialect = Dialect::guess(text, &|_| false);
         let dialect = dialect.ok_or_else(|| {
             LogError::new(
@@ -32,6 +33,7 @@ impl Table {
                 "the table has no header; add a row of column names",
             )
         })?;
+
         let (mut rows, width) = (Vec::new(), dialect.header.len());
         CsvReader::new(&dialect).push(text, true, &|_| false, &mut |line, cells| {
             let mut cells: Vec<_> = cells
@@ -48,6 +50,7 @@ impl Table {
             }
             Ok(())
         })?;
+
         Ok(Self {
             columns: dialect.header,
             rows,

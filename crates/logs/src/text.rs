@@ -49,7 +49,7 @@ impl Start {
 }
 
 impl Text {
-    /// Returns whether lines of the text are lines of the input.
+    /// Returns whether the input is neither gzip nor UTF-16, so that its lines are the lines of the decoded text.
     pub(crate) const fn is_plain(&self) -> bool {
         self.gzip.is_none() && self.wide.decoder.is_none()
     }
@@ -62,12 +62,13 @@ impl Text {
         let Some(gzip) = &mut self.gzip else {
             return self.wide.push(&bytes, is_last, next);
         };
+
         let damaged = |error| {
             LogError::unreadable(format!(
                 "the gzip data is damaged or cut off ({error}); check it with `gzip -t`"
             ))
         };
-        // Small pieces bound the memory: each expands about a thousandfold at most.
+        // Decompress in small pieces to bound memory use: a piece expands about a thousandfold at most.
         for piece in bytes.chunks(4 << 10) {
             gzip.write_all(piece)
                 .and_then(|()| gzip.flush())
@@ -82,6 +83,7 @@ impl Text {
             }
             self.wide.push(&take(gzip.get_mut()), false, next)?;
         }
+
         if is_last {
             gzip.try_finish().map_err(damaged)?;
             self.wide.push(gzip.get_ref(), true, next)?;
@@ -120,7 +122,7 @@ impl Wide {
     }
 }
 
-/// Reads bytes that are not UTF-8 as Windows-1252. The result is owned only if there were any.
+/// Decodes UTF-8, reading any invalid bytes as Windows-1252. The result is owned only if there were invalid bytes.
 pub(crate) fn repair(bytes: &[u8]) -> Cow<'_, str> {
     str::from_utf8(bytes)
         .map(Cow::Borrowed)
@@ -153,12 +155,13 @@ pub(crate) fn without_bom(bytes: &[u8]) -> &[u8] {
     bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes)
 }
 
-/// Refuses binary input, with a command that converts it.
+/// Rejects binary input with an error that says how to convert it.
 pub(crate) fn refuse_binary(start: &[u8]) -> Result {
     let is_control = |byte: &&u8| matches!(byte, 0..=6 | 14..=25);
     let head = &start[..start.len().min(1_024)];
     let is_binary =
         head.contains(&0) || head.iter().filter(is_control).count() > 2 + head.len() / 50;
+
     let (name, way_out) = match start {
         [0x28, 0xb5, 0x2f, 0xfd, ..] => ("Zstandard data", "run `zstd -d FILE`"),
         [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..] => ("bzip2 data", "run `bunzip2 -k FILE`"),
@@ -184,6 +187,7 @@ pub(crate) fn refuse_binary(start: &[u8]) -> Result {
             "export it as CSV or JSON Lines in UTF-8; `file FILE` identifies it",
         ),
     };
+
     Err(LogError::new(
         "record.binary",
         format!("the input is {name}; {way_out}"),

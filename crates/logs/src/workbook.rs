@@ -73,7 +73,8 @@ fn unreadable(cause: impl std::fmt::Display) -> LogError {
     )
 }
 
-/// Counts what is kept, because one stored text can fill any number of cells.
+/// Limits the cells and bytes that are kept. The file's size is no bound, because any number of cells can refer to one
+/// shared string.
 #[derive(Default)]
 struct Budget {
     cells: usize,
@@ -95,7 +96,7 @@ impl Budget {
         }
     }
 
-    /// A merged cell speaks for each row that it spans, but only the first has its value.
+    /// Copies a merged cell's value into every row that it spans. The file stores the value only in the first row.
     fn fill_down(&mut self, rows: &mut Rows, Dimensions { start, end }: Dimensions) -> Result {
         let (first, last, column) = (
             u64::from(start.0) + 1,
@@ -114,8 +115,8 @@ impl Budget {
         }
     }
 
-    /// An array formula that was never calculated may be saved in its first cell only, so the empty cells below an
-    /// unknown one are unknown too.
+    /// Marks the empty cells below an uncalculated cell as uncalculated too. An array formula that was never calculated
+    /// may be saved in its first cell only.
     fn spill_unknown(&mut self, rows: &mut Rows) -> Result {
         let mut unknown = Vec::new();
         for (_, cells) in rows {
@@ -142,9 +143,9 @@ impl Budget {
     }
 }
 
-/// Gives each part's own header the time that the archive's directory has for it (APPNOTE 4.3.7 and 4.3.12).
+/// Copies each ZIP entry's modification time from the central directory to its local header (APPNOTE 4.3.7 and 4.3.12).
 ///
-/// They differ in some published workbooks, which Excel opens and `zip` refuses.
+/// The two times differ in some published workbooks. Excel opens such files, but the `zip` crate rejects them.
 fn align_times(archive: &mut [u8], mut entry: usize) -> Option<()> {
     loop {
         let header: [u8; 46] = *archive
@@ -172,15 +173,17 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
         usize::try_from(directory).unwrap_or(usize::MAX),
     );
     let bytes = aligned.as_slice();
+
     let survey = Survey::of(bytes)?;
     let mut workbook = Xlsx::new(Cursor::new(bytes)).map_err(unreadable)?;
+
     let (mut sheets, mut budget) = (Vec::new(), Budget::default());
     let listed = workbook.sheets_metadata().to_vec().into_iter();
     for sheet in listed
         .filter(|sheet| sheet.typ == SheetType::WorkSheet && sheet.visible == SheetVisible::Visible)
         .take(256)
     {
-        // Cell by cell: a range would be allocated for its two most distant corners.
+        // Read cell by cell, because a range would allocate the whole rectangle between the most distant cells.
         let (mut reader, mut rows) = (
             workbook
                 .worksheet_cells_reader(&sheet.name)
@@ -199,6 +202,7 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
                 }
                 (None, _) => false,
             };
+
             let text = match is_unknown {
                 true => UNCALCULATED.to_owned(),
                 false => text_of(&cell.value),
@@ -207,6 +211,7 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
             budget.put(&mut rows, (u64::from(row) + 1, column as usize), &text)?;
         }
         drop(reader);
+
         if survey.has_array_formula {
             budget.spill_unknown(&mut rows)?;
         }
@@ -216,6 +221,7 @@ fn read_xlsx(bytes: &[u8]) -> Result<Vec<(String, Rows)>> {
         {
             budget.fill_down(&mut rows, merged)?;
         }
+
         sheets.push((sheet.name, rows));
     }
     Ok(sheets)
@@ -248,7 +254,9 @@ fn read_delimited(bytes: &[u8]) -> Result<Rows> {
     refuse_binary(&text)?;
     text.push(b'\n');
     let text = without_bom(&text);
-    // The delimiter that gives most of the first rows the same number of cells. With none, there is one column.
+
+    // Choose the delimiter that splits most of the first 50 rows into the same number of cells. If none does, fall back
+    // to a comma.
     let fit = |delimiter: &u8| {
         let (mut widths, mut rows) = (BTreeMap::<usize, usize>::new(), 0);
         let _ = split(text, *delimiter, &mut |(_, column), _, is_last| {
@@ -268,10 +276,12 @@ fn read_delimited(bytes: &[u8]) -> Result<Rows> {
             .map(|(last, count)| (count, last))
             .max()
     };
+
     let delimiter = b"|;\t,"
         .iter()
         .max_by_key(|delimiter| fit(delimiter))
         .unwrap_or(&b',');
+
     let (mut rows, mut budget) = (Vec::new(), Budget::default());
     split(text, *delimiter, &mut |place, cell, _| {
         budget.put(&mut rows, place, &repair(cell))
@@ -287,7 +297,7 @@ fn split(mut text: &[u8], delimiter: u8, visit: Visit<'_>) -> Result {
     let (mut cell, mut row, mut column) = (vec![0; text.len()], 1, 0);
     loop {
         if column == 0 {
-            // The reader skips empty lines, which a spreadsheet counts.
+            // The CSV reader skips empty lines, but they count in a spreadsheet's row numbers.
             while let Some(rest) = [&b"\r\n"[..], b"\n", b"\r"]
                 .iter()
                 .find_map(|end| text.strip_prefix(*end))
@@ -298,6 +308,7 @@ fn split(mut text: &[u8], delimiter: u8, visit: Visit<'_>) -> Result {
         if text.is_empty() {
             return Ok(());
         }
+
         let (result, read, written) = reader.read_field(text, &mut cell);
         let ReadFieldResult::Field { record_end } = result else {
             return Err(LogError::new(
@@ -306,6 +317,7 @@ fn split(mut text: &[u8], delimiter: u8, visit: Visit<'_>) -> Result {
             ));
         };
         visit((row, column), &cell[..written], record_end)?;
+
         let is_crlf = text[..read].ends_with(b"\r") && text[read..].starts_with(b"\n");
         text = &text[read + usize::from(is_crlf)..];
         (row, column) = if record_end {

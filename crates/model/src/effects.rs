@@ -28,8 +28,8 @@ const MAX_MEMBERS: usize = 10_000;
 type Effect = Result<Event, RefusalCode>;
 
 impl Model {
-    /// The event by which `action` is carried out at `at`, or what stands in its way. The same is asked when a vote on it
-    /// is opened.
+    /// Returns the event that carries out `action` at `at`, or the refusal. The same check runs when the action is
+    /// proposed.
     pub(crate) fn effect(&self, proposal_id: ProposalId, action: Action, at: Timestamp) -> Effect {
         use GrantKind::{Agent, Delegation, Model};
         Ok(match action {
@@ -111,6 +111,7 @@ impl Model {
         let standing = grants.filter(|it| self.stands(it.grant_id));
         require(standing.count() < MAX_GRANTS, "grant.limit")?;
         let was_given = |id: &GrantId| self.grants().any(|it| it.grant_id == *id);
+
         require(terms.replaces.iter().all(was_given), "grant.unknown")?;
         let duration = terms.duration_seconds;
         let replaced = terms.replaces.iter().copied();
@@ -124,7 +125,8 @@ impl Model {
         })
     }
 
-    /// A part of an agent's grant is passed on, at most three times in a row (CON-21).
+    /// Checks that a delegation stays within a live agent grant or delegation, and is at most three levels deep
+    /// (CON-21).
     fn check_parent(
         &self,
         parent: GrantId,
@@ -136,11 +138,11 @@ impl Model {
         let is_live = grant.kind != GrantKind::Model && !self.is_over(grant, at);
         require(is_live, "grant.parent")?;
         require(terms.scope.is_within(&grant.terms.scope), "grant.scope")?;
-        // The first in the line is no delegation, and the new one is.
+        // The lineage includes the root grant but not the new delegation, so its length is the new depth.
         require(lineage.len() <= MAX_DELEGATIONS, "grant.depth")
     }
 
-    /// All grants of a subject can be ended before there is one, and with them the votes to give it one.
+    /// A subject can be revoked even if it has no grant yet, which supersedes the open votes to grant it one.
     fn revocation(
         &self,
         proposal_id: ProposalId,
@@ -175,7 +177,7 @@ impl Model {
         require(!is_old && !is_twice, "key.used")
     }
 
-    /// No two members have one name, and weights stay countable.
+    /// Checks that the name is unique, the member limit holds, and the total weight doesn't overflow.
     fn check_member(
         &self,
         node: NodeId,
@@ -190,7 +192,7 @@ impl Model {
         require(fits, "member.limit")
     }
 
-    /// All grants that were ever given, in that order.
+    /// All grants that were ever issued, oldest first.
     pub(crate) fn grants(&self) -> impl Iterator<Item = HeldGrant> {
         self.history.iter().filter_map(|past| match &past.event {
             Event::AuthorizationGranted {
@@ -234,13 +236,13 @@ impl Model {
         !self.stands(grant.grant_id) || grant.expires_at.is_some_and(|end| at >= end)
     }
 
-    /// A grant, then the one that it was passed on from, up to the first.
+    /// A grant, followed by its ancestors up to the root of the delegation chain.
     fn lineage(&self, grant: GrantId) -> Vec<HeldGrant> {
         let find = |id| self.grants().find(|grant| grant.grant_id == id);
         std::iter::successors(find(grant), |grant| grant.parent.and_then(find)).collect()
     }
 
-    /// Returns whether a grant, and each that it was passed on from, lets its subject act (CON-20).
+    /// Returns whether a grant and all of its ancestors allow the subject to act (CON-20).
     pub(crate) fn allows(&self, grant: GrantId, context: &Context, at: Timestamp) -> bool {
         let freezes = self.freezes(at);
         self.lineage(grant).iter().all(|grant| {
@@ -251,7 +253,7 @@ impl Model {
         })
     }
 
-    /// The freezes that are on, with their ends: of two on one target the later one.
+    /// The freezes in force at `at`, with their end times. If a target has several, the latest end applies.
     fn freezes(&self, at: Timestamp) -> BTreeMap<FreezeTarget, Timestamp> {
         let mut freezes = BTreeMap::new();
         for past in &self.history {

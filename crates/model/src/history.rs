@@ -39,6 +39,7 @@ impl Model {
         let founding = genesis.statement.content();
         let founders = &founding.founders;
         founding.policy.validate().map_err(|_| "policy.invalid")?;
+
         let names: BTreeSet<_> = founders.iter().map(|it| &it.name).collect();
         let keys = founders.iter().map(|it| &it.voting_key);
         let keys = keys.chain(founders.iter().filter_map(|it| it.machine_key.as_ref()));
@@ -49,6 +50,7 @@ impl Model {
             && founders.iter().any(|it| it.node() == founding.host.node)
             && genesis.signatures.len() == founders.len();
         require(can_begin, "founding.founders")?;
+
         let message = genesis.statement.message();
         let mut signed = founders.iter().zip(&genesis.signatures);
         let are_signed = signed.all(|(it, by)| verifier.verify(&it.voting_key, &message, by));
@@ -79,6 +81,7 @@ impl Model {
         verifier: SharedVerifier,
     ) -> Result<Self, IllegalEntry> {
         let mut model: Option<Self> = None;
+
         for (place, entry) in entries.iter().enumerate() {
             let (seq, at, event) = (entry.seq, entry.timestamp, &entry.event);
             let illegal = |reason| IllegalEntry { seq, reason };
@@ -88,7 +91,7 @@ impl Model {
                     let founded = Self::founded(genesis, at, rules, verifier);
                     model = Some(founded.map_err(illegal)?);
                 }
-                // What follows from earlier entries has happened already.
+                // The model already recorded this entry as a consequence of an earlier one.
                 (Some(model), ..) if place < model.history.len() => {}
                 (Some(model), _, Some(command)) => {
                     model.submit(&command, at).map_err(illegal)?;
@@ -96,17 +99,20 @@ impl Model {
                 (Some(model), _, None) => model.settle(at),
                 (None, ..) => {}
             }
+
             let expected = model.as_ref().and_then(|it| it.history.get(place));
             let is_legal = expected.is_some_and(|it| (it.at, &it.event) == (at, event));
             require(is_legal, "entry.unexpected").map_err(illegal)?;
         }
+
         model.ok_or(IllegalEntry {
             seq: 1,
             reason: "entry.unexpected",
         })
     }
 
-    /// Records an event, and does what it says. Grants and freezes are looked up in the history.
+    /// Applies an event and appends it to the history. Grants and freezes have no state: they are read from the
+    /// history.
     pub(crate) fn record(&mut self, at: Timestamp, event: Event) {
         match &event {
             Event::ProposalCreated(signed) => self.open(signed, at),
@@ -154,6 +160,7 @@ impl Model {
             Event::PolicyUpdated { policy, .. } => self.policy = policy.clone(),
             _ => {}
         }
+
         self.history.push(DatedEvent { at, event });
     }
 
@@ -202,7 +209,7 @@ impl Member {
     }
 }
 
-/// A member without a machine key signs heads with the one that votes.
+/// A member without a machine key signs heads with its voting key.
 fn key_pair(voting: &PublicKey, machine: Option<&PublicKey>) -> KeyPair {
     (voting.clone(), machine.unwrap_or(voting).clone())
 }

@@ -50,12 +50,12 @@ pub struct Model {
     constitution: Constitution,
     verifier: SharedVerifier,
     ledger: LedgerId,
-    /// All hosts, with their terms, the present one last.
+    /// Every host with its term, the current host last.
     hosts: Vec<(u64, NodeId)>,
     policy: Policy,
     members: Vec<Member>,
     votes: Vec<Vote>,
-    /// Whose approvals carried a freeze by half of the weight or less, and when.
+    /// Each member whose approval passed a small freeze (one with at most half of the weight), and when it passed.
     small_freezes: Vec<(NodeId, Timestamp)>,
     history: Vec<DatedEvent>,
 }
@@ -67,13 +67,13 @@ struct Member {
     name: Slug,
     weight: Weight,
     roles: BTreeSet<Slug>,
-    /// All that it ever had, the present ones last.
+    /// Every key pair that the member has had, the current one last.
     keys: Vec<KeyPair>,
-    /// The number of those before the group last gave it keys: they say nothing about the member.
+    /// How many of `keys` predate the last key replacement. Their signatures are not evidence against the member.
     lost_keys: usize,
 }
 
-/// The key that votes, and the one that signs heads of ledgers and records.
+/// The voting key, and the key that signs heads of ledgers and records.
 type KeyPair = (PublicKey, PublicKey);
 
 #[derive(Clone)]
@@ -83,7 +83,7 @@ struct Vote {
     proposal: Proposal,
     opened_at: Timestamp,
     deadline: Timestamp,
-    /// All that it had to reach at the opening.
+    /// The rules that applied when the vote opened.
     rules: Vec<Rule>,
     /// The members at the opening.
     electorate: Vec<Member>,
@@ -103,7 +103,7 @@ impl Model {
     ) -> Result<Vec<DatedEvent>, RefusalCode> {
         require(at >= self.now(), "entry.time")?;
         let before = self.history.len();
-        // What nobody could record before there was another host stays open (CON-28).
+        // A failover applies no deadlines first: a vote that ran out while the host was down stays open (CON-28).
         if !matches!(command, Command::ChangeHost(_)) {
             self.settle(at);
         }
@@ -116,7 +116,7 @@ impl Model {
 
     /// Advances time: records everything that is due by `until`, each at its own time (CON-13).
     pub fn settle(&mut self, until: Timestamp) {
-        // First what follows from the last entry, then the deadlines in their order (CON-14).
+        // First the consequences of the last entry, then the deadlines in time order (CON-14).
         while let Some((vote, at)) = self.decided_early().or_else(|| self.first_due(until)) {
             self.conclude(&vote, at);
         }
@@ -171,7 +171,7 @@ impl Model {
         self.members.iter().filter(|member| member.is_present)
     }
 
-    /// A member, or somebody who was one.
+    /// A current or former member.
     fn member(&self, node: NodeId) -> Option<&Member> {
         self.members.iter().find(|member| member.node == node)
     }

@@ -16,7 +16,7 @@ use crate::{Member, Model, RefusalCode, Vote, require};
 /// The statements that a member may record on one UTC day, besides those that are free (CON-16).
 const DAILY_STATEMENTS: usize = 100;
 
-/// The event that a statement causes; none where it says what is recorded already.
+/// The event that a statement causes, or `None` if the statement is already recorded.
 type Judged = Result<Option<Event>, RefusalCode>;
 
 impl Model {
@@ -36,7 +36,8 @@ impl Model {
         Ok(event)
     }
 
-    /// The member, or former member, whose present key signed a statement, which is dated no later than its entry.
+    /// Returns the current or former member who signed a statement. Checks its ledger, that it is signed with the
+    /// member's current key, and that it is not dated after `at`.
     fn author<T: StatementContent>(
         &self,
         signed: &Signed<T>,
@@ -58,10 +59,12 @@ impl Model {
         let it = signed.content();
         let author = self.author(signed, (it.ledger, it.proposer, it.created_at), at)?;
         require(author.is_present, "member.unknown")?;
+
         let hash = hash_of(&signed.statement);
         if self.vote(hash).is_ok() {
             return Ok(None);
         }
+
         self.effect(id_of(&hash), it.action.clone(), at)?;
         match &it.action {
             Action::AddNode(new) => self.check_claim(&new.keys)?,
@@ -69,7 +72,7 @@ impl Model {
             _ => {}
         }
         if let Some((_, terms)) = it.action.grants() {
-            // At most one end, which comes after the vote (CON-24).
+            // A grant has an end time or a duration but not both, and must end after the vote does (CON-24).
             let deadline = Self::deadline(&self.rules(&it.action), at);
             let ends_later = match (terms.expires_at, terms.duration_seconds) {
                 (Some(_), Some(_)) => false,
@@ -78,10 +81,11 @@ impl Model {
             };
             require(ends_later, "grant.end")?;
         }
+
         Ok(Some(Event::ProposalCreated(signed.clone())))
     }
 
-    /// The holder of a key claims it for this member and ledger (CON-17).
+    /// Checks that the key's holder has claimed it for this member and ledger (CON-17).
     fn check_claim(&self, keys: &MemberKeys) -> Result<(), RefusalCode> {
         let is_claimed = keys.are_claimed(self.ledger, &self.verifier);
         require(is_claimed, "key.claim")
@@ -92,7 +96,7 @@ impl Model {
         vote.ok_or("proposal.unknown")
     }
 
-    /// A vote in whose electorate the voter is.
+    /// Returns the vote that a ballot is for, if the voter is in its electorate.
     fn vote_of(&self, ballot: &Ballot) -> Result<&Vote, RefusalCode> {
         let vote = self.vote(ballot.proposal)?;
         let is_elector = vote.electorate.iter().any(|it| it.node == ballot.voter);
@@ -100,7 +104,7 @@ impl Model {
         Ok(vote)
     }
 
-    /// The last word counts, and two of one instant contradict each other (CON-9, CON-10, CON-11).
+    /// A voter's latest ballot counts. Conflicting ballots with the same time are equivocation (CON-9, CON-10, CON-11).
     fn judge_ballot(&self, signed: &Signed<Ballot>, at: Timestamp) -> Judged {
         let it = signed.content();
         self.author(signed, (it.ledger, it.voter, it.cast_at), at)?;
@@ -109,6 +113,7 @@ impl Model {
         if last.is_some_and(|last| last.statement == signed.statement) {
             return Ok(None);
         }
+
         let was_ended = [ProposalStatus::Withdrawn, ProposalStatus::Superseded];
         let is_over = at >= vote.deadline || was_ended.contains(&vote.status);
         require(!is_over, "vote.over")?;
@@ -121,7 +126,7 @@ impl Model {
         Ok(Some(Event::VoteCast(signed.clone())))
     }
 
-    /// A proposer takes its proposal back until somebody else has voted.
+    /// A proposer may withdraw a proposal until another member has voted on it.
     fn judge_withdrawal(&self, signed: &Signed<Withdrawal>, at: Timestamp) -> Judged {
         let it = signed.content();
         self.author(signed, (it.ledger, it.proposer, it.withdrawn_at), at)?;
@@ -131,6 +136,7 @@ impl Model {
             return Ok(None);
         }
         require(vote.status == ProposalStatus::Open, "vote.over")?;
+
         let has_voted = |it: &Member| self.last_word(vote, it.node).is_some();
         let mut others = vote
             .electorate
@@ -140,11 +146,13 @@ impl Model {
         Ok(Some(Event::ProposalWithdrawn(signed.clone())))
     }
 
-    /// Anybody may show what a member signed with keys that the group has not replaced since (CON-11).
+    /// Anyone may submit evidence of equivocation, unless the group has since replaced the keys that signed it
+    /// (CON-11).
     fn judge_evidence(&self, found: &Evidence, at: Timestamp) -> Judged {
         require(found.ledger() == self.ledger, "statement.ledger")?;
         require(found.is_contradiction(), "evidence.none")?;
         let member = self.member(found.node()).ok_or("member.unknown")?;
+
         let keys = member.keys.iter().skip(member.lost_keys);
         let mut keys: Vec<&PublicKey> = keys.map(|(voting, _)| voting).collect();
         if let Evidence::Ballots(ballots) = found {
@@ -166,8 +174,10 @@ impl Model {
                     .map(|(_, head)| head),
             );
         }
+
         let is_signed = found.is_signed_by(&keys, &self.verifier);
         require(is_signed, "statement.signature")?;
+
         let about = |it: &Evidence| (it.node(), it.place());
         let is_known = self.history.iter().any(|past| match &past.event {
             Event::ByzantineDetected(past) => about(past) == about(found),
@@ -184,6 +194,7 @@ impl Model {
         present(it.host.node).ok_or("member.unknown")?;
         let last = self.hosts.last().map_or(0, |last| last.0);
         require(it.term > last, "host.term")?;
+
         let (message, mut weight) = (election.statement.message(), 0);
         for (node, signature) in &election.signatures {
             let member = present(*node).ok_or("member.unknown")?;
@@ -192,6 +203,7 @@ impl Model {
             require(is_signed, "statement.signature")?;
             weight += member.weight.get();
         }
+
         let total: u64 = self.present().map(|member| member.weight.get()).sum();
         require(weight * 2 > total, "host.weight")?;
         Ok(Event::HostChanged(Box::new(election.clone())))
@@ -228,7 +240,7 @@ impl Model {
         Ok(Some(Event::RecordsAnchored(signed.clone())))
     }
 
-    /// Returns whether a member records no more than it may on the day of `at`, with this event (CON-16).
+    /// Returns whether this event fits in its author's daily statement budget on the day of `at` (CON-16).
     fn can_afford(&self, event: &Event, at: Timestamp) -> bool {
         let day = |at: Timestamp| at.as_micros() / 1_000_000 / Seconds::DAY.get();
         let key_replaced = event.actor().and_then(|node| self.key_replaced(node));
@@ -236,6 +248,7 @@ impl Model {
         let today = past
             .filter(|past| day(past.at) == day(at))
             .map(|past| &past.event);
+
         let (mut spent, mut freezes, mut revocations) = (0, 0, 0);
         for event in today
             .filter(|past| past.actor() == event.actor())
@@ -255,6 +268,7 @@ impl Model {
                 _ => spent += 1,
             }
         }
+
         // The first freeze and the first revocation are free.
         event.actor().is_none()
             || spent + freezes.max(1) + revocations.max(1) <= DAILY_STATEMENTS + 2

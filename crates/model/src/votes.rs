@@ -11,19 +11,19 @@ use althing::{Ballot, Decision, NodeId, ProposalKind, ProposalStatus, Signed, Ti
 
 use crate::{Member, Model, Vote};
 
-/// The time after which a member's approval carries a small freeze again (CON-23).
+/// How long after passing a small freeze a member's approval counts toward another one (CON-23).
 const BETWEEN_SMALL_FREEZES: Seconds = Seconds::days(30);
 
-/// A member's last word on a proposal.
+/// A member's latest ballot on a proposal.
 pub(crate) struct LastWord<'a> {
     pub(crate) ballot: &'a Signed<Ballot>,
     decision: Decision,
-    /// The place of its entry in the history.
+    /// The index of its entry in the history.
     place: usize,
 }
 
 struct Count<'a> {
-    /// Whose approval counts, and its weight.
+    /// The members whose approval counts, each with its weight.
     approvals: Vec<(&'a Member, u64)>,
     approve: u64,
     reject: u64,
@@ -32,8 +32,8 @@ struct Count<'a> {
 }
 
 impl Model {
-    /// All that a vote on `action` has to reach now: one of the four rules, and what the group itself requires of grants
-    /// that overlap a scope (CON-1, CON-2, CON-3).
+    /// The rules that a vote on `action` must satisfy now: one of the four built-in rules, and the policy's
+    /// requirements whose scope overlaps the grant's (CON-1, CON-2, CON-3).
     pub(crate) fn rules(&self, action: &Action) -> Vec<Rule> {
         use ProposalKind as Kind;
         let kind = action.kind();
@@ -47,6 +47,7 @@ impl Model {
             }
             _ => &self.constitution.order,
         };
+
         let mut rules = vec![common.clone()];
         for it in &self.policy.requirements {
             let scope = action.grants().map(|(_, terms)| &terms.scope);
@@ -66,16 +67,17 @@ impl Model {
                 });
             }
         }
+
         rules
     }
 
-    /// The end of a vote: the longest time of all that apply (CON-4).
+    /// The end of a vote, by the longest voting period among its rules (CON-4).
     pub(crate) fn deadline(rules: &[Rule], opened_at: Timestamp) -> Timestamp {
         let longest = rules.iter().map(|rule| rule.voting).max();
         opened_at.saturating_add(longest.unwrap_or_default())
     }
 
-    /// The ballot that a member signed last; one that it contradicted is a rejection (CON-9, CON-11).
+    /// The ballot that a member signed last. Equivocation counts as a rejection (CON-9, CON-11).
     pub(crate) fn last_word(&self, vote: &Vote, voter: NodeId) -> Option<LastWord<'_>> {
         let words = self.history.iter().enumerate().filter_map(|(place, past)| {
             let (ballot, decision) = match &past.event {
@@ -93,11 +95,11 @@ impl Model {
                 place,
             })
         });
-        // Of a ballot and its contradiction the latter is recorded later, and of equals the last one is taken.
+        // Evidence is recorded after the ballot that it contradicts, and `max_by_key` returns the last of equal items.
         words.max_by_key(|word| word.ballot.content().cast_at)
     }
 
-    /// The place of the last entry by which the group gave a member another key.
+    /// The index in the history of the entry that last replaced a member's key.
     pub(crate) fn key_replaced(&self, node: NodeId) -> Option<usize> {
         self.history.iter().rposition(|past| match &past.event {
             Event::KeyReplaced { keys, .. } => keys.node == node,
@@ -105,8 +107,8 @@ impl Model {
         })
     }
 
-    /// The weight of an approval: the smaller of then and now, and none at all if the member was removed or the group has
-    /// replaced its key since (CON-6, CON-19).
+    /// The weight of an approval: the smaller of the member's weights at the opening and now. `None` if the member did
+    /// not approve, was removed, or has had its key replaced since (CON-6, CON-19).
     fn approval(&self, vote: &Vote, elector: &Member) -> Option<u64> {
         let now = self.present().find(|member| member.node == elector.node)?;
         let word = self.last_word(vote, elector.node)?;
@@ -120,16 +122,19 @@ impl Model {
             members.map(|member| member.weight.get()).sum()
         };
         let sum = |approvals: &[(&Member, u64)]| -> u64 { approvals.iter().map(|it| it.1).sum() };
+
         let electorate = vote.electorate.iter();
         let total = weight(&mut electorate.clone()).max(weight(&mut self.present()));
         let approvals = electorate.clone();
         let approvals = approvals.filter_map(|it| Some((it, self.approval(vote, it)?)));
         let mut approvals: Vec<(&Member, u64)> = approvals.collect();
+
         let is_freeze = vote.proposal.action.kind() == ProposalKind::EmergencyFreeze;
         let is_small_freeze = is_freeze && sum(&approvals) * 2 <= total;
         if is_small_freeze {
             approvals.retain(|(elector, _)| !self.has_frozen(elector.node, vote.opened_at));
         }
+
         let rejects = |elector: &&Member| {
             let word = self.last_word(vote, elector.node);
             word.is_some_and(|word| word.decision == Decision::Reject)
@@ -149,7 +154,7 @@ impl Model {
         freezes.any(|(_, when)| at < when.saturating_add(BETWEEN_SMALL_FREEZES))
     }
 
-    /// The requirements at the opening, and those of today: all must hold (CON-7).
+    /// The rules at the opening plus the current rules. A vote must satisfy all of them (CON-7).
     fn all_rules(&self, vote: &Vote) -> Vec<Rule> {
         let mut today = self.rules(&vote.proposal.action);
         today.retain(|rule| !vote.rules.contains(rule));
@@ -169,6 +174,7 @@ impl Model {
                     total,
                 });
             }
+
             let voted = approve + reject;
             if let Some(expected) = rule.assent.filter(|it| !it.is_met(approve, voted)) {
                 shortfalls.push(Shortfall::Assent {
@@ -178,7 +184,8 @@ impl Model {
                     requirement: requirement(),
                 });
             }
-            // Nobody needs more approvers than there are members.
+
+            // A rule never requires more approvers than the electorate has.
             let expected = rule.approvers.min(vote.electorate.len());
             let found = count.approvals.len();
             if found < expected {
@@ -188,8 +195,9 @@ impl Model {
                     requirement: requirement(),
                 });
             }
+
             for (role, expected) in &rule.roles {
-                // Held at the opening, and now (CON-12).
+                // The approver must have held the role at the opening, and still hold it (CON-12).
                 let holds = |it: &Member| it.roles.contains(role);
                 let then = count.approvals.iter().filter(|(elector, _)| holds(elector));
                 let both = then.filter(|(it, _)| self.member(it.node).is_some_and(holds));
@@ -212,7 +220,7 @@ impl Model {
         votes.filter(|vote| vote.status == ProposalStatus::Open)
     }
 
-    /// The first vote that passes now, although all the weight that does not approve rejected (CON-8).
+    /// The first open vote that would pass now even if all of the remaining weight rejected it (CON-8).
     pub(crate) fn decided_early(&self) -> Option<(Vote, Timestamp)> {
         let decided = self.open_votes().find(|vote| {
             let mut count = self.count(vote);
@@ -223,7 +231,7 @@ impl Model {
         decided.map(|vote| (vote.clone(), self.now()))
     }
 
-    /// The vote whose deadline comes first; of several the one that was opened first.
+    /// The open vote with the earliest deadline up to `until`. Ties go to the vote that opened first.
     pub(crate) fn first_due(&self, until: Timestamp) -> Option<(Vote, Timestamp)> {
         let due = self.open_votes().filter(|vote| vote.deadline <= until);
         let first = due.min_by_key(|vote| vote.deadline);
@@ -244,9 +252,11 @@ impl Model {
             total: count.total,
         });
         self.record(at, consensus);
+
         if !has_passed {
             return;
         }
+
         if count.is_small_freeze {
             let approving = count
                 .approvals
@@ -254,6 +264,7 @@ impl Model {
                 .map(|(elector, _)| (elector.node, at));
             self.small_freezes.extend(approving);
         }
+
         match self.effect(proposal_id, action.clone(), at) {
             Ok(effect) => self.record(at, effect),
             Err(reason) => {
@@ -267,6 +278,7 @@ impl Model {
                 );
             }
         }
+
         let older = self.votes.iter().take_while(|older| older.id != vote.id);
         let older = older.filter(|older| older.status == ProposalStatus::Open);
         let ended = older.filter(|older| supersedes(action, &older.proposal.action));
@@ -285,6 +297,7 @@ fn supersedes(decided: &Action, older: &Action) -> bool {
             None => (kind, &ended.subject) == (granted, &terms.subject),
         };
     }
+
     match (decided, older) {
         (Action::ReplaceKey { keys: it }, Action::ReplaceKey { keys: older }) => {
             it.node == older.node

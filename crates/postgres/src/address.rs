@@ -9,10 +9,10 @@ use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
 use tokio_postgres::config::{Host, SslMode, TargetSessionAttrs};
 
-/// The schema where none is named.
+/// The default schema.
 const SCHEMA: &str = "althing";
 
-/// The longest name of a schema: PostgreSQL cuts longer ones off.
+/// The maximum length of a schema name. PostgreSQL truncates longer names.
 const MAX_SCHEMA_BYTES: usize = 63;
 
 /// A database, and the schema in it that holds one ledger.
@@ -60,7 +60,7 @@ fn is_schema(name: &str) -> bool {
         && (name.bytes()).all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'_'))
 }
 
-/// Returns whether all hosts are this machine: only there a connection is in the clear unless it is asked for.
+/// Returns whether all hosts are on this machine. Only then is TLS off by default.
 fn is_local(config: &Config) -> bool {
     config.get_hosts().iter().all(|host| match host {
         Host::Unix(_) => true,
@@ -102,6 +102,7 @@ impl FromStr for DatabaseAddress {
                 _ => left.push(parameter.to_owned()),
             }
         }
+
         // As in libpq, asking for the system's roots also asks for TLS.
         let uses_system_roots = root_certificates
             .take_if(|roots| roots == "system")
@@ -109,6 +110,7 @@ impl FromStr for DatabaseAddress {
         if !is_schema(&schema) {
             return Err(DatabaseAddressError::Schema(schema));
         }
+
         let url = if left.is_empty() {
             base.to_owned()
         } else {
@@ -121,7 +123,8 @@ impl FromStr for DatabaseAddress {
                 "it names no host".to_owned(),
             ));
         }
-        // A standby takes nothing, and may lag behind what was acknowledged.
+
+        // Connect only to a primary: a standby accepts no writes, and may lack acknowledged commits.
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
         if !is_mode_given {
             config.ssl_mode(if is_local(&config) && !uses_system_roots {
@@ -134,6 +137,7 @@ impl FromStr for DatabaseAddress {
             let problem = "sslrootcert=system requires sslmode=verify-full";
             return Err(DatabaseAddressError::Malformed(problem.to_owned()));
         }
+
         Ok(Self {
             config,
             schema,
@@ -142,7 +146,7 @@ impl FromStr for DatabaseAddress {
     }
 }
 
-/// Without the password.
+/// Formats the URL without the password.
 impl fmt::Display for DatabaseAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("postgres://")?;
@@ -176,7 +180,7 @@ impl fmt::Debug for DatabaseAddress {
     }
 }
 
-/// An error with its reasons, which the library keeps apart.
+/// Formats an error with its chain of sources, which `tokio-postgres` leaves out of the message.
 pub(super) fn with_sources(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

@@ -21,14 +21,14 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use super::address::DatabaseAddress;
 use super::failure::{Cause, ServerError};
 
-/// How long a closing connection may take to tell the server.
+/// How long to wait for a graceful shutdown of the connection.
 const GOODBYE: Duration = Duration::from_millis(100);
 
-/// A session with a server that takes writes.
+/// A session with a server that accepts writes.
 pub(super) struct Connection {
     // Dropped before the driver, which then closes the session.
     pub(super) client: Client,
-    /// The statement that inserts a batch, once it was needed.
+    /// The statement that inserts a batch, prepared on first use.
     pub(super) insert: Option<Statement>,
     /// The server's position in the URL.
     pub(super) server: usize,
@@ -46,7 +46,7 @@ pub(super) struct Driver {
     tls: Option<MakeRustlsConnect>,
 }
 
-/// What the server has sent besides its answers.
+/// The asynchronous notices and notifications that the server has sent.
 #[derive(Default)]
 struct Messages {
     /// True if it warned that a commit may not have reached its standbys.
@@ -55,7 +55,7 @@ struct Messages {
 }
 
 impl Connection {
-    /// Connects to a server that takes writes. The URL's servers are tried in turn, starting with `first`.
+    /// Connects to a server that accepts writes. The URL's servers are tried in order, starting with `first`.
     pub(super) fn open(address: &DatabaseAddress, first: usize) -> Result<Self, ServerError> {
         let mut driver = Driver::new(address)?;
         let limit = address.connect_timeout();
@@ -83,7 +83,8 @@ impl Connection {
             }
         }
 
-        // Of equal causes, report the first server's: the later ones are usually standbys, which only say so.
+        // Among equal causes, report the first server's error. The later servers usually just say that they are
+        // standbys.
         let worst = failures.into_iter().rev().max_by_key(|error| error.cause);
         Err(worst.unwrap_or_else(|| ServerError::new(Cause::Unavailable, "no host has an address")))
     }
@@ -133,8 +134,8 @@ impl Driver {
         }
     }
 
-    /// Runs a commit, and asks the server to give it up after `limit`. A commit that is waiting for a standby then
-    /// stays on the primary, and the server warns of that.
+    /// Runs a commit, and cancels it after `limit`. If the commit was waiting for a standby, it stays committed on the
+    /// primary, and the server sends a warning.
     pub(super) fn commit<T>(
         &self,
         client: &Client,
@@ -154,7 +155,7 @@ impl Driver {
             }
             request.await
         });
-        // Whatever failed now, the commit may have been carried out.
+        // Whatever the error is, the commit may have succeeded.
         cancelled.map_err(|error| ServerError::new(Cause::NoAnswer, error))
     }
 
@@ -199,6 +200,7 @@ where
     T::Stream: Send + 'static,
 {
     let (client, mut connection) = config.connect(tls).await?;
+
     let task = tokio::spawn(async move {
         // After an error, the client's requests fail because the connection is closed.
         while let Some(Ok(message)) = poll_fn(|context| connection.poll_message(context)).await {
@@ -211,6 +213,7 @@ where
             }
         }
     });
+
     insist_on_durability(&client).await?;
     Ok((client, task))
 }
@@ -224,7 +227,7 @@ fn is_abandoned_standby_wait(notice: &DbError) -> bool {
     }
 }
 
-/// A server may be set up to acknowledge what is not on its disk.
+/// Turns on synchronous commits, because a server may be configured to acknowledge a commit before it is durable.
 async fn insist_on_durability(client: &Client) -> Result<(), Error> {
     // A warning is the only sign that a commit stopped waiting for its standbys.
     let settings = "SET client_min_messages = warning;

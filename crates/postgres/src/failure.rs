@@ -1,4 +1,4 @@
-//! Why a server did not do what it was asked to, and whether asking again may help.
+//! Why a database request failed, and whether a retry may help.
 
 use std::error::Error as _;
 use std::io;
@@ -18,7 +18,7 @@ pub(super) struct ServerError {
     pub(super) cause: Cause,
 }
 
-/// When several servers fail, the greatest cause is reported.
+/// The kind of failure. When several servers fail, the cause that is listed last here is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Cause {
     /// The server has said that it can't take the request now, for example because it has become a standby.
@@ -28,7 +28,7 @@ pub(super) enum Cause {
     Other,
     /// No trusted certificate authority has signed the server's certificate.
     UnknownAuthority,
-    /// The server turns this login away, or has no ledger that the role may use.
+    /// The server rejected the login, or has no ledger that the role may use.
     Refused,
 }
 
@@ -51,8 +51,8 @@ impl Cause {
         let is_in = |class| code.code().starts_with(class);
         let is_standby = *code == SqlState::READ_ONLY_SQL_TRANSACTION;
 
-        // The classes are: 28, invalid authorization; 08, connection exception; 57P, operator intervention; and 40, a
-        // transaction that was rolled back for another's sake.
+        // The SQLSTATE classes are: 28, invalid authorization; 08, connection exception; 57P, operator intervention;
+        // and 40, transaction rollback.
         if is_in("28") || refusals.contains(code) {
             Self::Refused
         } else if [SqlState::ADMIN_SHUTDOWN, SqlState::CRASH_SHUTDOWN].contains(code) {
@@ -70,11 +70,11 @@ impl Cause {
         };
         let inner = source.downcast_ref().and_then(io::Error::get_ref);
         match inner.and_then(|inner| inner.downcast_ref()) {
-            // A bad signature is what an unknown authority with a trusted one's name looks like.
+            // An unknown authority that has the same name as a trusted one shows up as a bad signature.
             Some(rustls::Error::InvalidCertificate(
                 CertificateError::UnknownIssuer | CertificateError::BadSignature,
             )) => Self::UnknownAuthority,
-            // The client has no type for a server that asks for a password when there is none.
+            // `tokio-postgres` has no error type for a missing password, so match on the message.
             _ if source.to_string() == "password missing" => Self::Refused,
             _ => Self::NoAnswer,
         }
@@ -133,7 +133,7 @@ pub fn hint(error: &UpstreamError) -> Option<&'static str> {
     }
 }
 
-/// Returns whether the constraints refused a batch: the head is another, or the batch is there already.
+/// Returns whether the constraints rejected a batch, because the head has moved or the batch is already stored.
 pub(super) fn is_conflict(error: &tokio_postgres::Error) -> bool {
     let conflicts = [
         SqlState::UNIQUE_VIOLATION,

@@ -5,15 +5,14 @@ use tokio_postgres::{Client, Error};
 /// The version of the tables that this program knows.
 pub(super) const VERSION: i32 = 1;
 
-/// A row is a batch, so that constraints are looked at once for each and not for each line.
+/// The SQL that creates the tables. Each row holds a batch, so constraints are checked per batch rather than per line.
 ///
-/// - A row continues the head, or is refused: `continue_head` verifies its number and its first line against
-///   the last row, and its columns against its lines. It uses nothing that the caller could override through
-///   the search path.
+/// - A row must extend the head: `continue_head` verifies its number and its first line against the last row, and its
+///   columns against its lines. It uses nothing that the caller could override through the search path.
 /// - Two writers that continue the same head collide in the primary key.
-/// - A batch is there whole or not at all, as any row.
-/// - Nothing is changed or removed, whatever the role. A superuser can take the triggers off, which
-///   is why clients keep copies.
+/// - A batch is stored atomically, because it is a single row.
+/// - No role can update or delete rows. A superuser can disable the triggers, which is why clients keep their own
+///   copy of the ledger.
 const TABLES: &str = r#"
 CREATE TABLE {schema}.format (version integer PRIMARY KEY);
 CREATE TABLE {schema}.batches (
@@ -72,7 +71,7 @@ CREATE TRIGGER append_only_table BEFORE TRUNCATE ON {schema}.batches
     FOR EACH STATEMENT EXECUTE FUNCTION {schema}.refuse_change();
 "#;
 
-/// Makes the tables in `schema`. Doing it again, or from two places at once, does no harm.
+/// Creates the tables in `schema`. It is idempotent, and safe to run concurrently.
 pub(super) async fn create(client: &mut Client, schema: &str) -> Result<(), Error> {
     let transaction = client.transaction().await?;
     let lock = "SELECT pg_advisory_xact_lock(hashtextextended('althing schema ' || $1, 0))";
@@ -89,7 +88,7 @@ pub(super) async fn create(client: &mut Client, schema: &str) -> Result<(), Erro
     transaction.commit().await
 }
 
-/// Returns the version that the database holds; `None` where there are no tables.
+/// Returns the version of the tables, or `None` if they don't exist.
 pub(super) async fn version(client: &Client, schema: &str) -> Result<Option<i32>, Error> {
     if !has_tables(client, schema).await? {
         return Ok(None);

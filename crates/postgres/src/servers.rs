@@ -143,6 +143,7 @@ fn client_config(roots: Option<&Path>) -> io::Result<ClientConfig> {
             store.add_parsable_certificates(found.certs);
         }
     }
+
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let config = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

@@ -20,20 +20,19 @@ use althing::chain::line::{EncodedBatch, Head};
 use althing::storage::{AppendError, LockTimeout, Upstream, UpstreamBatch, UpstreamError};
 use althing::values::digest::Digest;
 
-/// Time that an append looks for a server that takes it, after the one that it had is gone; and how long a
-/// server may take for it.
+/// The default timeout for an append, and for finding another server after a disconnect.
 const PATIENCE: Duration = Duration::from_secs(60);
 
-/// The same for a caller that can do without the database. Two requests that time out take longer than this.
+/// The same timeout for a caller that can do without the database. It is shorter than two request timeouts.
 const URGENT_PATIENCE: Duration = Duration::from_secs(8);
 
-/// Commits something that nobody reads.
+/// Forces a commit without changing any table, by emitting a message that nothing reads.
 const COMMIT: &str = "SELECT pg_logical_emit_message(true, 'althing', '')";
 
-/// Between two looks.
+/// The delay between connection attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The longest wait for the write lock in one request. Reads share the connection, and get their turn in between.
+/// The longest wait for the write lock in one request. Reads share the connection, and run between these requests.
 const LOCK_SLICE: Duration = Duration::from_millis(250);
 const BETWEEN_SLICES: Duration = Duration::from_millis(5);
 
@@ -49,9 +48,9 @@ const PAGE: i64 = 512;
 /// prevents duplicates. The write lock is an advisory lock, released when the connection ends.
 pub struct PostgresTable {
     address: DatabaseAddress,
-    /// Time that the first server is waited for.
+    /// How long to wait for the first connection.
     first: Duration,
-    /// Time that another server is waited for, and the end of an append.
+    /// The timeout for an append, and for finding another server after a disconnect.
     patience: Duration,
     is_interactive: bool,
     is_urgent: bool,
@@ -59,20 +58,20 @@ pub struct PostgresTable {
     slot: Mutex<Slot>,
 }
 
-/// Whom to tell that a server is waited for.
+/// A callback that is told when the table starts waiting for a server.
 type Tell = Box<dyn Fn(&str) + Send + Sync>;
 
-/// A place for one connection.
+/// The current connection, if any, and the state for reconnecting.
 #[derive(Default)]
 struct Slot {
     connection: Option<Connection>,
-    /// True if there ever was one: a server that was never there is not waited for.
+    /// True once any connection has succeeded. Until then, the timeout for the first connection applies.
     has_served: bool,
     /// The position in the URL of the server to try first.
     next_server: usize,
     /// True if the current outage has been announced.
     has_told: bool,
-    /// For an urgent caller: when a request was last given up, and why.
+    /// For an urgent caller: when a request was last abandoned, and why.
     given_up: Option<(Instant, Cause, String)>,
 }
 
@@ -123,7 +122,7 @@ impl PostgresTable {
         self
     }
 
-    /// Lets only appends wait longer for a server than the first connection does, because a user may be waiting.
+    /// Limits all requests except appends to the first connection's timeout, because a user may be waiting.
     #[doc(hidden)]
     #[must_use]
     pub const fn interactive(mut self) -> Self {
@@ -147,7 +146,7 @@ impl PostgresTable {
     }
 
     fn lock(&self) -> MutexGuard<'_, Slot> {
-        // A connection behind a panic is as good as any: the server knows what was committed.
+        // The connection is still usable after a panic, because the server knows what was committed.
         self.slot.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -164,7 +163,7 @@ impl PostgresTable {
         answer.map_err(|unanswered| self.failed(unanswered.error.into_source()))
     }
 
-    /// Says that there is no server at the moment.
+    /// Tells the callback, if there is one, that the table is waiting for a server.
     fn say_that_it_waits(&self, error: &ServerError, time: Duration) {
         if let Some(tell) = &self.tell {
             let name = self.name();
@@ -175,13 +174,13 @@ impl PostgresTable {
         }
     }
 
-    /// Asks on one connection after the other, for up to `patience`, until a server answers.
+    /// Runs the request, reconnecting and retrying for up to `patience` until a server answers.
     fn ask_until_answered<T>(
         &self,
         patience: Duration,
         mut ask: impl FnMut(&mut Connection) -> Result<T, ServerError>,
     ) -> Result<T, Unanswered> {
-        // The time counts from here, so that callers who queue for the connection don't add up their waits.
+        // Start the clock before taking the mutex, so that the timeouts of queued callers don't add up.
         let began = Instant::now();
         let mut slot = self.lock();
         let mut was_sent = false;
@@ -213,7 +212,8 @@ impl PostgresTable {
             }
             slot.disconnect();
             if was_connected {
-                // An old connection says nothing about the other servers, so they are tried at least once.
+                // The failure of an existing connection says nothing about the other servers, so try them at least
+                // once.
                 continue;
             }
 
@@ -234,7 +234,7 @@ impl PostgresTable {
         }
     }
 
-    /// Inserts a batch. If the constraints refuse it, this finds out whether it is there already, or another one is.
+    /// Inserts a batch. On a conflict, checks whether the same batch is already stored or the head has moved.
     async fn insert(
         &self,
         client: &Client,
@@ -253,10 +253,10 @@ impl PostgresTable {
         let schema = &self.address.schema;
         let select = format!("SELECT hash FROM {schema}.batches WHERE first = $1");
         let found = client.query_opt(&select, &[&first]).await?;
-        // Each line binds all lines before it: if the last is ours, all are.
+        // Each line's hash covers all earlier lines, so if the last hash matches, the whole batch does.
         if found.is_some_and(|row| row.get::<_, &[u8]>(0) == hash) {
-            // It may be there and nowhere else: an earlier commit may not have waited for its standbys.
-            // One behind it does.
+            // The batch may exist only on the primary, if the earlier commit did not wait for the standbys. A new
+            // commit waits for them, which makes the earlier one durable too.
             client.execute(COMMIT, &[]).await?;
             return Ok(Ok(()));
         }
@@ -292,7 +292,7 @@ impl PostgresTable {
             )))?),
         };
 
-        // Only a warning about this commit counts.
+        // Clear any earlier warning, so that only a warning about this commit counts.
         driver.take_doubt();
         let outcome = driver.commit(client, self.patience, self.insert(client, insert, batch))?;
         if outcome.is_ok() && driver.take_doubt() {
@@ -303,10 +303,10 @@ impl PostgresTable {
     }
 }
 
-/// Nobody answered, or the answer was no.
+/// A request that no server answered, or that a server rejected.
 struct Unanswered {
     error: ServerError,
-    /// True if a server may have got the question.
+    /// True if a server may have received the request.
     was_sent: bool,
 }
 
@@ -384,7 +384,7 @@ impl Upstream for PostgresTable {
         if let Some(Connection { client, driver, .. }) = &slot.connection
             && driver.run(client.batch_execute(unlock)).is_err()
         {
-            // The end of the connection gives the lock back.
+            // Closing the connection releases the lock.
             slot.disconnect();
         }
     }
@@ -458,7 +458,7 @@ async fn take_lock(client: &Client, key: &str, time: Duration) -> Result<bool, E
         return Ok(is_free);
     }
 
-    // A timeout of zero would mean for ever.
+    // PostgreSQL treats a `lock_timeout` of zero as no timeout.
     let setting = format!("SET lock_timeout = {}", time.as_millis().max(1));
     client.batch_execute(&setting).await?;
     let lock = "SELECT pg_advisory_lock(hashtextextended($1, 0))";
@@ -471,7 +471,7 @@ async fn take_lock(client: &Client, key: &str, time: Duration) -> Result<bool, E
     }
 }
 
-/// A hash of the table's, for people to read.
+/// Converts a stored hash for use in an error message. A value of the wrong length is hashed.
 fn digest(bytes: &[u8]) -> Digest {
     <[u8; 32]>::try_from(bytes).map_or(Digest::of(bytes), Digest::from_bytes)
 }

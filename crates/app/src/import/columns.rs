@@ -11,12 +11,12 @@ use althing_views::wording::words::shortened;
 /// The rows that have content, each with the number that the spreadsheet shows.
 pub type Rows = Vec<(u64, Vec<String>)>;
 
-/// The cells that a sheet may have when it is turned, since turning fills in the empty ones.
+/// The cell limit for transposing a sheet. Transposing pads short rows, so it can need much more memory.
 const MAX_TURNED_CELLS: usize = 1_000_000;
-/// The columns that are searched for a status.
+/// How many columns are searched for a status.
 const SEARCHED_COLUMNS: usize = 200;
 
-/// What a formula that was never calculated reads as.
+/// The placeholder text of a formula that was never calculated.
 const UNCALCULATED: &str = "#CALC!";
 const FORMULA_ERRORS: [&str; 8] = [
     "#SPILL!", "#N/A", "#REF!", "#VALUE!", "#NAME?", "#DIV/0!", "#NUM!", "#NULL!",
@@ -65,7 +65,7 @@ impl Field {
             .chain(self.common_words().split_whitespace())
     }
 
-    /// Headings that are common as values too, such as the kind "model". A row that has them need not be a header.
+    /// Headings that are also common as cell values, such as "model", so they don't prove that a row is a header.
     const fn common_words(self) -> &'static str {
         match self {
             Self::Name => "tool product application app solution model software",
@@ -76,7 +76,7 @@ impl Field {
         }
     }
 
-    /// Whether a heading such as "Dept. responsible" has a word that names this field, and none that changes its meaning.
+    /// Whether a heading such as "Dept. responsible" has a keyword for this field, and no word that alters its meaning.
     pub(crate) fn is_named_by(self, heading: &str) -> bool {
         let (naming, neutral) = match self {
             Self::Owner => (
@@ -113,7 +113,7 @@ impl Field {
         Self::ALL.into_iter().any(|field| field.is_usual(heading))
     }
 
-    /// Its name, its label, and the usual headings for it, the best first.
+    /// The field's name, its label, and its usual headings, the best first.
     const fn words(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Self::Name => (
@@ -205,18 +205,19 @@ pub struct Register {
     /// The other sheets of the workbook.
     pub other_sheets: Vec<String>,
     pub header: Header,
-    /// The numbers of the header's rows below its main one. They are reported, in case one was meant as a system.
+    /// The numbers of the header rows below the main one. They are reported in case one actually describes a system.
     pub(crate) lower_header_rows: Vec<u64>,
     pub(crate) rows: Rows,
     in_use: Vec<String>,
-    /// The user chose the status column, or its heading is a usual one and has no other above it.
+    /// Whether the user chose the status column, or it has a usual heading with no group heading above it.
     is_status_certain: bool,
-    /// The spreadsheet has a system in each column.
+    /// Whether the sheet was transposed, because it has one system per column.
     is_turned: bool,
 }
 
 impl Register {
-    /// Takes the chosen sheet, or else the longest that has a column of names and is not called retired or planned.
+    /// Selects the sheet that the user chose. Otherwise prefers a sheet with a name column, then one whose name doesn't
+    /// mean retired or planned, then the longest.
     ///
     /// # Errors
     /// A message if there is no such sheet, or it is empty.
@@ -225,6 +226,7 @@ impl Register {
         let is_wanted = |name: &String| mapping.sheet.as_ref().is_none_or(|wanted| wanted == name);
         let wanted = sheets.into_iter().filter(|(name, _)| is_wanted(name));
         let registers = wanted.filter_map(|(name, rows)| Self::of(name, rows, mapping));
+
         let found = registers.min_by_key(|register| {
             (
                 !register.header.has(Field::Name),
@@ -232,6 +234,7 @@ impl Register {
                 Reverse(register.rows.len()),
             )
         });
+
         let mut register = found.ok_or_else(|| match &mapping.sheet {
             Some(sheet) => format!(
                 "no sheet named \"{sheet}\" has any rows: the file has {}",
@@ -239,6 +242,7 @@ impl Register {
             ),
             None => "the file has no rows".to_owned(),
         })?;
+
         register.other_sheets = names
             .into_iter()
             .filter(|name| *name != register.sheet)
@@ -255,10 +259,12 @@ impl Register {
             }
             _ => (upright, rows, false),
         };
+
         let mut rows = top.split_off(header.rows.end);
         // Concatenated files repeat their header.
         let header_rows = &top[header.rows.clone()];
         rows.retain(|(_, cells)| header_rows.iter().all(|(_, headings)| cells != headings));
+
         let status = header.positions.get(&Field::Status);
         let is_status_certain = mapping.columns.contains_key(&Field::Status)
             || status.is_some_and(|column| header.headings[*column].parts().count() == 1);
@@ -268,6 +274,7 @@ impl Register {
         {
             header.positions.insert(Field::Status, column);
         }
+
         let lower_rows = &top[header.main_row + 1..];
         Some(Self {
             sheet,
@@ -282,7 +289,7 @@ impl Register {
     }
 
     /// # Errors
-    /// A message if a heading that the user chose is not there, a field's column is unclear, or no column has the names.
+    /// A message if a chosen heading is missing, a field's column is unclear, or no column has the names.
     pub fn check(&self, mapping: &Mapping) -> Result<(), String> {
         let headings = &self.header.headings;
         let lacks_names = !self.header.has(Field::Name);
@@ -298,6 +305,7 @@ impl Register {
                 found.join(", ")
             ));
         }
+
         let questions = self.header.unclear.iter().map(|(field, columns)| {
             let labels = columns.iter().take(SEARCHED_COLUMNS);
             let labels = labels.map(|column| format!("“{}”", headings[*column].label));
@@ -325,7 +333,7 @@ impl Register {
         cell.map_or("", String::as_str)
     }
 
-    /// Why a row says nothing reliable about a system, if it does not.
+    /// Returns why a row can't be trusted: it looks like a header, or has an uncalculated or failed formula.
     pub(crate) fn doubt(&self, cells: &[String]) -> Option<String> {
         if self.is_header(cells) {
             return Some("it looks like a row of headings".to_owned());
@@ -358,11 +366,11 @@ impl Register {
         }
         let read = self.header.positions.keys();
         let headings = read.filter(|field| Field::any_is_usual(&plain(self.cell(cells, **field))));
-        // One alone may be a value, such as the purpose "Summary".
+        // A single match may be an ordinary value, such as the purpose "Summary".
         headings.count() >= 2
     }
 
-    /// Whether a row is retired beyond doubt. A guess may leave a row out, but never revokes a system.
+    /// Whether a row is certainly retired. A guessed status may cause a row to be skipped, but never revokes a system.
     pub(crate) fn revokes(&self, cells: &[String]) -> bool {
         self.is_status_certain
             && Stage::of(self.cell(cells, Field::Status), &self.in_use) == Stage::Retired
@@ -373,22 +381,25 @@ impl Register {
         matches!(stage, Stage::Retired | Stage::Planned)
     }
 
-    /// A row's stage, and what says so. The sheet's name and cells that no field reads can speak against "in use".
+    /// Returns a row's stage and the text that indicates it. The sheet's name and the cells in ignored columns can
+    /// override "in use".
     pub(crate) fn stage<'a>(&'a self, cells: &'a [String]) -> (Stage, &'a str) {
         let status = self.cell(cells, Field::Status);
         let stage = Stage::of(status, &self.in_use);
         if stage != Stage::InUse {
             return (stage, status);
         }
+
         let unread = cells.iter().enumerate();
         let unread = unread
             .filter(|(column, _)| !self.header.is_read(*column))
             .flat_map(|(column, cell)| {
                 let parts = self.header.headings.get(column).into_iter();
-                // A cell may also speak for itself, without any heading.
+                // Also try the empty heading, because a value such as "retired" is meaningful under any heading.
                 let parts = parts.flat_map(Heading::parts).chain([""]);
                 parts.map(|heading| (heading, cell.as_str()))
             });
+
         let answered = (unread.clone()).find_map(|(heading, cell)| Stage::answered(heading, cell));
         let mut doubts = unread
             .filter_map(|(heading, cell)| Stage::doubt(heading, cell))
@@ -415,7 +426,8 @@ impl Register {
     }
 }
 
-/// Without a usual heading: the unread column that names the most stages, or else one with "status" in its heading.
+/// Guesses the status column when no heading is a usual one. Picks the unread column with the most planned or retired
+/// values, or else one with "status" in its heading.
 fn likely_status(header: &Header, rows: &Rows) -> Option<usize> {
     let unread = header
         .headings
@@ -437,7 +449,7 @@ fn likely_status(header: &Header, rows: &Rows) -> Option<usize> {
     (out_of_use > 0 || is_called_status).then_some(column)
 }
 
-/// Rows as columns. Only short sheets are candidates, since each of their rows would be a field.
+/// Transposes a sheet. Only short sheets qualify, because each of their rows would be a field.
 fn turn(rows: &Rows) -> Option<Rows> {
     let width = rows
         .iter()

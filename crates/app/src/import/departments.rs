@@ -14,15 +14,16 @@ use althing_views::model::subjects::slug;
 use althing_views::model::system_uses::is_same_name;
 use althing_views::wording::words::shortened;
 
-/// What a spreadsheet lists for each subject, whatever its capitals.
+/// The spreadsheet's listing for each subject, keyed by the subject in lowercase.
 pub(super) struct Departments(BTreeMap<String, Listing>);
 
 struct Listing {
-    /// As the first row spells it.
+    /// The subject as the first row spells it.
     subject: Subject,
     /// The owners under each name.
     owners: BTreeMap<String, BTreeSet<String>>,
-    /// The names and owners of the rows that are in use. A retired row beside a current one is only its past.
+    /// The names and owners of the rows that are in use. A retired row next to a current one is history, not a second
+    /// use.
     in_use: BTreeSet<(String, String)>,
 }
 

@@ -43,11 +43,11 @@ impl fmt::Display for Difference {
     }
 }
 
-/// The uses that a spreadsheet has a row for, whatever becomes of that row.
+/// The uses that have a row in the spreadsheet, including rows that the import skips.
 #[derive(Default)]
 pub(super) struct Listed {
     uses: BTreeSet<GrantId>,
-    /// The names in rows that can't be read. They may stand for any use of that name.
+    /// The names in rows that can't be read. Any use with such a name counts as listed.
     unread: BTreeSet<String>,
 }
 

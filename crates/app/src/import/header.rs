@@ -10,25 +10,25 @@ use super::columns::{Field, Mapping, Rows, plain};
 use althing_views::input;
 use althing_views::wording::words::shortened;
 
-/// How many rows may stand above the header.
+/// How many rows at the top of a sheet are searched for the header.
 const TITLE_ROWS: usize = 20;
 /// How many further rows of headings may follow its main row.
 const LOWER_ROWS: usize = 2;
-/// The characters of a heading that count.
+/// Headings are shortened to this many characters.
 const HEADING_CHARS: usize = 2_000;
 
-/// Headings above columns that describe someone else, so that "Name" below them is not the system's.
+/// Group headings that describe another party. "Name" under "Vendor" is not the system's name.
 const PARTIES: &str = "vendor supplier provider manufacturer developer contractor company contact person team \
     approver reviewer sponsor leverancier hersteller anbieter";
 
-/// What stands above one column.
+/// The header cells above one column.
 #[derive(Debug)]
 pub struct Heading {
-    /// Names the column to the user, such as "Owner / Team". No two columns have the same, unless it is empty.
+    /// The column's name as shown to the user, such as "Owner / Team". Labels are unique unless they are empty.
     pub label: String,
     /// Its cells in the header, from the top.
     parts: Vec<String>,
-    /// The same, [`plain`].
+    /// The parts, normalized with [`plain`].
     folded: Vec<String>,
     /// Whether the first part is from above the main row, and so may be a title or a note.
     has_doubtful_top: bool,
@@ -39,7 +39,7 @@ impl Heading {
         self.parts.iter().map(String::as_str)
     }
 
-    /// Whether its lowest part, or all parts together, are this plain heading.
+    /// Whether the lowest part, or all parts joined, equal the normalized heading `wanted`.
     fn is(&self, wanted: &str) -> bool {
         self.folded.last().is_some_and(|own| own == wanted)
             || self.folded.len() > 1 && self.folded.concat() == wanted
@@ -59,10 +59,10 @@ impl Heading {
     }
 }
 
-/// Where a field is.
+/// The result of looking for a field's column.
 enum Match {
     Column(usize),
-    /// It may be in one of these columns.
+    /// The field may be in any of these columns.
     Unclear(Vec<usize>),
 }
 
@@ -81,24 +81,25 @@ pub struct Header {
     pub headings: Vec<Heading>,
     /// The column that each field is read from.
     pub positions: BTreeMap<Field, usize>,
-    /// The fields for which the user has to choose, each with the columns that come into question.
+    /// The fields whose column the user has to choose, each with its candidate columns.
     pub unclear: BTreeMap<Field, Vec<usize>>,
     /// The indices of its rows.
     pub(crate) rows: Range<usize>,
     /// The index of the row with the most known headings.
     pub(crate) main_row: usize,
-    /// Whether that row has the names, and how many fields it has.
+    /// How well the main row fits: whether it has a name column, and how many fields it has headings for.
     pub(crate) fit: (bool, usize),
 }
 
 impl Header {
-    /// `None` if there are no rows.
+    /// Finds the header. Returns `None` if there are no rows.
     pub(crate) fn find(rows: &Rows, mapping: &Mapping) -> Option<Self> {
         let header = Self::around_best_row(rows, mapping, mapping)?;
         if header.missing(mapping).is_none() {
             return Some(header);
         }
-        // A label such as "Owner / Team" is in no single row, so look where it was found before the user chose it.
+        // A chosen label such as "Owner / Team" spans several rows, so no single row matches it. Locate the header
+        // without the user's choices, as it was located when the label was offered.
         let guessed = Self::around_best_row(rows, &Mapping::default(), mapping)?;
         let is_label = |chosen: &String| !rows.iter().any(|(_, cells)| cells.contains(chosen));
         let has_labels = mapping.columns.values().flatten().any(is_label);
@@ -113,10 +114,11 @@ impl Header {
         let ranked = candidates.map(|(index, (_, cells))| {
             let found = fields_in(cells, sought);
             let fit = (found.contains_key(&Field::Name), found.len());
-            // Without any known heading, the first row that is more than a title.
+            // If no row has a known heading, take the first row with several cells, since a title has only one.
             (fit, found.is_empty() && filled(cells) > 1, Reverse(index))
         });
         let (fit, _, Reverse(main_row)) = ranked.max()?;
+
         let main = &rows[main_row].1;
         let name_column = fields_in(main, sought).get(&Field::Name).copied();
         let below = rows[main_row + 1..].iter().take(LOWER_ROWS);
@@ -125,6 +127,7 @@ impl Header {
             .count();
         let has_group_row = main_row > 0 && is_group_row(&rows[main_row - 1], &rows[main_row]);
         let range = main_row - usize::from(has_group_row)..main_row + 1 + lower_rows;
+
         let mut header = Self {
             headings: headings(&rows[range.clone()], has_group_row),
             positions: BTreeMap::new(),
@@ -137,7 +140,8 @@ impl Header {
         Some(header)
     }
 
-    /// Columns go to fields by their own headings first, and what is left by the headings above those, or by words.
+    /// Assigns columns to fields: first by the user's choice or the column's own heading, then by the group heading
+    /// above it, and finally by keywords.
     fn assign(&mut self, mapping: &Mapping) {
         for field in Field::ALL {
             let found = match mapping.columns.get(&field) {
@@ -169,7 +173,7 @@ impl Header {
     }
 
     fn chosen(&self, chosen: &str) -> Option<Match> {
-        // A browser changes a heading's line breaks.
+        // Ignore differences in whitespace, because a browser changes the line breaks in a submitted heading.
         let exact = self.columns(|it| it.label.split_whitespace().eq(chosen.split_whitespace()));
         let wanted = plain(chosen);
         if wanted.is_empty() {
@@ -205,7 +209,7 @@ impl Header {
         }
     }
 
-    /// This is only a guess, so several candidates leave the field without a column.
+    /// Matches by keywords. This is only a guess, so the field gets no column if several match.
     fn by_words(&self, field: Field) -> Option<Match> {
         let mut columns = self.columns(|it| field.is_named_by(&it.label));
         columns.retain(|column| !self.is_read(*column));
@@ -224,7 +228,7 @@ impl Header {
         self.positions.values().any(|read| *read == column)
     }
 
-    /// A heading that the user chose and that is not there.
+    /// Returns a heading that the user chose but the sheet lacks.
     pub(crate) fn missing<'m>(&self, mapping: &'m Mapping) -> Option<&'m str> {
         let mut absent = mapping
             .columns
@@ -272,7 +276,7 @@ fn continues_header(main: &[String], name_column: Option<usize>, cells: &[String
     }
     let is_unheaded = |column: usize| cell(main, column).is_empty();
     let mut usual = (0..cells.len()).filter(|column| Field::any_is_usual(&plain(&cells[*column])));
-    // One alone may be a value, such as the purpose "Summary".
+    // A single match may be an ordinary value, such as the purpose "Summary".
     if usual.clone().count() > 1 || usual.any(is_unheaded) {
         return true;
     }
@@ -294,6 +298,7 @@ fn headings(rows: &[(u64, Vec<String>)], has_group_row: bool) -> Vec<Heading> {
     let mut headings = Vec::new();
     // A merged cell has its text in its first column only. These are the texts that may reach further to the right.
     let mut spanning = vec![""; rows.len()];
+
     for column in 0..width.unwrap_or(0) {
         let mut cells = Vec::from_iter(rows.iter().map(|(_, cells)| cell(cells, column)));
         // A cell that is merged downwards repeats its text.
@@ -302,6 +307,7 @@ fn headings(rows: &[(u64, Vec<String>)], has_group_row: bool) -> Vec<Heading> {
                 cells[row] = "";
             }
         }
+
         let lowest = cells.iter().rposition(|cell| !cell.is_empty()).unwrap_or(0);
         for row in 0..cells.len() {
             if row >= lowest {
@@ -313,6 +319,7 @@ fn headings(rows: &[(u64, Vec<String>)], has_group_row: bool) -> Vec<Heading> {
                 spanning[row] = cells[row];
             }
         }
+
         let has_doubtful_top = has_group_row && !cells[0].is_empty();
         cells.retain(|cell| !cell.is_empty());
         let parts = Vec::from_iter(cells.iter().map(|cell| shortened(cell, HEADING_CHARS)));
@@ -323,11 +330,12 @@ fn headings(rows: &[(u64, Vec<String>)], has_group_row: bool) -> Vec<Heading> {
             has_doubtful_top,
         });
     }
+
     number_twins(&mut headings);
     headings
 }
 
-/// Makes "Name (1)" and "Name (2)" of two columns with the same label.
+/// Numbers the columns that share a label, as in "Name (1)" and "Name (2)".
 fn number_twins(headings: &mut [Heading]) {
     let mut twins = BTreeMap::<String, Vec<&mut Heading>>::new();
     for heading in headings.iter_mut().filter(|it| !it.label.is_empty()) {

@@ -30,12 +30,12 @@ pub enum KnownOwner {
     OfVote(Box<ProposalDraft>),
 }
 
-/// What becomes of a row.
+/// What the import does with a row.
 pub(super) enum Outcome {
     /// Only a retired use can take several proposals.
     Propose(Change, Vec<Action>, Vec<FactChange>),
     Known,
-    /// The group has not approved it. This has the reason and the vote.
+    /// The group has not approved the use. Holds the reason and the proposal.
     Refused(&'static str, ProposalId),
     Skip(String),
 }
@@ -46,9 +46,10 @@ pub(super) struct History<'a> {
     now: Timestamp,
     /// Every spelling under which a system was proposed.
     spellings: BTreeMap<String, Vec<(GrantKind, &'a Subject)>>,
-    /// The latest proposal to grant or revoke. A withdrawn one may be corrected and imported again.
+    /// Each subject's latest proposal to grant or revoke. Withdrawn proposals are left out, so that their rows can be
+    /// corrected and imported again.
     pub(super) latest: BTreeMap<&'a Subject, &'a ProposalState>,
-    /// The first name of each [`appearance`], in the ledger or in the rows so far.
+    /// The first name seen for each [`appearance`], in the ledger or in the rows so far.
     names: BTreeMap<String, String>,
     pub(super) known: Names<'a>,
 }
@@ -63,6 +64,7 @@ impl<'a> History<'a> {
             names: BTreeMap::new(),
             known: Names::of(state),
         };
+
         for proposal in state
             .proposals
             .iter()
@@ -84,6 +86,7 @@ impl<'a> History<'a> {
                 }
             }
         }
+
         history
     }
 
@@ -92,7 +95,8 @@ impl<'a> History<'a> {
         self.names.entry(looks).or_insert_with(|| name.to_owned());
     }
 
-    /// The name that a new system could pass for, such as `Scribe` for the same word with a Cyrillic letter.
+    /// Returns a known name that a new system's name looks like, such as `Scribe` for the same word with a Cyrillic
+    /// letter.
     pub(super) fn lookalike(&self, row: &Row) -> Option<&str> {
         let name = &row.facts.name;
         let other = self.names.get(&appearance(name).replace(' ', "-"))?;
@@ -100,7 +104,7 @@ impl<'a> History<'a> {
         (is_new && slug(other) != slug(name)).then_some(other)
     }
 
-    /// Gives a row the subject under which the group knows it, if it does.
+    /// If the ledger already knows the row's system, replaces the row's kind and subject with the ledger's.
     pub(super) fn identify(&self, register: &Register, mut row: Row) -> Row {
         let has = |field| register.header.positions.contains_key(&field);
         let names = [
@@ -119,7 +123,7 @@ impl<'a> History<'a> {
         row
     }
 
-    /// What a row that is left out does not change.
+    /// Returns a clause for a skipped row's message if its system stays approved or its vote stays open.
     pub(super) fn standing(&self, row: &Row) -> &'static str {
         let mut open = self
             .state
@@ -135,7 +139,8 @@ impl<'a> History<'a> {
         }
     }
 
-    /// A spreadsheet that has not followed a review still has the date that the review replaced.
+    /// Clears the row's review date if a later approval has replaced that date. Otherwise an outdated spreadsheet would
+    /// propose the old date again.
     pub(super) fn drop_outdated_review(&self, mut row: Row) -> Row {
         let grants = self.use_of(&row).map(|own| own.grants).unwrap_or_default();
         let dates = grants
@@ -209,6 +214,7 @@ impl<'a> History<'a> {
             };
             return Outcome::Propose(Change::New, vec![action], Vec::new());
         };
+
         let proposed = SystemFacts::of(&latest.content.parameters);
         if latest.ended.is_none() {
             if self.use_of(row).is_none() && is_defeated(self.state, latest) {
@@ -223,6 +229,7 @@ impl<'a> History<'a> {
                 None => Outcome::Known,
             };
         }
+
         if let Some((id, grant)) = self.grant_to_change(row) {
             let mut approved = self.use_of(row).map(|own| own.facts).unwrap_or_default();
             if approved.name.is_empty() {
@@ -246,6 +253,7 @@ impl<'a> History<'a> {
                 }
             };
         }
+
         if let Some(last) = self.use_of(row).and_then(|own| own.grants.last().copied()) {
             let is_revoked = self
                 .state
@@ -271,7 +279,7 @@ impl<'a> History<'a> {
         self.known.identify(row.kind, &row.subject, name, owner)
     }
 
-    /// The approved use that a row stands for. It never has another owner than the row.
+    /// The approved use that a row describes. A use that belongs to a different owner never matches.
     pub(super) fn use_of(&self, row: &Row) -> Option<Use> {
         if !row.is_one_of_several {
             return self
@@ -285,7 +293,7 @@ impl<'a> History<'a> {
         self.identity(row).existing.filter(Use::is_described)
     }
 
-    /// The proposal that a row signs.
+    /// Drafts the proposal for a row.
     pub(super) fn draft(&self, row: &Row, action: Action) -> ProposalDraft {
         let mut draft = ProposalDraft {
             action,
@@ -300,7 +308,7 @@ impl<'a> History<'a> {
         draft
     }
 
-    /// What the address of a row that the ledger has already belongs to.
+    /// For a row that the ledger already has, returns the use or open vote that its mail address belongs to.
     pub(super) fn addressee(&self, row: &Row) -> Option<KnownOwner> {
         if let Some(own) = self.use_of(row) {
             return Some(KnownOwner::OfUse(own.id));

@@ -20,19 +20,19 @@ pub(super) struct Row {
     pub(super) subject: Subject,
     pub(super) facts: SystemFacts,
     pub(super) title: Title,
-    /// Whether its subject has other uses, so that its name says which one it is.
+    /// Whether the subject has several uses, so that the row's name is needed to identify this one.
     pub(super) is_one_of_several: bool,
     /// Whether the ledger has its subject for another owner.
     pub(super) has_other_owners: bool,
     /// The owner's mail address, which is never signed.
     pub(super) address: Option<String>,
-    /// What the mail column has in place of an address.
+    /// The text of the mail cell, if it is not a valid address.
     unread_mail: Option<String>,
-    /// What the review column has in place of a date, such as "TBD".
+    /// The text of the review cell, if it is not a date, such as "TBD".
     undated_review: Option<String>,
 }
 
-/// Without line breaks and the invisible characters that pasted text brings along.
+/// Collapses whitespace and removes the invisible characters that pasted text often contains.
 pub(super) fn one_line(text: &str) -> String {
     let visible = text.replace(
         |letter: char| {
@@ -43,7 +43,7 @@ pub(super) fn one_line(text: &str) -> String {
     Vec::from_iter(visible.split_whitespace()).join(" ")
 }
 
-/// Without the apostrophes that an export puts before anything like a formula.
+/// Removes the apostrophes that exports add to keep spreadsheets from evaluating text as a formula.
 fn unguarded(line: &str) -> String {
     let words = line.split_inclusive([' ', ';']).map(|word| {
         let rest = word.strip_prefix('\'');
@@ -53,9 +53,9 @@ fn unguarded(line: &str) -> String {
     words.collect()
 }
 
-/// The date in a cell, or nothing if it names none. A date that is ambiguous or impossible is an error.
+/// Returns the date in a cell, or an empty string if it has none. An ambiguous or impossible date is an error.
 fn read_review_date(text: &str, day_first: Option<bool>) -> Result<String, String> {
-    // "12 months" would be another date at every import.
+    // Ignore durations such as "12 months", which would give a different date on every import.
     let has_digits = text.contains(|letter: char| letter.is_ascii_digit());
     if !has_digits || input::length(text).is_ok() {
         return Ok(String::new());
@@ -71,7 +71,7 @@ fn read_review_date(text: &str, day_first: Option<bool>) -> Result<String, Strin
 }
 
 impl Row {
-    /// Whether a new row sums up the others. "TotalSegmentator" and "Total Recall" are systems.
+    /// Whether a new row is a totals row. The whole name must match, because "TotalSegmentator" is a system.
     pub(super) fn is_total(&self, change: Change) -> bool {
         const TOTALS: &str =
             "total totals subtotal grandtotal sum totalsystems totaltools totalnumber totalcount";
@@ -80,16 +80,18 @@ impl Row {
         change == Change::New && TOTALS.split(' ').any(|total| total == name)
     }
 
-    /// The cells that were not taken as written. `default_review` is the date that the row gets if it has none.
+    /// Notes on the cells that were not used as written. `default_review` is the date that the row gets if it has none.
     pub(super) fn notes(&self, change: Change, default_review: Option<&str>) -> Vec<String> {
         let mut notes = Vec::new();
         if self.is_total(change) {
             notes.push("this looks like a total, not a system".to_owned());
         }
+
         if self.has_other_owners && change == Change::New {
             let note = "another owner has this system, so this is a separate use; to hand a use over, choose “Change the facts” on its page";
             notes.push(note.to_owned());
         }
+
         if let Some(said) = &self.undated_review {
             let result = match default_review {
                 Some(date) => format!("its review is set for {}", stated_day(date)),
@@ -100,12 +102,14 @@ impl Row {
                 shortened(said, 40)
             ));
         }
+
         if let Some(said) = &self.unread_mail {
             notes.push(format!(
                 "“{}” is not one mail address, so none is stored",
                 shortened(said, 60)
             ));
         }
+
         notes
     }
 
@@ -138,9 +142,11 @@ impl Row {
             conditions: String::new(),
             review_date,
         };
+
         if !facts.name.contains(char::is_alphanumeric) {
             return Err("the name is missing".to_owned());
         }
+
         let id = cell(Field::Subject);
         let kind = match cell(Field::Kind).to_lowercase().as_str() {
             "agent" => GrantKind::Agent,
@@ -157,11 +163,13 @@ impl Row {
             "" => subject_for(&facts.name, kind),
             id => subject_of(id, kind),
         };
+
         // 60 characters fit a title in any script.
         let title = facts
             .name
             .parse()
             .or_else(|_| shortened(&facts.name, 60).parse::<Title>());
+
         Ok(Self {
             kind,
             subject: subject.map_err(|problem| format!("subject: {problem}"))?,

@@ -20,7 +20,8 @@ impl Stage {
     const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
         operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
 
-    /// Only values that are known to mean "in use" lead to an approval. "Pilot ended" starts well and is unknown.
+    /// Classifies a status. "In use" leads to an approval, so a prefix is not enough for it: "Pilot ended" is unknown,
+    /// although "Pilot" is in use.
     pub(crate) fn of(status: &str, in_use: &[String]) -> Self {
         if status.is_empty() || in_use.iter().any(|value| plain(value) == plain(status)) {
             return Self::InUse;
@@ -34,7 +35,7 @@ impl Stage {
         })
     }
 
-    /// The stage, and its name, that a yes or no under a heading such as "Retired" or "In use?" gives.
+    /// Interprets a yes or no under a heading such as "Retired" or "In use?". Returns the stage and its name.
     pub(super) fn answered(heading: &str, cell: &str) -> Option<(Self, &'static str)> {
         let is_yes = match cell.trim().to_lowercase().as_str() {
             "yes" | "y" | "true" | "x" | "1" | "ja" => true,
@@ -74,7 +75,7 @@ impl Stage {
         (is_date && has_any(&["retired", "decommissioned", "discontinued"])).then_some(heading)
     }
 
-    /// The stage whose name is all that a cell says.
+    /// Returns a stage if the whole cell is one of its known names.
     pub(super) fn named(cell: &str) -> Option<Self> {
         // A form's lettered option explains itself after a dash: "c) Deployed – The use case is …".
         let option = cell
@@ -93,7 +94,7 @@ impl Stage {
     }
 }
 
-/// In lower case, without punctuation or a list marker such as "a)".
+/// Normalizes a cell to lowercase words, without punctuation or a list marker such as "a)".
 fn words(cell: &str) -> String {
     let cell = cell.to_lowercase();
     let words = cell.split(|letter: char| !letter.is_alphanumeric() && letter != '?');

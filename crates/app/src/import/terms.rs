@@ -15,7 +15,7 @@ pub struct ImportTerms {
 }
 
 impl ImportTerms {
-    /// Without limits, and to be reviewed in a year.
+    /// The default terms: no limits, and a review in a year.
     pub fn usual(now: Timestamp) -> Self {
         Self {
             scope: Scope::unrestricted(),
@@ -67,7 +67,7 @@ impl ImportTerms {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Change {
     New,
-    /// Its earlier vote ran out without being voted down.
+    /// The earlier vote lapsed without being rejected.
     Again,
     Facts,
     Retired,

@@ -28,7 +28,7 @@ pub enum Alert<'a> {
     Blocked(&'a Block),
     DroppedDecision(&'a DroppedDecision),
     PendingStop(&'a PendingStop),
-    /// The subjects of the processes.
+    /// The subjects of the processes that have gone silent.
     LostLease(&'a [Subject]),
     SilentMachine,
     StillRunning(&'a ConfirmedStop),
@@ -176,7 +176,7 @@ impl Status<'_> {
 }
 
 impl Alert<'_> {
-    /// Its name in JSON.
+    /// The alert's `kind` in JSON.
     const fn kind(self) -> &'static str {
         match self {
             Self::Unhealthy(_) => "unhealthy",
@@ -223,12 +223,12 @@ impl Alert<'_> {
         )
     }
 
-    /// Whether it bears on `subject`. `holders` are the subject and the agents whose denial it inherits.
+    /// Whether the alert is relevant to `subject`. `holders` are the subject and the agents whose denial it inherits.
     pub(super) fn concerns(self, subject: &Subject, holders: &[&Subject]) -> bool {
         match self {
             // Any subject may have been stopped without this installation knowing.
             Self::Unhealthy(_) | Self::ServerDown(_) | Self::AwaitsReplicas => true,
-            // No subject starts here, or is counted.
+            // A retired machine starts no subject, and stops are confirmed without counting what runs on it.
             Self::Retired => true,
 
             Self::Blocked(block) => holders.iter().any(|it| block.subject.as_ref() == Some(*it)),
@@ -265,8 +265,8 @@ impl Alert<'_> {
         }
     }
 
-    /// A key under which to mail it once to the server's operators. `None` if it may still pass by itself, if it has
-    /// mail of its own as notices do, or if the operator has caused it.
+    /// The key that ensures the server's operators are mailed this alert only once. `None` if the alert may still clear
+    /// by itself, is mailed separately as notices are, or was caused by the operator.
     pub fn mail_key(self, now: Timestamp) -> Option<String> {
         let occasion = match self {
             Self::StillRunning(stop) if has_lasted(stop.decided_at, now) => {

@@ -35,7 +35,7 @@ impl OverdueStop {
             if is_over || !has_lasted(stop.decided_at, now) {
                 continue;
             }
-            // On a board with only passkeys, the member whose name the server has can do nothing about it.
+            // On a board that uses only passkeys, the member under whose name the server runs can't act on this alert.
             if sole_server(&stop.members).is_some() {
                 continue;
             }

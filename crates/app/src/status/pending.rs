@@ -46,7 +46,7 @@ impl PendingStop {
         self.progress.state == StopState::Pending && self.progress.remaining_grants.is_empty()
     }
 
-    /// Whether it knows more about `vote` than the ledger does: it has further ballots on that vote, or it is an
+    /// Whether this stop is ahead of the ledger's record of `vote`: it has further ballots on that vote, or it is an
     /// identical stop that is already in force.
     pub fn is_ahead_of(&self, vote: &ProposalState) -> bool {
         let action = &vote.content.action;

@@ -285,7 +285,7 @@ fn blocked(block: &Block, names: &Names<'_>) -> String {
     format!("{text}. {}", block.reason)
 }
 
-/// Several members can vote through one server, so a ballot is not always the reader's.
+/// Describes a sent statement. It names the voter, because several members can vote through one server.
 pub(super) fn statement(
     sent: &SentStatement,
     state: &State,

@@ -38,7 +38,7 @@ pub struct SubjectStatus<'a> {
     pub warnings: Vec<String>,
 }
 
-/// The alerts that have released fields.
+/// The alerts that also have a field of their own in the released JSON format.
 #[derive(Default, Serialize)]
 pub struct AlertDetails<'a> {
     pending_stops: Vec<&'a PendingStop>,

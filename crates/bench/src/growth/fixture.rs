@@ -101,6 +101,7 @@ impl Fixture {
             Dimension::OpenProposals => 0,
             _ => 1,
         };
+
         for number in existing..size {
             let action = match dimension {
                 Dimension::Decisions if number % 2 == 0 => {
@@ -112,6 +113,7 @@ impl Fixture {
             };
             // This pace keeps every proposer within its daily limit.
             group.wait(150);
+
             let id = group.try_propose(number % WEIGHTS.len(), action)?;
             group.vote(0, id, Decision::Approve)?;
             group.vote(
@@ -125,6 +127,7 @@ impl Fixture {
             )?;
             renewed = (dimension == Dimension::Renewals).then_some(id);
         }
+
         let grant = group.pass(&[0, 1], grant("triage", renewed)?);
         let (dir, now) = (
             store(&group.history)?,
@@ -174,10 +177,11 @@ impl Fixture {
         Ok(median(samples.collect::<Outcome<_>>()?))
     }
 
-    /// The durable vote that passes a grant, and the other handle's first check after it.
+    /// Returns the median seconds of the durable vote that passes a grant, and of the reader's first check after it.
     pub fn decide(&mut self) -> Outcome<[f64; 2]> {
         let (subject, context) = question()?;
         let (mut votes, mut checks) = (Vec::new(), Vec::new());
+
         for number in 0..VOTES {
             let by = number % WEIGHTS.len();
             let proposal = self.group.draft(by, grant("triage", Some(self.grant))?);
@@ -188,11 +192,13 @@ impl Fixture {
                 .first()
                 .and_then(|entry| entry.event.proposal())
                 .ok_or("nothing was proposed")?;
+
             self.group.state = Arc::clone(&self.writer.view()?.state);
             let [first, deciding] = [0, 1]
                 .map(|by| Command::Vote(self.group.ballot(by, self.grant, Decision::Approve)));
             self.writer.submit(first)?;
             self.reader.view()?;
+
             votes.push(timed(|| Ok(self.writer.submit(deciding)?))?);
             checks.push(timed(|| {
                 let verdict = self.reader.check(GrantKind::Model, &subject, &context)?;
@@ -201,6 +207,7 @@ impl Fixture {
                     .ok_or("the new grant is missing")?)
             })?);
         }
+
         Ok([median(votes), median(checks)])
     }
 }

@@ -23,7 +23,7 @@ pub(super) fn lookup(value: &Value, path: &str) -> Option<Value> {
     })
 }
 
-/// As [`first`], for names. MLflow stores them as JSON inside a string.
+/// Like [`first`], but returns a name as a string. MLflow stores names as JSON inside a string.
 pub(super) fn text(value: &Value, paths: &[&str]) -> Option<String> {
     paths.iter().find_map(|path| name_in(lookup(value, path)?))
 }
@@ -61,7 +61,7 @@ fn object(pairs: &Value) -> Value {
         .collect()
 }
 
-/// Converts an `AnyValue`.
+/// Converts an OTLP `AnyValue` to plain JSON.
 fn plain(value: &Value) -> Value {
     let Some(value) = value.as_object() else {
         return value.clone();

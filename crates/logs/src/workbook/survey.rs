@@ -11,9 +11,9 @@ use quick_xml::events::{BytesStart, Event};
 use super::{MAX_UNPACKED_BYTES, too_large, unreadable};
 use crate::{LogError, Result};
 
-/// The most memory for what the parser keeps besides text. Excel's own limit of 65,490 styles fits.
+/// The memory limit for the parser's tables, not counting text. Excel's own limit of 65,490 styles fits.
 const MAX_TABLE_BYTES: u64 = 128 << 20;
-/// What the parser keeps for a style, and for an entry in any of its other tables, rounded up.
+/// The parser's memory for one style, rounded up. `ENTRY_BYTES` is the same for an entry in its other tables.
 const STYLE_BYTES: u64 = 512;
 const ENTRY_BYTES: u64 = 96;
 
@@ -21,7 +21,7 @@ const ENTRY_BYTES: u64 = 96;
 pub(super) struct Survey {
     /// The values that are saved with formulas are placeholders, because the file asks to be calculated when opened.
     pub(super) is_uncalculated: bool,
-    /// A formula fills several cells, of which only the first is marked.
+    /// Whether an array formula fills several cells. Only the first of those cells is marked as a formula.
     pub(super) has_array_formula: bool,
     styles: u64,
     sheets: u64,
@@ -55,7 +55,7 @@ impl Survey {
         Ok(survey)
     }
 
-    /// Reads as leniently as the parser does, and stops where it would.
+    /// Counts the elements of one XML part. It is as lenient as `calamine`, and stops where `calamine` would.
     fn scan(&mut self, part: &[u8]) -> Result {
         let mut reader = Reader::from_reader(part);
         reader.config_mut().check_end_names = false;
@@ -87,6 +87,7 @@ impl Survey {
         };
         let is =
             |name, values: &[&str]| attribute(name).is_some_and(|value| values.contains(&&*value));
+
         match element.local_name().as_ref() {
             "xf" | "font" | "fill" | "border" => self.styles += 1,
             "numFmt" => {
@@ -111,7 +112,7 @@ impl Survey {
         }
     }
 
-    /// No factor exceeds the unpacked size, so the products fit.
+    /// Estimates the memory for the parser's tables. No factor exceeds the unpacked size, so nothing overflows.
     const fn table_bytes(&self) -> u64 {
         let style = STYLE_BYTES + self.longest_format + self.longest_font_name;
         // A sheet's path joins two relationships' targets.
