@@ -14,8 +14,8 @@ use althing::values::id::LedgerId;
 pub struct StateDirectory(Result<PathBuf, String>);
 
 impl StateDirectory {
-    /// Returns what is remembered below `dir`, which need not exist. A place that this user can't reach holds
-    /// nothing of theirs.
+    /// Uses `dir` as the state directory. It need not exist yet. If this user can't access it, they are treated as
+    /// having no state directory.
     pub fn new(dir: Option<PathBuf>) -> Self {
         use io::ErrorKind::{NotADirectory, PermissionDenied};
         let Some(dir) = dir else {
@@ -82,7 +82,7 @@ impl StateDirectory {
         Some(althing::Head { seq, hash })
     }
 
-    /// Notes what `althing status` showed. If that fails, the next one shows it again.
+    /// Stores the last entry that `althing status` showed. If that fails, the next status repeats the same news.
     pub fn note_look(&self, read: &PinnedHead) {
         let write = |file: PathBuf| {
             files::create_state_dirs(files::parent_of(&file))?;

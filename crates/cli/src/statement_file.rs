@@ -14,7 +14,7 @@ use super::output::CliOutput;
 use althing::rules::Command;
 use althing_views::layout::escaped;
 
-/// The most bytes that are read from outside at once.
+/// The size limit for an input file or standard input.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// Writes a signed statement to a file, or to standard output for `-`.
@@ -26,6 +26,7 @@ pub fn write(path: &Path, command: &Command, output: &CliOutput) -> Result<(), C
             error.to_string(),
         )
     })?;
+
     write_text(path, &(line + "\n"), output)?;
     if path != Path::new("-") {
         output.note(&format!(
@@ -57,6 +58,7 @@ pub fn read_text(path: &Path) -> Result<String, CliError> {
         file.and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut text))
     };
     read.map_err(|error| CliError::file(path, &error))?;
+
     if text.len() as u64 > MAX_FILE_BYTES {
         let message = format!("{}: expected at most 64 MiB, found more", path.display());
         return Err(CliError::usage("file.too-large", message));
@@ -87,6 +89,7 @@ pub fn read(path: &Path) -> Result<Vec<Command>, CliError> {
                 .hint("write statements with --out, and pass them on unchanged")
         })
     });
+
     let commands: Vec<Command> = commands.collect::<Result<_, _>>()?;
     if commands.is_empty() {
         let problem = "expected at least one statement, found none";

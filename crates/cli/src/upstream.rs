@@ -1,4 +1,4 @@
-//! Where `--ledger` names a database: the copy of its ledger on this machine.
+//! Connects to the database when `--ledger` is a database URL, and locates the local cache of its ledger.
 
 pub mod local_data;
 
@@ -16,14 +16,14 @@ pub use local_data::copy_of;
 /// How a command treats a database that does not answer.
 #[derive(Clone, Copy)]
 pub enum Urgency {
-    /// It can't do without the database, so it waits and says so.
+    /// The command needs the database, so it waits and tells the user.
     Normal,
-    /// It soon goes on with the cache, and reports the outage itself.
+    /// The command soon falls back to the cache, and reports the outage itself.
     Urgent,
 }
 
-/// The upstream that `ledger` names; `None` where it is a directory. `wait` is how long it is waited for at
-/// first, and `tell` is told of that.
+/// The database that `ledger` names, or `None` if it names a directory. `wait` is the initial timeout, and `tell`
+/// receives the messages about waiting.
 pub fn named(
     ledger: &Path,
     wait: LockTimeout,
@@ -92,13 +92,14 @@ pub fn first_line(upstream: &dyn Upstream) -> Result<Option<Vec<u8>>, UpstreamEr
             name: String::new(),
         })
     });
+
     if first.is_none() {
         read?;
     }
     Ok(first)
 }
 
-/// Makes the place of a copy, for nobody else to look at, as all of a user's state.
+/// Creates the parent directory of a cache. Like all of a user's state, it is private to that user.
 pub fn make_place(copy: &Path) -> Result<(), CliError> {
     let place = copy.parent().unwrap_or(copy);
     DirBuilder::new()

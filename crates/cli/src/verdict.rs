@@ -1,4 +1,4 @@
-//! The answer to a check in a terminal's words, for `check` and `run`.
+//! Words the answer to a check for the terminal, for `check` and `run`.
 
 mod shortfall;
 
@@ -22,7 +22,7 @@ use shortfall::Shortfall;
 /// The most grants that a denial lists.
 const SHOWN_GRANTS: usize = 10;
 
-/// A decision, with what is at hand to explain it.
+/// A decision, with the information that is available to explain it.
 pub struct Verdict<'a> {
     decision: &'a Decision,
     context: &'a Context,
@@ -204,7 +204,7 @@ impl<'a> Verdict<'a> {
         }
     }
 
-    /// The answer's own sentence, which has facts that no other field of a server's answer has.
+    /// The sentence that came with the answer. A server's answer has some facts only in this sentence.
     fn given_sentence(&self) -> String {
         let Decision {
             sentence, subject, ..
@@ -305,7 +305,7 @@ impl<'a> Verdict<'a> {
         text
     }
 
-    /// What the answer's own sentence says beyond the reason.
+    /// The warnings that the answer's own sentence would give in addition to the reason.
     fn warnings(&self) -> Vec<String> {
         let decision = self.decision;
         let Some(state) = self.state else {

@@ -14,13 +14,13 @@ use althing::ledger::past::{NoSuchPoint, TwoEntries};
 use althing::ledger::signing::SignError;
 use althing::replay::ReplayError;
 
-/// Why a request was not answered as it was meant.
+/// Why a request failed.
 #[derive(Debug, Clone)]
 pub(crate) struct HttpError {
     pub(crate) status: StatusCode,
     /// The stable code.
     pub(crate) code: &'static str,
-    /// The expectation and the finding.
+    /// What went wrong, usually as what was expected and what was found.
     pub(crate) detail: String,
     /// Advice for the client.
     pub(crate) hint: Option<String>,
@@ -28,7 +28,7 @@ pub(crate) struct HttpError {
     pub(crate) is_hint_about_api: bool,
 }
 
-/// The most characters of a detail, which may quote the client.
+/// The length limit for a detail, in characters, since it may quote the client's input.
 const MAX_DETAIL: usize = 1_000;
 
 impl HttpError {
@@ -42,27 +42,27 @@ impl HttpError {
         }
     }
 
-    /// The request is not one that the service knows.
+    /// 400: the request is malformed.
     pub(crate) fn bad_request(code: &'static str, detail: impl Display) -> Self {
         Self::new(StatusCode::BAD_REQUEST, code, detail)
     }
 
-    /// There is no such thing.
+    /// 404: the requested item does not exist.
     pub(crate) fn not_found(code: &'static str, detail: impl Display) -> Self {
         Self::new(StatusCode::NOT_FOUND, code, detail)
     }
 
-    /// The request asks for something that the ledger's state does not allow.
+    /// 409: the ledger's state does not allow the request.
     pub(crate) fn conflict(code: &'static str, detail: impl Display) -> Self {
         Self::new(StatusCode::CONFLICT, code, detail)
     }
 
-    /// Nothing was done, and the same may be asked again.
+    /// 503: a temporary failure, so the client may retry.
     pub(crate) fn busy(code: &'static str, detail: impl Display) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, code, detail)
     }
 
-    /// Something failed that is not the client's business.
+    /// 500: a failure that is not the client's fault.
     pub(crate) fn internal(code: &'static str, detail: impl Display) -> Self {
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, code, detail)
     }
@@ -88,7 +88,7 @@ impl HttpError {
         self.hint.as_deref()
     }
 
-    /// The error that a response reports. The framework's own refusals carry none, and get a general one.
+    /// The error that a response reports. Axum's own rejections carry none, so they get a generic error.
     pub(crate) fn of(response: &Response) -> Option<Self> {
         if let Some(error) = response.extensions().get::<Self>() {
             return Some(error.clone());
@@ -125,7 +125,7 @@ impl IntoResponse for HttpError {
         if again.contains(&self.status) {
             response.headers_mut().insert(header::RETRY_AFTER, 1.into());
         }
-        // For the log, and for readers of pages.
+        // The request log and the HTML error pages read the error from here.
         response.extensions_mut().insert(self);
         response
     }

@@ -15,7 +15,7 @@ use althing::{Command, Entry, Member};
 use althing_hosting::internal::{Plans, Reason};
 use althing_hosting::{CopyError, HostError, MachineKey, Node, NodeError};
 
-/// The shortest time between two looks for identical stops.
+/// The minimum time between two searches for identical stops.
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// Extends the signing member's approval of a stop to identical ones, so that the approvals are not split.
@@ -23,6 +23,7 @@ pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
     let (Ok(signer), mut news) = (service.signer(), service.news.for_peers.subscribe()) else {
         return;
     };
+
     loop {
         let member = service
             .ledger
@@ -31,6 +32,7 @@ pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
         let has_unsigned = service.on_node(move |node| {
             Ok(member.is_some_and(|member| !Plans::of(node).unsigned_stops(member).is_empty()))
         });
+
         if has_unsigned.await.unwrap_or(false) {
             let mut key = signer.lock().await;
             match service.follow_rotation(&mut key).await {
@@ -53,6 +55,7 @@ pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
                 }
             }
         }
+
         sleep(PAUSE).await;
         if news.changed().await.is_err() {
             return;
@@ -61,7 +64,7 @@ pub(crate) async fn approve_identical_stops(service: Arc<Service>) {
 }
 
 impl Service {
-    /// Runs something that waits for the disk or the network.
+    /// Runs `work` on a blocking thread, because calls to the node wait for the disk or the network.
     pub(crate) async fn on_node<T: Send + 'static>(
         &self,
         work: impl FnOnce(&Node) -> Result<T, NodeError> + Send + 'static,
@@ -86,7 +89,7 @@ impl Service {
         Ok(())
     }
 
-    /// Has commands recorded, here or by the host; one answer for each.
+    /// Submits commands, locally or through the host, and returns one result for each.
     pub(crate) async fn submit(
         &self,
         commands: Vec<Command>,
@@ -105,7 +108,7 @@ impl Service {
     }
 }
 
-/// The response for statements that were not recorded, with what is true of a stop among them.
+/// The error for statements that were not recorded. If one is a stop, the error includes its progress.
 pub(crate) fn not_recorded(node: &Node, error: NodeError, commands: &[Command]) -> HttpError {
     let is_kept = error.is_kept();
     let mut problem = match error {

@@ -208,6 +208,7 @@ pub fn serve_with(
     if let Some(machine) = &config.machine {
         node = node.keys(machine.key_store().clone());
     }
+
     let open = |serving| {
         let opened = node.serve(Serving {
             writer: writer.into(),
@@ -218,6 +219,7 @@ pub fn serve_with(
             error => ServeError::Key(error),
         })
     };
+
     serve_node(config, options, open, listening)
 }
 
@@ -235,7 +237,7 @@ pub fn serve_node<E: From<ServeError>>(
     Ok(server.run(node, news, Box::new(listening))?)
 }
 
-/// A server that has its address. Its methods are not generic, so the server is not compiled again for each caller.
+/// A server whose socket is bound. Its methods are not generic, so the server is not compiled again for each caller.
 struct BoundServer {
     listener: Listener,
     runtime: Runtime,
@@ -270,7 +272,7 @@ impl BoundServer {
             let service = service::Service::start(self.config, &self.options, node, news)?;
             self.listener.run(service, listening).await
         });
-        // Threads that are still at something only read.
+        // Any blocking tasks that are still running only read, so there is no need to wait for them.
         self.runtime.shutdown_background();
         ended
     }

@@ -1,4 +1,4 @@
-//! Copies of the ledger, and answers that are unavailable.
+//! Tells the host's ledger from a replica, and reports checks that can't be answered.
 
 use std::path::Path;
 
@@ -15,7 +15,7 @@ impl CliSession {
         self.global.max_staleness
     }
 
-    /// Returns whether this user has the host's key. If so, the ledger in `dir` stops counting as a copy.
+    /// Returns whether this user has the host's key. If so, the ledger in `dir` stops counting as a replica.
     pub fn claim_host(&self, dir: &Path, state: &State) -> Result<bool, CliError> {
         for keys in std::iter::once(self.keys.clone()).chain(super::default_keys()) {
             if Installation::at(dir).claim_host(state, &keys)? {
@@ -25,14 +25,15 @@ impl CliSession {
         Ok(false)
     }
 
-    /// Marks the ledger in `dir` as a copy unless this user has the host's key, and returns whether it did. `state` is
-    /// `None` if this version can't replay the ledger.
+    /// Marks the ledger in `dir` as a replica unless this user has the host's key, and returns whether it did. `state`
+    /// is `None` if this version can't replay the ledger.
     pub fn mark_copy(&self, dir: &Path, state: Option<&State>) -> Result<bool, CliError> {
         // The cache of a database is as current as the database.
         let is_cache = self.upstream.is_some() && dir == self.ledger;
         if is_cache || state.is_some_and(|state| self.claim_host(dir, state).unwrap_or(false)) {
             return Ok(false);
         }
+
         Installation::at(dir)
             .mark_copy()
             .map_err(|error| CliError::file(dir, &error))?;

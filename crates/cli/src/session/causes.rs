@@ -1,4 +1,4 @@
-//! The ordinary reasons for which a ledger is missing or refused.
+//! Hints about common harmless causes of a missing or refused ledger, such as converted line endings.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 
@@ -13,7 +13,7 @@ use althing::storage::LedgerReader;
 const MAX_EXAMINED_BYTES: u64 = 64 << 20;
 
 impl CliSession {
-    /// Adds the ordinary cause of a failure, if it has one.
+    /// Adds the likely cause to a failure, if it is one of the common ones.
     pub fn with_ordinary_cause(&self, mut failure: CliError) -> CliError {
         if failure.code == "ledger.not-found" && server_url().is_some() {
             failure.message = format!(
@@ -24,26 +24,30 @@ impl CliSession {
                 .causes
                 .push("only `check`, `run` and `mcp` ask the server in ALTHING_URL".to_owned());
         }
+
         if failure.code == "checkpoint.truncated" && RecordLog::at(&self.ledger).is_export() {
             return failure.hint(
                 "this machine has seen a later state of the ledger. That is normal for an earlier export: verify it \
                  with --state and an empty directory. If it was handed over as the latest, it was cut off",
             );
         }
+
         if failure.code == "records.no-persons" && RecordLog::at(&self.ledger).is_export() {
             failure.message =
                 "an export has no person keys, so it can't tell whose records these are".to_owned();
             return failure.hint("ask the member for `althing records export --person NAME`");
         }
+
         if failure.exit == ExitReason::ChainBroken
             && let Some(conversion) = self.conversion()
         {
             return failure.hint(conversion);
         }
+
         failure
     }
 
-    /// Says what a tool for text files has done to the ledger, and how to undo it.
+    /// Detects whether a text tool, such as an editor or Git, has altered the ledger, and says how to undo that.
     pub fn conversion(&self) -> Option<&'static str> {
         let reader = LedgerReader::open(&self.ledger).ok()?;
         // The failure may be about other files, such as the records.
@@ -56,7 +60,7 @@ impl CliSession {
     }
 }
 
-/// No line that Althing writes begins or ends like these.
+/// Recognizes a line that a text tool has altered. Althing never writes a line that matches these patterns.
 fn conversion_of(line: &[u8]) -> Option<&'static str> {
     Some(match line {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {

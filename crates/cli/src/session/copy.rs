@@ -1,4 +1,4 @@
-//! The place of the ledger's directory a copy of what is kept elsewhere.
+//! Creating the ledger directory, and keeping it current when it is a replica or the cache of a database.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use althing::storage::{
 use althing_hosting::internal::SyncOptions;
 use althing_views::layout::escaped;
 
-/// What a command knows of its database's cache.
+/// Whether this command has refreshed the local cache of the database.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum CacheState {
     Unread,
@@ -24,7 +24,7 @@ pub(super) enum CacheState {
     Stale,
 }
 
-/// Opens the ledger in `dir` for writing, or begins an empty one.
+/// Opens the ledger in `dir` for writing, or creates an empty one.
 pub fn open_copy(dir: &Path, options: OpenOptions) -> Result<FileStore, OpenError> {
     match FileStore::open_with(dir, options) {
         Err(OpenError::NotFound { .. } | OpenError::NotInitialized { .. }) => {
@@ -45,7 +45,7 @@ impl CliSession {
         Ok(Some(upstream.name()))
     }
 
-    /// Waits until somebody appends, or for so long.
+    /// Waits for up to `at_most`, then fetches new entries. Only a database can end the wait early.
     pub fn wait_for_more(&self, at_most: Duration) -> Result<(), CliError> {
         match &self.upstream {
             Some(upstream) => {
@@ -62,7 +62,7 @@ impl CliSession {
         }
     }
 
-    /// Fetches new entries once, for commands that read files which the rules may refuse.
+    /// Fetches new entries once, for commands that read the ledger's files even if the rules reject them.
     pub fn catch_up(&self) -> Result<(), CliError> {
         self.fetch_database_once()?;
         if self.followed()?.is_some() {
@@ -100,6 +100,7 @@ impl CliSession {
         let Some(upstream) = self.upstream.as_deref().filter(|_| !self.is_offline()) else {
             return Ok(());
         };
+
         if self.cache.get() == CacheState::Unread {
             upstream.check()?;
             for warning in upstream::local_data::attach(upstream, &self.ledger)? {
@@ -115,7 +116,7 @@ impl CliSession {
         }
     }
 
-    /// Refuses a place with a ledger, before anybody signs the founding of another one there.
+    /// Fails if the directory already has a ledger, so that nobody signs a founding that can't be stored.
     pub fn check_vacant(&self) -> Result<(), CliError> {
         if self.upstream.is_none() && LedgerReader::open(&self.ledger).is_ok() {
             let path = self.ledger.clone();
@@ -124,8 +125,8 @@ impl CliSession {
         Ok(())
     }
 
-    /// Makes an empty ledger to found one on. Where one was seen before and is gone, this is refused, unless
-    /// that one is to be forgotten.
+    /// Creates an empty ledger for a founding. Fails if a head is still pinned for a ledger that used to be here,
+    /// unless `forget` is set.
     pub fn create_ledger(&self, forget: bool) -> Result<FileStore, CliError> {
         let take_the_place = || {
             if forget {
@@ -133,6 +134,7 @@ impl CliSession {
             }
             self.refuse_gone()
         };
+
         if self.upstream.is_none() {
             use OpenError::{NotFound, NotInitialized};
             let there = LedgerReader::open(&self.ledger);
@@ -141,11 +143,13 @@ impl CliSession {
             }
             return Ok(FileStore::create(&self.ledger)?);
         }
+
         let ledger = self.open_or_create_ledger()?;
         if *ledger.head() != Head::GENESIS {
             let path = PathBuf::from(self.ledger_name());
             return Err(OpenError::Exists { path }.into());
         }
+
         take_the_place()?;
         Ok(ledger)
     }
@@ -156,6 +160,7 @@ impl CliSession {
         let Some(upstream) = &self.upstream else {
             return Ok(open_copy(&self.ledger, options)?);
         };
+
         upstream.set_up()?;
         upstream::make_place(&self.ledger)?;
         let mut ledger = open_copy(&self.ledger, options)?;
@@ -164,7 +169,7 @@ impl CliSession {
         Ok(ledger)
     }
 
-    /// Returns what the user calls the ledger's place.
+    /// The ledger's location for messages: the database's name or the directory's path.
     pub fn ledger_name(&self) -> String {
         match &self.upstream {
             Some(upstream) => upstream.name(),

@@ -1,4 +1,4 @@
-//! `verify --forget`: accepting a history that differs from the one that was seen here.
+//! `verify --forget`: accepting a history that contradicts the pinned head.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ impl CliSession {
             self.keep_dropped_stops(upstream)?;
         }
 
-        // What stands here may never have been seen in this place: a repaired copy, for one.
+        // The ledger here may never have been pinned under this path, for example if it is a repaired copy.
         let there = LedgerReader::open(&self.ledger).ok();
         let there = there.and_then(|reader| ledger_of(&reader).ok().flatten());
         let seen = self.memory().of_path(&self.ledger).ok().flatten();
@@ -60,7 +60,7 @@ impl CliSession {
             .map_err(|error| CliError::file(&self.ledger, &error))?;
         let fetched = scratch.path().join("database");
         match LedgerFiles::of_dir(&fetched).refresh_from(upstream, None, self.wait()) {
-            // The rows before the damage are there, and the verification that follows reports the rest.
+            // The rows before the damage have been fetched, and the verification that follows reports the rest.
             Err(OpenError::Upstream(error)) if error.is_of_history() => {}
             fetched => fetched?,
         }
@@ -76,8 +76,8 @@ impl CliSession {
     }
 }
 
-/// The state after the last valid entry in `dir`, which may be followed by one that a stolen password has appended.
-/// `None` if nothing is valid. The valid part is copied to `scratch` if need be.
+/// The state after the last valid entry in `dir`, or `None` if there is none. Invalid entries may follow, for example
+/// from someone with a stolen database password. The valid part is then copied to `scratch`.
 fn last_valid_state(dir: &Path, scratch: &Path) -> Result<Option<Arc<State>>, CliError> {
     if let Ok(view) = LedgerView::open(dir, &MlDsaVerifier) {
         return Ok(Some(view.state));

@@ -11,7 +11,7 @@ use althing_hosting::internal::Reason;
 use althing_hosting::{CopyError, HostError, MachineKey, NodeError, followed_host};
 
 impl CliSession {
-    /// The address of the host, where another member writes the ledger.
+    /// The address of the host that this replica follows, if any.
     pub fn followed(&self) -> Result<Option<String>, CliError> {
         if !self.ledger.is_dir() {
             return Ok(None);
@@ -19,7 +19,7 @@ impl CliSession {
         followed_host(&self.ledger).map_err(|error| CliError::file(&self.ledger, &error))
     }
 
-    /// The key that signs heads for the member whose machine this is: the host, where that is here.
+    /// The key that signs heads for the member who runs this machine.
     pub fn machine_key(&self) -> Result<Option<MachineKey>, CliError> {
         let Ok(view) = self.view_for_lookups() else {
             return Ok(None);
@@ -35,7 +35,7 @@ impl CliSession {
         }
     }
 
-    /// The key that signs heads for the member who votes with the key of a name.
+    /// The key that signs heads for the member whose voting key is stored under `name`.
     pub fn head_key(&self, name: &str, state: &State) -> Result<JournaledKey, CliError> {
         let voting_key = self.keys.public(&self.key_name(Some(name))?)?.key;
         let member = state.members.with_key(&voting_key);
@@ -89,6 +89,7 @@ impl From<CopyError> for CliError {
         } else {
             ExitReason::Failure
         };
+
         match error {
             CopyError::Ledger(error) => error.into(),
             CopyError::Sign(error) => error.into(),

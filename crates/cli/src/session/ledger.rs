@@ -40,7 +40,7 @@ impl CliSession {
         self.warn_unpinned(pinned.and_then(Result::err));
     }
 
-    /// Says once that the head can't be pinned. What was asked for is done anyway.
+    /// Warns, once per command, that the head can't be pinned. The command still goes ahead.
     pub(super) fn warn_unpinned(&self, error: Option<HeadError>) {
         let reason = error.map(|error| error.to_string());
         if let Some(reason) = reason.as_deref().or(self.memory.problem())
@@ -53,12 +53,12 @@ impl CliSession {
         }
     }
 
-    /// Forgets what was seen in the ledger's place, and of the ledger with this id.
+    /// Removes the heads pinned for this directory and for the ledger with this id.
     pub fn forget(&self, id: Option<LedgerId>) -> Result<(), CliError> {
         self.memory.forget(&self.ledger, id)
     }
 
-    /// A ledger that was seen here and is none any more was cut off, whatever the place looks like now.
+    /// Reports a missing ledger as truncated if a head is pinned for its directory. Other failures pass through.
     pub fn unless_gone(&self, failure: CliError) -> CliError {
         let is_missing = ["ledger.not-found", "ledger.not-initialized"];
         if !is_missing.contains(&failure.code.as_str()) {
@@ -67,7 +67,7 @@ impl CliSession {
         self.refuse_gone().err().unwrap_or(failure)
     }
 
-    /// Refuses a place without a ledger where one was seen.
+    /// Fails if a head is pinned for this directory. Call it when the directory has no ledger.
     pub fn refuse_gone(&self) -> Result<(), CliError> {
         match self.memory.of_path(&self.ledger)? {
             Some(seen) => Err(gone(&seen)),
@@ -75,15 +75,15 @@ impl CliSession {
         }
     }
 
-    /// Opens the ledger for reading, if its whole chain is intact. The rules judge nothing: this also reads what a newer
-    /// version wrote.
+    /// Opens the ledger for reading, if its whole hash chain is intact. The entries are not checked against the rules,
+    /// so this also reads ledgers that a newer version wrote.
     pub fn reader(&self) -> Result<LedgerReader, CliError> {
         let reader = self.reader_to_examine()?;
         check_intact(&reader)?;
         if let (Some(ledger), Some(tip)) = (ledger_of(&reader)?, reader.tip()) {
             let read = PinnedHead::new(ledger, tip.head, 0, system_time());
             if self.check_pinned(&self.ledger, &read).is_err() {
-                // Only the rules can tell whether there is another host.
+                // A failover may explain the mismatch, and only a replay under the rules can tell.
                 self.view()?;
             }
         }
@@ -96,13 +96,13 @@ impl CliSession {
         Ok(LedgerFiles::of_dir(&self.ledger))
     }
 
-    /// Opens the ledger as it is, damaged or not, and holds it to nothing.
+    /// Opens the ledger even if it is damaged, without verifying it against the pinned head.
     pub fn reader_to_examine(&self) -> Result<LedgerReader, CliError> {
         self.catch_up()?;
         LedgerReader::open(&self.ledger).map_err(|error| self.unless_gone(error.into()))
     }
 
-    /// The directory of the ledger, of which nothing is read yet.
+    /// The ledger's directory, after fetching new entries and checking that the ledger exists.
     pub fn dir(&self) -> Result<&Path, CliError> {
         self.catch_up()?;
         check_exists(&self.ledger).map_err(|error: OpenError| self.unless_gone(error.into()))?;
@@ -110,7 +110,7 @@ impl CliSession {
     }
 }
 
-/// Refuses a ledger of which anything that was looked at is damaged.
+/// Fails if the reader has found any damage.
 pub fn check_intact(reader: &LedgerReader) -> Result<(), CliError> {
     match reader.refusal() {
         None => Ok(()),
@@ -122,7 +122,7 @@ pub fn check_intact(reader: &LedgerReader) -> Result<(), CliError> {
     }
 }
 
-/// Hands over the complete lines of an intact ledger, without their line feeds, until `each` says false.
+/// Calls `each` with every complete line of an intact ledger, without its line feed, until `each` returns false.
 pub fn each_line(
     reader: &LedgerReader,
     mut each: impl FnMut(&[u8]) -> Result<bool, CliError>,
@@ -139,7 +139,7 @@ pub fn each_line(
     }
 }
 
-/// The id of a ledger, told by its founding; `None` where it has none that this version reads.
+/// The ledger's id, derived from its founding statement; `None` if this version can't read that statement.
 pub(super) fn ledger_of(reader: &LedgerReader) -> Result<Option<LedgerId>, CliError> {
     let mut id = None;
     each_line(reader, |raw| {

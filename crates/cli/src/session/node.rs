@@ -47,7 +47,7 @@ impl CliSession {
         builder.cache_is_current()
     }
 
-    /// The local ledger for looking up keys and names, which decides nothing. It may not have been verified.
+    /// The local ledger, for looking up keys and names. It may not have been verified, so base no decision on it.
     pub fn view_for_lookups(&self) -> Result<LedgerView, LedgerError> {
         match self.builder().view_from_snapshot() {
             Some(view) => Ok(view),
@@ -82,7 +82,8 @@ impl CliSession {
         Ok(node)
     }
 
-    /// As [`node`](Self::node), once this installation has confirmed the recent stops and has the others' confirmations.
+    /// As [`node`](Self::node), once this installation has confirmed the recent stops and has the other members'
+    /// confirmations.
     pub fn confirming_node(&self) -> Result<&Arc<Node>, CliError> {
         let lacks_database = self.cache.get() == CacheState::Stale;
         self.sync_once(SyncOptions {
@@ -96,7 +97,7 @@ impl CliSession {
             let _ = node.ledger().read_database();
         }
 
-        // Nothing runs under an auditor's copy, which is often read-only.
+        // No process runs against an auditor's export, which is often read-only.
         if RecordLog::at(&self.ledger).is_export() {
             return Ok(node);
         }
@@ -106,7 +107,8 @@ impl CliSession {
         Ok(node)
     }
 
-    /// As [`node`](Self::node), but after a rollback its answers are unavailable instead: uses are still recorded.
+    /// As [`node`](Self::node), but a rollback only causes a warning. Checks are then unavailable, but uses can still
+    /// be recorded.
     pub fn node_for_records(&self) -> Result<&Arc<Node>, CliError> {
         self.sync_once(SyncOptions::default())?;
         let node = self.unsynced_node()?;
@@ -124,7 +126,7 @@ impl CliSession {
         ))
     }
 
-    /// As [`view`](Self::view), with every signature verified again. It has to be the command's first look.
+    /// As [`view`](Self::view), with every signature verified again. Call it before anything else opens the node.
     pub fn view_verifying_all(&self) -> Result<LedgerView, CliError> {
         self.open(self.builder().verify_all())?;
         self.view()
@@ -168,7 +170,7 @@ impl CliSession {
         Ok(())
     }
 
-    /// Syncs, and warns of what went wrong. Whatever the host does, the replica can be read.
+    /// Syncs, and only warns if that fails, so that the replica stays readable whatever the host does.
     pub(super) fn sync(&self, node: &Node, options: SyncOptions) {
         match Replication::of(node).sync_with(options) {
             Ok(synced) => self.report_sync(node, &synced),
@@ -185,8 +187,8 @@ impl CliSession {
         }
     }
 
-    /// Warns a wrapper on a replica that can't log in to the peers, unless a server here hears from them. Such a wrapper
-    /// may work for months, and then miss a stop while the host is down.
+    /// Warns a wrapper on a replica that can't log in to the peers, unless a server here hears from them. Such a
+    /// wrapper may work for months, and then miss a stop while the host is down.
     pub fn warn_without_credentials(&self, node: &Node) {
         if EnforcementPoints::of(node).is_unserved_replica()
             && !has_credentials(node)
@@ -230,7 +232,7 @@ impl CliSession {
         Ok(())
     }
 
-    /// Prints no warning of a failed sync, because the command shows the [trouble](Self::trouble) itself.
+    /// Suppresses the warning about a failed sync, because the command shows the [trouble](Self::trouble) itself.
     pub fn leave_trouble_to_report(&self) {
         self.warns_of_failed_sync.set(false);
     }
@@ -245,7 +247,8 @@ impl CliSession {
         Ok(self.node()?.signing_time()?)
     }
 
-    /// The node, if it would take a write: nobody should sign in vain. After a long pause the user confirms the clock.
+    /// The node, if it would accept a write, so that nobody signs in vain. If the last entry is long ago, the user is
+    /// asked to confirm the clock.
     pub fn writable_node(&self) -> Result<&Arc<Node>, CliError> {
         let node = self.node()?;
         let Err(error) = node.check_writable() else {
@@ -262,7 +265,7 @@ impl CliSession {
         Err(error.into())
     }
 
-    /// Has statements recorded together, and returns the entries that followed.
+    /// Submits statements together, and returns the resulting entries.
     pub fn submit(&self, commands: &[Command]) -> Result<Vec<Entry>, CliError> {
         let node = self.node()?;
         let submitted = node.submit(commands);
@@ -283,7 +286,7 @@ impl CliSession {
         Ok(committed)
     }
 
-    /// The error for statements that were not recorded, with what is true of a stop among them.
+    /// The error for statements that were not recorded. If one is a stop, the error includes its progress.
     pub fn not_recorded(&self, error: NodeError, commands: &[Command]) -> CliError {
         let node = self.node.get().filter(|_| error.is_kept());
         let mut failure = CliError::from(error);

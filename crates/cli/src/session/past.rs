@@ -69,9 +69,10 @@ impl CliSession {
             let message = "--as-known-at names an entry already: give --at a time";
             CliError::usage(error.code(), message)
         })?;
+
         match (self.node(), asked.known) {
             (Ok(node), _) => Ok(node.state_at(asked)?),
-            // What came before the first entry of a newer version can still be replayed.
+            // The entries before the first one that this version rejects can still be replayed.
             (Err(error), Some(known))
                 if matches!(error.exit, ExitReason::Illegal | ExitReason::BadSignature) =>
             {

@@ -6,17 +6,18 @@ use std::time::{Duration, Instant};
 
 use althing::ledger::{OnProgress, Progress};
 
-/// Nothing is shown for work that ends sooner, and the line changes no more often.
+/// The delay before the line first appears, and the minimum time between updates.
 const INTERVAL: Duration = Duration::from_millis(250);
 
 /// Returns to the start of the line and clears it.
 const ERASE: &str = "\r\x1b[K";
 
-/// `None` unless standard error is a terminal.
+/// A callback that draws the progress line; `None` unless standard error is a terminal.
 pub(super) fn on_terminal() -> Option<OnProgress> {
     if !stderr().is_terminal() {
         return None;
     }
+
     let line = Mutex::new(ProgressLine::default());
     Some(Arc::new(move |progress| {
         let mut line = line.lock().unwrap_or_else(PoisonError::into_inner);

@@ -50,12 +50,14 @@ pub fn attach(upstream: &dyn Upstream, dir: &Path) -> Result<Vec<String>, CliErr
     if link.is_symlink() && link.exists() {
         return Ok(Vec::new());
     }
+
     let id = match id_in(dir) {
         None => id_at(upstream)?,
         cached => cached,
     };
     let separate = id.map(|id| link_to_ledger(link, id)).transpose();
     let separate = separate.map_err(|error| CliError::file(link, &error))?;
+
     let warnings = separate.into_iter().flatten().map(|other| {
         format!(
             "{} has separate records or tokens for this ledger, which only its own database URL uses; move it away to \
@@ -74,6 +76,7 @@ pub fn discard_cache(upstream: &dyn Upstream, dir: &Path) -> Result<PathBuf, Cli
     // A database that was dropped on purpose has no id either.
     let is_same =
         id_in(dir).is_none_or(|cached| id_at(upstream).is_ok_and(|id| id == Some(cached)));
+
     let discard = || {
         let _lock = lock(parent_of(link))?;
         if is_same {
@@ -91,15 +94,18 @@ pub fn discard_cache(upstream: &dyn Upstream, dir: &Path) -> Result<PathBuf, Cli
     discard().map_err(|error: io::Error| CliError::file(dir, &error))
 }
 
-/// Every step is one rename or link, and the next run continues after any of them.
+/// Points `link` at the ledger's shared directory, and returns the directories whose data had to stay separate. Every
+/// step is a single rename or link, so the next run can resume after a crash.
 fn link_to_ledger(link: &Path, id: LedgerId) -> io::Result<Vec<PathBuf>> {
     let root = parent_of(link);
     let _lock = lock(root)?;
+
     for released in real_dirs(&root.with_file_name("copies"))? {
         if id_in(&released) == Some(id) {
             move_released(&released, root)?;
         }
     }
+
     let shared = root.join(id.to_string());
     let has_data = |dir: &Path| {
         IRREPLACEABLE
@@ -113,6 +119,7 @@ fn link_to_ledger(link: &Path, id: LedgerId) -> io::Result<Vec<PathBuf>> {
             fs::metadata(dir.join(VERSION).join("LOCK")).and_then(|lock| lock.modified());
         (has_data(dir), dir == link, last_used.ok())
     });
+
     if !shared.exists() {
         match separate.pop() {
             Some(best) => {
@@ -122,6 +129,7 @@ fn link_to_ledger(link: &Path, id: LedgerId) -> io::Result<Vec<PathBuf>> {
             None => files::create_dir(&shared, 0o700)?,
         }
     }
+
     separate.retain(|dir| has_data(dir));
     if is_real_dir(link) && !has_data(link) {
         fs::rename(link, unused_name(link))?;
@@ -130,6 +138,7 @@ fn link_to_ledger(link: &Path, id: LedgerId) -> io::Result<Vec<PathBuf>> {
         files::remove_if_there(link)?;
         symlink(id.to_string(), link)?;
     }
+
     files::sync_dir(root)?;
     Ok(separate)
 }
@@ -140,10 +149,12 @@ fn move_released(released: &Path, root: &Path) -> io::Result<()> {
     if target.exists() {
         return Ok(());
     }
+
     fs::create_dir_all(parent_of(&target))?;
     fs::rename(released, &target)?;
     // Backup jobs and scripts may know the old path.
     symlink(format!("../databases/{name}/{VERSION}"), released)?;
+
     for dir in [parent_of(&target), root, parent_of(released)] {
         File::open(dir)?.sync_all()?;
     }

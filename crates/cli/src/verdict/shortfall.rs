@@ -12,12 +12,12 @@ use althing_views::wording::answers::artifact_mismatch;
 
 const ARTIFACT: &str = "artifact";
 
-/// The parts of a live grant that a context is outside of.
+/// The restrictions of a live grant that a check's context does not meet.
 pub(super) struct Shortfall {
     pub grant: GrantId,
     /// Explains files that were denied although their digests don't show why.
     pub remark: Option<&'static str>,
-    /// What the grant allows for each key. `None` is for files where the grant names none.
+    /// What the grant allows for each key. `None` means that the check names files, but the grant does not.
     allowed: BTreeMap<ScopeKey, Option<ScopeDimension>>,
     /// True if the context has none of these keys.
     is_unstated: bool,
@@ -67,7 +67,7 @@ impl Shortfall {
         }
     }
 
-    /// `needs environment=staging, files a1b4a235`.
+    /// Describes the shortfall, for example `needs environment=staging, files a1b4a235`.
     pub fn needs(&self) -> String {
         let mut scope = Scope::unrestricted();
         let mut limits = Vec::new();

@@ -64,6 +64,7 @@ async fn set(asker: &Asker, body: &RequestBody, blocked: bool) -> Answer {
     let by = format!("token {}", asker.require_operator()?.name);
     let BlockRequest { subject, reason } = body.parse()?;
     let service = Arc::clone(&asker.service);
+
     // A block has to work while the ledger can't be read.
     let view = service
         .view()
@@ -71,15 +72,17 @@ async fn set(asker: &Asker, body: &RequestBody, blocked: bool) -> Answer {
         .ok()
         .or_else(|| service.ledger.last_view());
     let view = view.ok_or_else(|| HttpError::from(&LedgerError::Starting))?;
+
     let resolved = subject.resolve(&view.state);
     let (_, subject) = resolved.map_err(|error| HttpError::bad_request(error.code(), error))?;
+
     let reason = reason.unwrap_or_default();
     asker
         .read(move || change(&service, &subject, blocked, &by, &reason))
         .await
 }
 
-/// Sets or removes a block and records that. It waits for the disk.
+/// Sets or removes a block, and records the change. Blocks on disk I/O.
 pub(crate) fn change(
     service: &Service,
     subject: &Subject,
@@ -95,6 +98,7 @@ pub(crate) fn change(
         at: system_time(),
     };
     let mut change = order.carry_out(&service.dir, LockTimeout::default())?;
+
     if let Some(view) = service.ledger.last_view() {
         change.check_name(&view.state);
     }

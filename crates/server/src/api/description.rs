@@ -13,17 +13,17 @@ use crate::http::methods::{self, Responding};
 use crate::service::Service;
 use althing_views::View;
 
-/// A route, and everything that is said of it.
+/// A route: its handler, the scope that it requires, and its OpenAPI description.
 pub(crate) struct Endpoint {
     pub(crate) path: &'static str,
     pub(crate) handler: MethodRouter<Arc<Service>>,
-    /// The scope that it needs; none where it is open to everybody.
+    /// The required token scope; `None` for a public route.
     pub(crate) scope: Option<TokenScope>,
     method: &'static str,
-    /// Its name in clients that are made of the description.
+    /// The `operationId`, which generated clients use as the method's name.
     name: &'static str,
     summary: &'static str,
-    /// Names of [`PARAMETERS`], with `!` where there is no answer without one, and `*` where there may be several.
+    /// Names from [`PARAMETERS`]. The suffix `!` marks a required parameter, and `*` a repeatable one.
     parameters: Vec<&'static str>,
     body: Option<Value>,
     kind: &'static str,
@@ -36,7 +36,7 @@ pub(crate) struct Endpoint {
 
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
 
-/// Parameters by their names, which mean the same everywhere: an example, and what each is for.
+/// The name, an example and the description of each parameter. A name means the same on every route.
 const PARAMETERS: [(&str, &str, &str); 55] = [
     (
         "about",
@@ -247,7 +247,7 @@ const PARAMETERS: [(&str, &str, &str); 55] = [
     ("until", "2027-05-04T09:30:00Z", "Only before this time"),
 ];
 
-/// A route that reads. Without a scope it is open to everybody.
+/// A `GET` route. Without a scope, it is public.
 pub(crate) fn get<T>(
     name: &'static str,
     path: &'static str,
@@ -257,7 +257,7 @@ pub(crate) fn get<T>(
     Endpoint::new((name, path), "get", methods::get(handler), scope.into())
 }
 
-/// A route that takes a body, or changes something.
+/// A `POST` route. Without a scope, it is public.
 pub(crate) fn post<T>(
     name: &'static str,
     path: &'static str,
@@ -306,13 +306,13 @@ impl Endpoint {
         self
     }
 
-    /// Says what members a body has.
+    /// Declares the fields of the request body, in the notation of `object`.
     pub(crate) fn reads(mut self, members: &str) -> Self {
         self.body = Some(object(members));
         self
     }
 
-    /// Names the form of the answer, if it has a name, and the members that it has besides.
+    /// Declares the response: its `schema` name, unless that is empty, and its other fields.
     pub(crate) fn gives(mut self, schema: &str, members: &str) -> Self {
         self.answer = object(members);
         if !schema.is_empty() {
@@ -337,7 +337,7 @@ impl Endpoint {
         Self { body_type, ..self }
     }
 
-    /// Says that the answer is no JSON.
+    /// Declares a response that is not JSON, with the media type `kind`.
     pub(crate) fn gives_text(mut self, kind: &'static str) -> Self {
         self.kind = kind;
         self.answer = json!({"type": "string"});
@@ -365,6 +365,7 @@ impl Endpoint {
                 Some(_) => json!([{"bearer": []}, {}]),
             },
         });
+
         if let Some(body) = &self.body {
             let content =
                 json!({"application/json": {"schema": (self.body_type)(generator, body)}});
@@ -394,7 +395,8 @@ impl Endpoint {
     }
 }
 
-/// An object with members that are written `name:type`, with `?` where there may be none. An `array` is one of objects.
+/// Builds an object schema from fields written as `name:type`. The suffix `?` marks an optional field. The type `array`
+/// is an array of objects; `strings` and `integers` are arrays of those.
 pub(crate) fn object(members: &str) -> Value {
     let mut properties = Map::new();
     let mut required = Vec::new();
@@ -422,16 +424,18 @@ pub(crate) fn object(members: &str) -> Value {
         }
         properties.insert(name.to_owned(), schema);
     }
+
     json!({"type": "object", "properties": properties, "required": required})
 }
 
-/// The description of all routes.
+/// The OpenAPI document for these routes.
 pub(crate) fn describe(endpoints: &[Endpoint]) -> Value {
     let mut paths = json!({});
     let mut generator = schemas::generator();
     for endpoint in endpoints {
         paths[endpoint.path][endpoint.method] = endpoint.describe(&mut generator);
     }
+
     let problem =
         object("type:string title:string? status:integer code:string detail:string hint:string?");
     json!({
@@ -442,7 +446,7 @@ pub(crate) fn describe(endpoints: &[Endpoint]) -> Value {
             "description": "A ledger of signed, weighted decisions about which AI models may run and which agents may act. \
                             Responses have the same JSON as the command line; the `schema` field names the format.",
         },
-        // Wherever this document is.
+        // Relative to the URL of this document.
         "servers": [{"url": "."}],
         "paths": paths,
         "components": {

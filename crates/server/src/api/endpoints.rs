@@ -1,4 +1,4 @@
-//! The table of routes: what each takes and gives, and who answers.
+//! The table of routes, with the parameters, response and handler of each.
 
 use crate::api::description::{Endpoint, get, post};
 use crate::api::events;
@@ -25,7 +25,7 @@ use althing_views::proposals::{ProposalList, ProposalView};
 use althing_views::status::StatusView;
 use althing_views::why::WhyView;
 
-/// All routes but those of pages.
+/// All routes except the HTML pages.
 pub(crate) fn endpoints() -> Vec<Endpoint> {
     let all = [
         questions(),
@@ -43,7 +43,7 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     all.into_iter().flatten().collect()
 }
 
-/// The questions that programs and members ask most.
+/// The most used routes: checks, records and the status.
 fn questions() -> Vec<Endpoint> {
     let check = "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean? \
                  staleness_seconds:integer? override_until:string? warning:string?";
@@ -81,7 +81,7 @@ fn questions() -> Vec<Endpoint> {
     ]
 }
 
-/// The group, now or then.
+/// The group's state, now or in the past.
 fn group() -> Vec<Endpoint> {
     let routes = [
         get("getLedger", "/v1/ledger", group::ledger, Read)
@@ -118,7 +118,7 @@ fn group() -> Vec<Endpoint> {
         .into()
 }
 
-/// Proposals, and the statements that they live on.
+/// Proposals, and the statements that open them, vote on them and withdraw them.
 fn proposals() -> Vec<Endpoint> {
     let changes = [
         post("submitStatements", "/v1/statements", submit::submit, Submit)
@@ -140,6 +140,7 @@ fn proposals() -> Vec<Endpoint> {
         .says("Withdraws a proposal of the server's member")
         .takes("id"),
     ];
+
     let changes = changes.map(|change| change.shows::<submit::SubmitView>(""));
     let mut routes = vec![
         get("listProposals", "/v1/proposals", group::proposals, Read)
@@ -190,7 +191,7 @@ fn history() -> Vec<Endpoint> {
     ]
 }
 
-/// Questions of other members' copies, and of those who want to write the ledger.
+/// Routes for replication, cluster status and failover.
 fn following() -> Vec<Endpoint> {
     vec![
         get("getLines", "/v1/entries", hosting::entries, Read)
@@ -246,7 +247,7 @@ fn following() -> Vec<Endpoint> {
     ]
 }
 
-/// Proofs for those who trust no server.
+/// Proofs for clients that don't trust the server.
 fn proofs() -> Vec<Endpoint> {
     vec![
         post(
@@ -296,7 +297,7 @@ fn proofs() -> Vec<Endpoint> {
     ]
 }
 
-/// The service itself.
+/// Feeds, CSV exports, health checks, metrics and the OpenAPI document.
 fn service() -> Vec<Endpoint> {
     vec![
         get("getFeed", "/feed.atom", feeds::feed, Read)

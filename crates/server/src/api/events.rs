@@ -21,29 +21,27 @@ use althing::{Digest, Head};
 use althing_hosting::Node;
 use althing_hosting::internal::Replication;
 
-/// Bytes that are sent at once, unless a single entry is longer.
+/// A chunk of events ends with the entry that takes it to this size.
 const CHUNK_BYTES: usize = 256 << 10;
 
-/// Interval at which a comment shows that the connection is there, and the client's token is looked at again, while
-/// nothing happens.
+/// How often an idle stream sends a keep-alive comment and checks the client's token again.
 const SIGN_OF_LIFE: Duration = Duration::from_secs(2);
 
-/// How long a client that is ahead of this server waits to hear that its entry was replaced.
+/// How long to wait for this server to catch up with a client, before checking whether its last entry was replaced.
 const CATCH_UP: Duration = Duration::from_secs(3);
 
 /// A stream of entries to one client.
 struct EntryStream {
     asker: Asker,
     after: u64,
-    /// The hash of that entry; `None` if the client named only its number.
+    /// The hash of entry `after`; `None` if only its number is known.
     hash: Option<Digest>,
     head: watch::Receiver<u64>,
     ending: watch::Receiver<bool>,
     _place: ShareGuard,
 }
 
-/// Answers with entries from behind the one that is named, or else with the next ones, for as long as the client may
-/// read.
+/// Streams the entries after the given one, or by default only new entries, for as long as the client has access.
 pub(crate) async fn follow(
     asker: Asker,
     headers: HeaderMap,
@@ -56,11 +54,13 @@ pub(crate) async fn follow(
         let cursor = id.to_str().ok().and_then(parse_id);
         cursor.ok_or_else(|| HttpError::bad_request("request.last-event-id", message))
     });
+
     let head = asker.service.view().await?.head;
     let (after, hash) = last
         .transpose()?
         .or(after.map(|seq| (seq, None)))
         .unwrap_or((head.seq, Some(head.hash)));
+
     if let Some(hash) = hash {
         let cursor = Head { seq: after, hash };
         // The client may come from a server that was a moment ahead of this one.
@@ -82,6 +82,7 @@ pub(crate) async fn follow(
             return Err(HttpError::conflict("ledger.other-history", message).hint(hint));
         }
     }
+
     let stream = EntryStream {
         after,
         hash,
@@ -90,6 +91,7 @@ pub(crate) async fn follow(
         _place: asker.stream().await?,
         asker,
     };
+
     let chunks = unfold(stream, async |mut stream| {
         let chunk = stream.next().await?;
         Some((Ok::<_, Infallible>(chunk), stream))
@@ -131,17 +133,19 @@ impl EntryStream {
         Some(())
     }
 
-    /// The next entries, or a sign of life; nothing where the stream ends. The client goes on with the last entry that
-    /// it has.
+    /// The next entries, or a keep-alive comment; `None` ends the stream. The client can then resume from its last
+    /// entry.
     async fn next(&mut self) -> Option<Bytes> {
         loop {
             let head = *self.head.borrow_and_update();
-            // Nothing is sent that was recorded after this look.
+            // Access is checked after the head is read, so a client never gets an entry that was recorded after it lost
+            // access.
             self.asker.client.check_again(&self.asker.service).ok()?;
             if *self.ending.borrow() {
                 return None;
             }
             self.rewind().await?;
+
             if self.after < head {
                 let (service, after) = (Arc::clone(&self.asker.service), self.after);
                 let read = self
@@ -152,6 +156,7 @@ impl EntryStream {
                 (self.after, self.hash) = (last.seq, Some(last.hash));
                 return Some(text.into());
             }
+
             tokio::select! {
                 changed = self.head.changed() => changed.ok()?,
                 _ = self.ending.changed() => return None,
@@ -165,6 +170,7 @@ impl EntryStream {
 fn chunk(files: &LedgerFiles, after: u64, head: u64) -> Result<(Vec<u8>, Head), HttpError> {
     let (mut text, mut last) = (Vec::new(), None);
     let damaged = || HttpError::internal("ledger.damaged", after + 1);
+
     for raw in files.range(after + 1, head)? {
         let raw = raw?;
         let line = Line::decode(&raw)
@@ -181,8 +187,9 @@ fn chunk(files: &LedgerFiles, after: u64, head: u64) -> Result<(Vec<u8>, Head), 
             break;
         }
     }
+
     let last = last.ok_or_else(damaged)?;
-    // Events keep their numeric ids. A block without data is no event, but sets the id that a client resumes with.
+    // Events keep their numeric ids. A block without data is not an event, but sets the id that a client resumes with.
     text.extend(format!("id: {}-{}\n\n", last.seq, last.hash).as_bytes());
     Ok((text, last))
 }

@@ -16,13 +16,13 @@ use althing_views::status::StatusView;
 use althing_views::wording::inventory_csv;
 use althing_views::{SettledState, authorizations, feeds, uses};
 
-/// The type of a feed.
+/// The media type of a feed.
 pub(crate) const ATOM: &str = "application/atom+xml; charset=utf-8";
 
-/// The type of a calendar.
+/// The media type of a calendar.
 pub(crate) const CALENDAR: &str = "text/calendar; charset=utf-8";
 
-/// Answers with the status as a feed.
+/// Returns the status as an Atom feed.
 pub(crate) async fn feed(asker: Asker) -> Result<Response, HttpError> {
     written(asker, ATOM, |it, state| {
         let names = Invitations::new(&it.service.dir, state, state.at).names();
@@ -31,7 +31,7 @@ pub(crate) async fn feed(asker: Asker) -> Result<Response, HttpError> {
     .await
 }
 
-/// Answers with everything that ends as a calendar.
+/// Returns the deadlines and expiry dates as a calendar.
 pub(crate) async fn calendar(asker: Asker) -> Result<Response, HttpError> {
     written(asker, CALENDAR, |it, state| {
         let names = Invitations::new(&it.service.dir, state, state.at).names();
@@ -45,7 +45,7 @@ fn status(asker: &Asker, state: &SettledState<'_>) -> StatusView {
     asker.status(state, asker.service.signs_for(state.recorded), None)
 }
 
-/// Answers with a text of some type, made of the group as of now.
+/// Renders the current state with `write`, and returns the text with the media type `kind`.
 async fn written(
     asker: Asker,
     kind: &'static str,
@@ -57,10 +57,10 @@ async fn written(
     Ok(([(header::CONTENT_TYPE, kind)], text.await?).into_response())
 }
 
-/// The type of a table.
+/// The media type of a CSV table.
 pub(crate) const CSV: &str = "text/csv; charset=utf-8";
 
-/// Answers with all grants, as a table.
+/// Returns all grants as CSV.
 pub(crate) async fn grants(
     asker: Asker,
     mut parameters: Parameters,
@@ -83,6 +83,7 @@ pub(crate) async fn inventory(
     };
     let selection = crate::pages::inventory::selection(&mut parameters)?;
     parameters.end()?;
+
     let (authorizer, reader) = (asker.service.authorizer().await?, asker.clone());
     let table = asker.read(move || {
         let select = |rows: &mut Vec<inventory::System<'_>>| {
@@ -103,6 +104,7 @@ pub(crate) async fn inventory(
             select(&mut rows);
             return Ok(inventory_csv::csv_by_use(names, &rows, tells_lapsed));
         }
+
         let mut systems = inventory::systems(&authorizer, uses.as_deref(), authorizer.now(), None);
         select(&mut systems);
         Ok(inventory_csv::csv(
@@ -114,7 +116,7 @@ pub(crate) async fn inventory(
     Ok(([(header::CONTENT_TYPE, CSV)], table.await?).into_response())
 }
 
-/// Answers with everything that the member used, as a table.
+/// Returns the member's recorded uses as CSV.
 pub(crate) async fn uses(asker: Asker) -> Result<Response, HttpError> {
     let it = asker.clone();
     let table = asker.read(move || {

@@ -18,7 +18,7 @@ use althing::storage::{LedgerFiles, SegmentInfo};
 /// Bytes that are read at once.
 const CHUNK: u64 = 256 << 10;
 
-/// The files that hold entries up to `head`, each with the number of its bytes that do.
+/// The segments that hold the entries up to `head`, each with the number of bytes that those entries take.
 pub(crate) fn segments(
     files: &LedgerFiles,
     head: u64,
@@ -33,12 +33,13 @@ pub(crate) fn segments(
     counted.collect()
 }
 
-/// Answers with the names of the files.
+/// Lists the segment files.
 pub(crate) async fn list(asker: Asker, parameters: Parameters) -> Result<Json<Value>, HttpError> {
     parameters.end()?;
     let head = asker.service.view().await?.head.seq;
     let service = Arc::clone(&asker.service);
     let segments = asker.read(move || segments(&service.files, head)).await?;
+
     let segments = segments.into_iter().map(|(segment, bytes)| {
         json!({
             "name": segment.name,
@@ -53,8 +54,7 @@ pub(crate) async fn list(asker: Asker, parameters: Parameters) -> Result<Json<Va
     ))
 }
 
-/// Answers with the bytes of a file, or with `Range: bytes=N-` those from byte N on: a file grows until the next one
-/// begins.
+/// Returns a segment file. The last segment keeps growing, so `Range: bytes=N-` lets a mirror fetch only the new part.
 pub(crate) async fn bytes(
     asker: Asker,
     Path(name): Path<String>,
@@ -68,6 +68,7 @@ pub(crate) async fn bytes(
         found.ok_or_else(|| HttpError::not_found("segment.unknown", "there is no such file"))
     });
     let (segment, length) = found.await?;
+
     let from = from_of(&headers).filter(|from| *from < length);
     let start = from.unwrap_or(0);
     let place = asker.stream().await?;
@@ -84,6 +85,7 @@ pub(crate) async fn bytes(
             Ok::<_, std::io::Error>(Some((chunk, (end, place))))
         }
     });
+
     let headers = [
         (header::CONTENT_TYPE, "application/jsonl".to_owned()),
         (header::ACCEPT_RANGES, "bytes".to_owned()),
@@ -98,7 +100,7 @@ pub(crate) async fn bytes(
     Ok((StatusCode::PARTIAL_CONTENT, headers, range, body).into_response())
 }
 
-/// The start of a range that is open at its end. Others are not taken up, as HTTP allows.
+/// The start of an open-ended range. Other kinds of range are ignored, as HTTP allows.
 fn from_of(headers: &HeaderMap) -> Option<u64> {
     let range = headers.get(header::RANGE)?.to_str().ok()?;
     range
@@ -119,7 +121,7 @@ async fn next(
     let read = asker.read(move || {
         let most = CHUNK.min(length - offset);
         let bytes = service.files.read_segment(&segment, offset, most)?;
-        // A file that was cut off would be read for ever.
+        // Without this check, a truncated file would be read forever.
         let is_there = !bytes.is_empty();
         is_there
             .then_some(bytes)

@@ -54,7 +54,8 @@ async fn gate(
     })
 }
 
-/// The method, `Authorization` and cookies are those of the application's request, and mean nothing here.
+/// Authenticates the proxy by `X-Althing-Token`. The method, `Authorization` and cookies belong to the forwarded
+/// request, so they are ignored.
 fn authenticate(service: &Service, mut request: Request) -> Result<Client, HttpError> {
     *request.method_mut() = Method::GET;
     let headers = request.headers_mut();
@@ -81,23 +82,27 @@ async fn decide(
 ) -> Result<Response, HttpError> {
     let asked = CheckRequest::take(&mut parameters)?;
     parameters.end()?;
+
     let authorizer = service.authorizer_or_last().await?;
     let query = asked.resolve(authorizer.state())?;
     let question = query.question();
     let answer = authorizer.authorize(question)?;
+
     if answer.is_allowed() {
         if client.is_own {
             service.gates.passed(client, question, &answer);
         }
         return Ok(permission(&authorizer.health()));
     }
-    // Strangers may ask an open server, but must not add to the member's records.
+
+    // Anonymous clients may query an open server, but must not add to the member's records.
     if client.is_own {
         let request = DeniedRequest::new(query.kind, &query.context);
         service
             .denials
             .count_request(&query.subject, request, answer.reason(), answer.at());
     }
+
     let view = AnswerView::check(&authorizer, question, &answer);
     Ok(refusal(HttpError::new(
         StatusCode::FORBIDDEN,

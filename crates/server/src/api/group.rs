@@ -43,7 +43,7 @@ fn state_hash(moment: &Moment) -> Digest {
         .1
 }
 
-/// Takes `at` and `as_known_at` from the parameters: now unless given.
+/// Takes `at` and `as_known_at` from the parameters, and returns that point in history. The default is now.
 pub(crate) async fn take_moment(
     asker: &Asker,
     parameters: &mut Parameters,
@@ -54,7 +54,7 @@ pub(crate) async fn take_moment(
     }
 }
 
-/// As [`take_moment`], for answers that still have something to say while the ledger can't be read.
+/// As [`take_moment`], but falls back to the last known state while the ledger can't be read.
 async fn take_moment_or_last(
     asker: &Asker,
     parameters: &mut Parameters,
@@ -73,6 +73,7 @@ async fn take_past(
     if asked.judged.is_none() && asked.known.is_none() {
         return Ok(None);
     }
+
     let now = asker.service.view().await?.time();
     if let Some(at) = asked.judged.filter(|at| *at > now) {
         return Err(bad(
@@ -80,13 +81,14 @@ async fn take_past(
             format!("expected a time in the past, found {at}"),
         ));
     }
+
     let node = Arc::clone(&asker.service.node);
     asker
         .read_through(move || Ok(Some(node.state_at(asked)?)))
         .await
 }
 
-/// Answers with a view. A long one is work.
+/// Returns a view as JSON. It is built on a blocking thread, because a large view takes time.
 async fn shown<V: View>(
     asker: &Asker,
     mut parameters: Parameters,
@@ -99,7 +101,7 @@ async fn shown<V: View>(
         .await
 }
 
-/// A subject that wants to act, and the circumstances.
+/// A subject that wants to act, and the context.
 pub(crate) struct CheckQuery {
     pub(crate) subject: Subject,
     pub(crate) kind: GrantKind,
@@ -153,7 +155,7 @@ impl CheckRequest {
     }
 }
 
-/// Takes the circumstances from the parameters, also as they were given.
+/// Takes the `context` parameters, and returns them both parsed and as given.
 pub(crate) fn take_context(
     parameters: &mut Parameters,
 ) -> Result<(Context, Vec<String>), HttpError> {
@@ -167,12 +169,13 @@ pub(crate) fn take_context(
     Ok((context, given))
 }
 
-/// Answers whether a subject may act. Nobody is waited for, unless it is about the past.
+/// Returns whether a subject may act. The request is not queued, unless it asks about the past or for files.
 pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
     let asked = CheckRequest::take(&mut parameters)?;
     let wants_files = parameters.take("files")?.unwrap_or(false);
     let moment = take_moment_or_last(&asker, &mut parameters).await?;
     parameters.end()?;
+
     let query = asked.resolve(&moment.current)?;
     let answer = moment.authorize(query.question())?;
     if !wants_files {
@@ -195,7 +198,7 @@ pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
     asker.read(with_files).await
 }
 
-/// Answers with everything that the answer to a check comes from.
+/// Returns a check's answer with the grants, freezes and votes that explain it.
 pub(crate) async fn why(asker: Asker, mut parameters: Parameters) -> Answer {
     let asked = CheckRequest::take(&mut parameters)?;
     let moment = take_moment_or_last(&asker, &mut parameters).await?;
@@ -207,7 +210,7 @@ pub(crate) async fn why(asker: Asker, mut parameters: Parameters) -> Answer {
         .await
 }
 
-/// Answers with what waits for a member, or for everybody, and what was decided since an entry.
+/// Returns the pending items for one member or for everybody, and the decisions since a given entry.
 pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
     let node = parameters.take::<String>("node")?;
     let after = parameters.number("after")?;
@@ -232,7 +235,7 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
     Ok(Json(asker.read(view).await?))
 }
 
-/// The member with an id or a name. Where nobody has the name any more, it is the one who left with it.
+/// Finds a member by id or name. If no current member has the name, a former member with that name matches.
 fn member(state: &State, wanted: &str) -> Result<NodeId, HttpError> {
     let has_id = |id: &NodeId| state.members.get(*id).is_some();
     let left = || {
@@ -346,7 +349,7 @@ pub(crate) async fn evidence_list(asker: Asker, parameters: Parameters) -> Answe
     shown(&asker, parameters, |state| Ok(EvidenceList::of(state))).await
 }
 
-/// The evidence that an entry keeps.
+/// The evidence that is recorded in entry `seq`.
 pub(crate) fn find_evidence(
     state: &SettledState<'_>,
     files: &LedgerFiles,

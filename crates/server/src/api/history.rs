@@ -20,25 +20,25 @@ use althing_views::filter::EntryFilter;
 use althing_views::timeline::{TimelineReader, TimelineRow};
 use althing_views::wording::vocabulary::Vocabulary;
 
-/// Entries that one request looks at.
+/// The maximum number of entries that one request scans.
 const LOOKED_AT: u64 = 5_000;
 
-/// Bytes of lines that one answer holds, unless a single one is longer.
+/// A page ends with the line that takes it to this many bytes.
 const PAGE_BYTES: usize = 1 << 20;
 
-/// Entries that are read at a time, on the way back.
+/// How many entries are read at a time when scanning backwards.
 const CHUNK: u64 = 20;
 
-/// A place in the history, and the way from there.
+/// Where a scan of the history starts, and in which direction it goes.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum HistoryCursor {
-    /// On, from behind an entry.
+    /// Forwards, starting after this entry.
     After(u64),
-    /// Back, from before an entry.
+    /// Backwards, starting before this entry.
     Before(u64),
 }
 
-/// A part of the history that somebody wants.
+/// A request for one page of the history.
 #[derive(Debug)]
 pub(crate) struct HistoryQuery {
     pub(crate) cursor: HistoryCursor,
@@ -52,12 +52,12 @@ pub(crate) struct HistoryQuery {
 #[derive(Debug, Default)]
 pub(crate) struct HistoryPart {
     pub(crate) rows: Vec<TimelineRow>,
-    /// The first and the last entry that were looked at, wanted or not.
+    /// The lowest and highest entry that were scanned, whether or not they matched.
     pub(crate) looked_at: Option<(u64, u64)>,
 }
 
 impl HistoryQuery {
-    /// Takes a filter and a place from parameters; the place is `otherwise` unless given.
+    /// Takes a filter and a cursor from the parameters. The default cursor is `otherwise`.
     pub(crate) fn take(
         parameters: &mut Parameters,
         otherwise: HistoryCursor,
@@ -74,12 +74,14 @@ impl HistoryQuery {
                     .map_err(|error| bad(name, error))?;
             }
         }
+
         let cursor = match (parameters.number("after")?, parameters.number("before")?) {
             (Some(_), Some(_)) => return Err(bad("before", "cannot be combined with after")),
             (Some(after), None) => HistoryCursor::After(after),
             (None, Some(before)) => HistoryCursor::Before(before),
             (None, None) => otherwise,
         };
+
         Ok(Self {
             cursor,
             filter,
@@ -88,7 +90,7 @@ impl HistoryQuery {
         })
     }
 
-    /// Looks through the ledger as far as `view` knows it.
+    /// Scans the ledger for matching entries, no further than the head of `view`.
     pub(crate) fn find(
         &self,
         files: &LedgerFiles,
@@ -102,6 +104,7 @@ impl HistoryQuery {
         };
         let mut part = HistoryPart::default();
         let mut bytes = 0;
+
         for (seq, raw) in self.cursor.lines(files, view.head.seq) {
             let (first, last) = part.looked_at.unwrap_or((seq, seq));
             part.looked_at = Some((first.min(seq), last.max(seq)));
@@ -113,11 +116,12 @@ impl HistoryQuery {
                 break;
             }
         }
+
         part
     }
 }
 
-/// A time as a form gives it, `2026-05-04T09:30` or with seconds, is one in UTC.
+/// Completes a time from an HTML form, such as `2026-05-04T09:30`, to RFC 3339 in UTC.
 fn whole_time(text: String) -> String {
     match text.len() {
         16 => text + ":00Z",
@@ -127,7 +131,7 @@ fn whole_time(text: String) -> String {
 }
 
 impl HistoryCursor {
-    /// The lines of a ledger with `head` entries that one request looks at.
+    /// The lines that one request scans, in a ledger with `head` entries.
     fn lines(self, files: &LedgerFiles, head: u64) -> Box<dyn Iterator<Item = NumberedLine> + '_> {
         match self {
             Self::After(after) => {
@@ -151,7 +155,7 @@ impl HistoryCursor {
 
 type NumberedLine = (u64, Vec<u8>);
 
-/// Lines by their numbers. One that can't be read is empty, and hides no other.
+/// The lines from `first` to `last`, with their numbers. An unreadable line is returned empty, and reading continues.
 fn lines(files: &LedgerFiles, first: u64, last: u64) -> impl Iterator<Item = NumberedLine> + '_ {
     let mut range = files.range(first, last).ok();
     (first..=last).map(move |seq| {
@@ -183,6 +187,7 @@ pub(crate) async fn list(asker: Asker, mut parameters: Parameters) -> Result<Res
         query.limit = limit.ok_or_else(|| bad("limit", "expected 1 to 1000"))?;
     }
     parameters.end()?;
+
     let view = asker.service.view().await?;
     let service = Arc::clone(&asker.service);
     let found = asker.read(move || {
@@ -210,7 +215,7 @@ fn damaged(seq: u64, problem: &str) -> HttpError {
     HttpError::internal("ledger.damaged", format!("entry {seq}: {problem}"))
 }
 
-/// The line of one entry: nothing is shown as history that is not what was recorded.
+/// The line of one entry. Its hash is verified, so that a damaged line is never served as history.
 fn line(files: &LedgerFiles, seq: u64) -> Result<Vec<u8>, HttpError> {
     let unknown = || HttpError::not_found("entry.unknown", format!("there is no entry {seq}"));
     let (_, raw) = files.find(seq)?.ok_or_else(unknown)?;

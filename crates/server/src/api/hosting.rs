@@ -22,10 +22,10 @@ use althing::values::time::Seconds;
 use althing_hosting::internal::{ClusterRole, Elections, ISOLATION_HEADER, Replication};
 use althing_hosting::{HostLogin, RestoredEntries};
 
-/// The longest time that somebody waits for entries.
+/// The longest wait of a long poll, in seconds.
 pub(crate) const MAX_WAIT: u64 = 30;
 
-/// Answers with the lines behind an entry, in whole batches. Where there are none, it waits a while for the next ones.
+/// Returns the lines after an entry, in whole batches. If there are none yet, it waits up to `wait` seconds for some.
 pub(crate) async fn entries(
     asker: Asker,
     headers: HeaderMap,
@@ -34,11 +34,12 @@ pub(crate) async fn entries(
     let after = parameters.number("after")?.unwrap_or(0);
     let wait = parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT);
     parameters.end()?;
+
     let head = asker.service.view().await?.head.seq;
-    // A client that only downloads the ledger is no replica to wait for.
+    // A client that only downloads the ledger is not tracked as a replica.
     if let Some(replica) = asker.replica().filter(|_| after > 0) {
         let node = Arc::clone(&asker.service.node);
-        // Releases before 0.1.1 go by the name of their HTTP library.
+        // Releases before 0.1.1 send the default user agent of their HTTP library.
         let agent = headers.get(header::USER_AGENT);
         let is_unversioned = agent.is_some_and(|agent| agent.as_bytes().starts_with(b"ureq/"));
         asker
@@ -51,6 +52,7 @@ pub(crate) async fn entries(
             })
             .await?;
     }
+
     if after == head && wait > 0 {
         let _place = asker.stream().await?;
         let mut news = asker.service.news.head.subscribe();
@@ -64,6 +66,7 @@ pub(crate) async fn entries(
         };
         let _ = timeout(Duration::from_secs(wait), more).await;
     }
+
     let node = Arc::clone(&asker.service.node);
     Ok(lines(
         asker
@@ -89,7 +92,7 @@ pub(crate) async fn removal(
     ))
 }
 
-/// Takes back entries that this host signed and lost.
+/// Restores entries that this host signed and then lost.
 pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
     let (offered, node): (RestoredEntries, _) = (body.parse()?, Arc::clone(&asker.service.node));
     let entries = asker
@@ -100,7 +103,7 @@ pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Json<Valu
     ))
 }
 
-/// Answers with the id by which this process recognizes itself behind an address.
+/// Returns this process's random id, which lets it detect that an address leads back to itself.
 pub(crate) async fn instance(asker: Asker) -> Json<Value> {
     Json(
         json!({"schema": "althing.instance/1", "instance": Replication::of(&asker.service.node).instance()}),
@@ -125,11 +128,12 @@ fn note(checkpoint: &Checkpoint) -> Response {
     (kind, checkpoint.to_string()).into_response()
 }
 
-/// Answers with the ledger's head as the host signed it within the last minute, and with the signatures of others.
+/// Returns a checkpoint that the host signed within the last minute, with any cosignatures.
 pub(crate) async fn checkpoint(State(service): State<Arc<Service>>) -> Result<Response, HttpError> {
     let signed =
         service.on_node(|node| Ok((node.checkpoint(None)?, Replication::of(node).isolation())));
     let (checkpoint, isolation) = signed.await?;
+
     let mut response = note(&checkpoint);
     if let Some(age) = isolation {
         let millis = u64::try_from(age.as_millis()).unwrap_or(u64::MAX);
@@ -160,7 +164,7 @@ pub(crate) async fn cosign(asker: Asker, body: RequestBody) -> Result<Response, 
     ))
 }
 
-/// Time that a machine of a member stays logged in.
+/// How long a member's machine stays logged in.
 const SESSION: Seconds = Seconds::HOUR;
 
 /// Parses a login that is addressed to this server. A proxy may rewrite the `Host` header, so the public address and
@@ -176,6 +180,7 @@ async fn login_for(
     let header = headers
         .get(header::HOST)
         .and_then(|value| value.to_str().ok());
+
     let hosted = service
         .view()
         .await?
@@ -192,11 +197,13 @@ async fn login_for(
         .iter()
         .flatten()
         .filter_map(|url| url.parse::<Uri>().ok());
+
     if header == Some(audience)
         || urls.any(|url| url.authority().is_some_and(|own| own == audience))
     {
         return Ok(signed);
     }
+
     let message = format!(
         "the login is for {audience}, but this server is {}",
         header.unwrap_or_default()
@@ -207,7 +214,7 @@ async fn login_for(
     )
 }
 
-/// Lets a machine of a member in, which signs with the key that is registered for it.
+/// Issues a session token to a member's machine that has signed a login with its registered key.
 pub(crate) async fn log_in(
     State(service): State<Arc<Service>>,
     headers: HeaderMap,
@@ -217,6 +224,7 @@ pub(crate) async fn log_in(
     let member = service
         .on_node(move |node| Replication::of(node).log_in(&login))
         .await?;
+
     let end = system_time().saturating_add(SESSION);
     let token = service.cookies.sign(&member.to_string(), end);
     Ok(Json(
@@ -224,7 +232,7 @@ pub(crate) async fn log_in(
     ))
 }
 
-/// Answers with the change of host that this member asks signatures for.
+/// Returns the failover that this member is collecting signatures for.
 pub(crate) async fn candidacy(asker: Asker) -> Result<Json<Value>, HttpError> {
     let election = asker
         .service
@@ -243,8 +251,8 @@ fn shown(election: &HostElection) -> Result<Json<Value>, HttpError> {
     })?))
 }
 
-/// Takes signatures for it. With more than half of the weight, the ledger is written here from then on. A host that is shown
-/// such signatures for another member writes no more.
+/// Accepts signatures for a failover. With more than half of the weight, this member becomes the host. A host that
+/// receives such a majority for another member stops writing.
 pub(crate) async fn elect(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
     let given: HostElection = body.parse()?;
     let was_host = asker.service.node.is_host();

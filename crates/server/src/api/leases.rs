@@ -33,7 +33,7 @@ pub(crate) use gates::{Gates, keep_gates};
 
 pub(crate) const ROUTE: &str = "/v1/leases";
 
-/// Expiry and staleness change no file, so answers are worked out again this often.
+/// Expiry and staleness change no file, so answers are recomputed at this interval.
 const TICK: Duration = Duration::from_secs(1);
 
 /// The most leases in one request.
@@ -71,12 +71,14 @@ async fn hold(
     let clocks = parameters.take::<Timestamp>("clock")?;
     let wait = Duration::from_secs(parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT));
     parameters.end()?;
-    // Leases become the member's signed word, so strangers and other members must not add to them.
+
+    // The member signs confirmations based on its leases, so anonymous clients and other members must not add any.
     if !asker.client.is_own {
         let (status, message) = (StatusCode::UNAUTHORIZED, "a lease needs a token");
         return Err(HttpError::new(status, "access.token-missing", message)
             .hint("the operator can create one with `althing token create NAME --scope record`"));
     }
+
     let Leases {
         mut leases,
         replica,
@@ -92,6 +94,7 @@ async fn hold(
         let message = "expected at most one waiting wrapper, in at most 1 KiB";
         return Err(HttpError::bad_request("body.malformed", message));
     }
+
     let token = asker.token()?;
     let token_expires_at = token
         .as_ref()
@@ -100,6 +103,7 @@ async fn hold(
     for lease in &mut leases {
         lease.is_recorded &= may_record;
     }
+
     let (service, stored) = (&asker.service, leases.clone());
     let clocks = clocks.map(|theirs| (theirs, arrived_at));
     let client = asker.replica();
@@ -115,7 +119,8 @@ async fn hold(
 
     leases.retain(|lease| lease.end.is_none());
     let holds = |now: &Authorizer| leases.iter().all(|lease| is_allowed(lease, now));
-    // Waiting clients must leave connections for everybody else. The others ask again after a pause.
+    // Long polls are limited so that they leave connections for other requests. A client over the limit gets its answer
+    // at once, and asks again after a pause.
     if let Ok(_place) = service.waiting_leases.try_acquire() {
         let (mut answers, mut ending) = (service.answers.subscribe(), service.ending.subscribe());
         let denied = answers.wait_for(|now| now.as_ref().is_some_and(|now| !holds(now)));
@@ -124,6 +129,7 @@ async fn hold(
             _ = ending.wait_for(|is_ending| *is_ending) => {}
         }
     }
+
     let now = service.authorizer_or_last().await.ok();
     let keeps_grants = |now: &Authorizer| leases.iter().all(|lease| lease.is_unchanged(now));
     let is_unchanged = now.as_ref().is_some_and(keeps_grants);

@@ -14,12 +14,12 @@ use althing_app::status::Status;
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
 use althing_views::status::StatusView;
 
-/// Upper ends of the buckets, in microseconds: a quarter of a millisecond to four seconds.
+/// The upper bounds of the histogram buckets, in microseconds: a quarter of a millisecond to four seconds.
 const BUCKETS: [u64; 8] = [
     250, 1_000, 4_000, 16_000, 64_000, 256_000, 1_000_000, 4_000_000,
 ];
 
-/// A count of how often something took how long.
+/// A histogram of durations.
 #[derive(Debug, Default)]
 struct Durations {
     /// One count for each bucket.
@@ -28,18 +28,18 @@ struct Durations {
     total: Duration,
 }
 
-/// A request by what is told of it: never a path, which clients make up.
+/// The labels of a request. They never include the actual path, because clients could create any number of series.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct RequestLabels {
     pub(crate) method: &'static str,
     /// The pattern of the path.
     pub(crate) route: String,
     pub(crate) status: u16,
-    /// The code of a problem, or nothing.
+    /// The error code, or empty if there was no error.
     pub(crate) code: &'static str,
 }
 
-/// The counts of one service.
+/// The metrics of one server.
 #[derive(Debug, Default)]
 pub(crate) struct Metrics {
     requests: Mutex<BTreeMap<RequestLabels, Durations>>,
@@ -115,11 +115,12 @@ impl Metrics {
         CountedConnection(Arc::clone(&self.connections))
     }
 
-    /// All of it, with the number of the ledger's entries.
+    /// Renders these metrics, and the number of entries in the ledger.
     pub(crate) fn text(&self, entries: u64) -> Result<String, fmt::Error> {
         const REQUEST: &str = "althing_http_request_seconds";
         const WRITE: &str = "althing_write_seconds";
         let connections = self.connections.load(Ordering::Relaxed);
+
         let mut out = gauge("entries", "Entries in the ledger.", entries);
         out += &gauge("connections", "Open client connections.", connections);
         out += &header(WRITE, "histogram", "Duration of writes to the ledger.");
@@ -168,7 +169,7 @@ fn waiting_wrappers(status: &Status<'_>) -> String {
     out
 }
 
-/// Everything that waits for somebody, as gauges that people can be warned by.
+/// Gauges for the items that need someone's attention, for use in alerts.
 pub(crate) fn waiting(status: &StatusView) -> String {
     let count = |all: usize| u64::try_from(all).unwrap_or(u64::MAX);
     let gauges = [
@@ -218,7 +219,7 @@ fn gauge(name: &str, help: &str, value: impl Display) -> String {
     format!("{}{name} {value}\n", header(&name, "gauge", help))
 }
 
-/// The installation's health. `authorizer` is `None` if the ledger can't be read.
+/// The installation's health.
 pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeReport) -> String {
     let health = authorizer.health();
     let current = health.state();
@@ -233,6 +234,7 @@ pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeRepo
             u8::from(state == current)
         );
     }
+
     out += &gauge(
         "authorization_ready",
         "1 if this installation can answer checks, otherwise 0.",
@@ -248,6 +250,7 @@ pub(crate) fn health(authorizer: &Authorizer, report: &althing_hosting::NodeRepo
         "Freezes and revocations that deny here and are not in the ledger.",
         authorizer.pending().len(),
     );
+
     let unrecordable = report
         .pending_stops
         .iter()
@@ -296,12 +299,14 @@ pub(crate) fn resources(resources: &Resources) -> String {
         available += &format!("althing_disk_available_bytes{labels} {}\n", disk.available);
         size += &format!("althing_disk_size_bytes{labels} {}\n", disk.size);
     }
+
     let mut out = available + &size;
     out += &gauge(
         "tokens_expiring",
         "Tokens that are in use and expire soon.",
         resources.expiring_tokens.len(),
     );
+
     if let Some(validity) = resources.certificate {
         out += &gauge(
             "tls_certificate_expiry_timestamp_seconds",
@@ -317,7 +322,7 @@ pub(crate) fn mail(failing_addresses: usize) -> String {
     gauge("mail_failures", help, failing_addresses)
 }
 
-/// This directory's cluster node; `None` if it doesn't answer.
+/// The gauges of this directory's cluster node. `status` is `None` if the node doesn't answer.
 pub(crate) fn cluster(status: Option<ClusterStatus>) -> String {
     let has_quorum = status
         .as_ref()
@@ -328,6 +333,7 @@ pub(crate) fn cluster(status: Option<ClusterStatus>) -> String {
     let Some(status) = status else {
         return quorum;
     };
+
     let missing = status.quorum.missing.len();
     [
         quorum,
@@ -359,6 +365,7 @@ pub(crate) fn stops(stops: &[ConfirmedStop], leases: &[OpenLease]) -> String {
     let mut declared = header("althing_stop_members_declared", "gauge", help);
     let help = "Upper bound on the time to stop, at the members that have stopped.";
     let mut seconds = header("althing_stop_seconds", "gauge", help);
+
     for stop in stops {
         // A subject is printable ASCII, for which Rust's escapes are those of Prometheus.
         let labels = format!(
@@ -377,6 +384,7 @@ pub(crate) fn stops(stops: &[ConfirmedStop], leases: &[OpenLease]) -> String {
             seconds += &format!("althing_stop_seconds{{{labels}}} {within}\n");
         }
     }
+
     let lost = leases.iter().filter(|lease| lease.lost).count();
     members
         + &declared

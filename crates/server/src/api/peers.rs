@@ -57,6 +57,7 @@ async fn exchange(
         let expected = format!("expected a whole body of at most {MAX_BODY} bytes");
         HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", expected)
     })?;
+
     let _turn = EXCHANGES.acquire().await;
     let request: PeerRequest =
         json::from_bytes(&body).map_err(|error| HttpError::bad_request("body.malformed", error))?;
@@ -99,6 +100,7 @@ async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed
     let clock = parameters.take::<Timestamp>("clock")?;
     let poll = Poll::take(&mut parameters)?;
     parameters.end()?;
+
     let (service, replica) = (&asker.service, asker.replica());
     if let Some((replica, version)) = replica.zip(version) {
         service
@@ -111,10 +113,12 @@ async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed
             })
             .await?;
     }
+
     let replication = Replication::of(&service.node);
     let open = replication.open_poll(None);
     poll.wait(service, || replication.stop_feed_tag()).await;
     drop(open);
+
     asker.client.check_again(service)?;
     let node = Arc::clone(&service.node);
     Ok(Json(
@@ -124,7 +128,7 @@ async fn stops(asker: Asker, mut parameters: Parameters) -> Result<Json<StopFeed
     ))
 }
 
-/// What the client has seen, and how long it waits for something else.
+/// A long poll: the tag that the client last saw, and how long it waits for a change.
 struct Poll {
     seen: Option<Digest>,
     wait: Duration,

@@ -27,7 +27,7 @@ fn refused(error: ProofError) -> HttpError {
     HttpError::bad_request("proof.range", error)
 }
 
-/// The size of the tree that is asked about: all entries unless given.
+/// Takes the tree size from the parameters. The default is the whole ledger.
 async fn size(asker: &Asker, parameters: &mut Parameters) -> Result<u64, HttpError> {
     let size = parameters.number("size")?;
     let head = asker.service.view().await?.head.seq;
@@ -37,7 +37,7 @@ async fn size(asker: &Asker, parameters: &mut Parameters) -> Result<u64, HttpErr
     }
 }
 
-/// Proves that an entry is one of the first ones.
+/// Proves that an entry is in the tree of the first `size` entries.
 pub(crate) async fn inclusion(
     asker: Asker,
     mut parameters: Parameters,
@@ -49,6 +49,7 @@ pub(crate) async fn inclusion(
         .checked_sub(1)
         .ok_or_else(|| bad("entry", "expected 1 or more"))?;
     let mut prover = InclusionProver::new(index, size).map_err(refused)?;
+
     let service = Arc::clone(&asker.service);
     let proof = asker.read_through(move || {
         leaves(&service.files, size)?
@@ -63,7 +64,7 @@ pub(crate) async fn inclusion(
     ))
 }
 
-/// Proves that the first entries continue fewer of them.
+/// Proves that the tree of `size` entries extends the tree of `from` entries.
 pub(crate) async fn consistency(
     asker: Asker,
     mut parameters: Parameters,
@@ -72,6 +73,7 @@ pub(crate) async fn consistency(
     let size = size(&asker, &mut parameters).await?;
     parameters.end()?;
     let mut prover = ConsistencyProver::new(from, size).map_err(refused)?;
+
     let service = Arc::clone(&asker.service);
     let proof = asker.read_through(move || {
         leaves(&service.files, size)?
@@ -93,8 +95,8 @@ fn note(head: TreeHead) -> Result<Response, HttpError> {
     Ok((kind, note.to_string()).into_response())
 }
 
-/// Answers with the ledger's head as a checkpoint that nobody has signed. Its last entry is a record of the state, which is
-/// made where it is missing.
+/// Returns an unsigned checkpoint that ends in a state record. If the ledger doesn't end in a recent one, the state is
+/// recorded first.
 pub(crate) async fn record_state(asker: Asker) -> Result<Response, HttpError> {
     let view = asker.service.view().await?;
     let (service, head) = (Arc::clone(&asker.service), view.head.seq);
@@ -102,6 +104,7 @@ pub(crate) async fn record_state(asker: Asker) -> Result<Response, HttpError> {
     let is_record = matches!(last.event, Event::StateRecorded(_));
     // A receipt is as old as its state record.
     let is_recent = asker.service.ledger.now() < last.timestamp.saturating_add(Seconds::MINUTE);
+
     let size = if is_record && is_recent {
         head
     } else {
@@ -113,6 +116,7 @@ pub(crate) async fn record_state(asker: Asker) -> Result<Response, HttpError> {
             None => record_since(&asker, head).await?,
         }
     };
+
     let service = Arc::clone(&asker.service);
     let tree = asker.read_through(move || Ok(root_at(&service.files, size)?));
     let origin = view.tree_head().origin;
@@ -180,13 +184,15 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
     } = body.parse()?;
     let checkpoint = Checkpoint::parse(checkpoint.as_bytes());
     let checkpoint = checkpoint.map_err(|error| HttpError::bad_request(error.code(), error))?;
+
     let service = Arc::clone(&asker.service);
     let receipt = asker.read_through(move || {
         let receipts = Receipts::of(&service.node);
         receipts.check_provable(grant)?;
         let ledger = LedgerReader::open(&service.dir).map_err(LedgerError::from);
         let ledger = ledger.map_err(|error| HttpError::from(&error))?;
-        // The signatures of the entries were checked when the ledger was opened, those of the checkpoint are below.
+
+        // The entries' signatures were verified when the ledger was opened. The checkpoint's are verified below.
         let receipt = Receipt::create(
             ledger.reader(),
             grant,
@@ -195,6 +201,7 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
             &UncheckedSignatures,
         );
         let receipt = receipt.map_err(not_selected)?;
+
         let receipt = if history {
             // Without the followed server's checkpoints the receipt may rely on ballots, and its verifier says so.
             receipts
@@ -206,10 +213,12 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
             verified.map_err(|error| HttpError::conflict(error.code(), error))?;
             ReceiptFile::from(receipt)
         };
+
         receipt
             .to_text()
             .map_err(|error| HttpError::internal("receipt.unwritable", error))
     });
+
     let kind = [(header::CONTENT_TYPE, "application/json")];
     Ok((kind, receipt.await?).into_response())
 }
@@ -218,7 +227,7 @@ pub(crate) async fn receipt(asker: Asker, body: RequestBody) -> Result<Response,
 pub(crate) fn stop_receipt(service: &Service, stop: ProposalId) -> Result<String, HttpError> {
     let receipts = Receipts::of(&service.node);
     let recorded = receipts.await_stop(stop)?;
-    // A stop stays true, so any state record after it will do.
+    // A recorded stop remains a fact, so any state record after it will do.
     let checkpoint = service
         .node
         .cosigned_state(&mut [], Seconds::days(u32::MAX))?;

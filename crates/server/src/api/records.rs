@@ -43,16 +43,17 @@ type RecordResult = Result<LogReport, Arc<RecordsError>>;
 pub(crate) struct RecordDesk {
     pub(crate) records: Records,
     answers: UnboundedSender<(oneshot::Sender<RecordResult>, RecordResult, ShareGuard)>,
-    /// Bounds the memory of bodies that may expand beyond the room that they were given.
+    /// Limits how many bodies are expanded at once, since they can outgrow the memory that was reserved for them.
     expanding: Arc<Semaphore>,
-    /// The start of the present second, and the clients that the log has named in it.
+    /// The start of the current one-second window, and the clients that were logged in it.
     logged: Mutex<(Instant, BTreeSet<Arc<str>>)>,
     /// When the log last had a warning about spans, by its code.
     warned: Mutex<BTreeMap<&'static str, Instant>>,
 }
 
 impl RecordDesk {
-    /// Starts the task that hands out answers: the writer wakes this one instead of each request, and is back at the disk sooner.
+    /// Starts the task that delivers results to the requests. The writer wakes only this task instead of every request,
+    /// so it gets back to the disk sooner.
     pub(crate) fn start(records: Records) -> Self {
         let (answers, mut ready) = unbounded_channel();
         let desk = Self {
@@ -63,7 +64,7 @@ impl RecordDesk {
             warned: Mutex::default(),
         };
         tokio::spawn(async move {
-            // Lines take their room until they are written, also if the client has gone.
+            // The lines' memory stays reserved until they are written, even if the client has disconnected.
             while let Some((client, result, _room)) = ready.recv().await {
                 let _ = client.send(result);
             }
@@ -71,7 +72,7 @@ impl RecordDesk {
         desk
     }
 
-    /// Names a client in the log, once a second at most. A line for each record would bury all others.
+    /// Logs a client at most once a second. A line for each record would flood the log.
     fn log(&self, client: &Arc<str>) {
         let (since, clients) = &mut *self.logged.lock().unwrap_or_else(PoisonError::into_inner);
         if since.elapsed() >= Duration::from_secs(1) {
@@ -121,11 +122,13 @@ pub(crate) async fn record(
         parameters.end()?;
         return record_events(&asker, body).await.map(Json);
     }
+
     let format = parameters.take::<Format>("format")?.unwrap_or_default();
     let is_lenient = parameters.take("lenient")?.unwrap_or(false);
     let form = form(&what, &mut parameters)?;
     let options = Arc::new(options(&asker, form, format, &mut parameters).await?);
     parameters.end()?;
+
     let (RawBody { bytes, room }, desk) = (body, &asker.service.records);
     let is_small =
         bytes.len() <= INLINE_BYTES && bytes.starts_with(b"{\"") && format != Format::Csv;
@@ -151,6 +154,7 @@ pub(crate) async fn record(
             asker.read(decode).await?
         }
     };
+
     desk.log(&asker.client.id);
     let lines = rows.take_lines();
     let permit = permit
@@ -159,6 +163,7 @@ pub(crate) async fn record(
     let recorded = desk
         .record(options_for(&rows, options), lines, room, permit)
         .await;
+
     let report = rows.report(&recorded.map_err(|error| HttpError::from(&*error))?);
     if !is_lenient {
         report.require_calls()?;
@@ -166,7 +171,8 @@ pub(crate) async fn record(
     Ok(Json(report))
 }
 
-/// A table or a document is somebody's log, and not a program's report of its own call.
+/// Marks the rows as exported unless they are live. A table or a document is an exported log, not a program's report of
+/// its own call.
 fn options_for(rows: &Rows, options: Arc<LogOptions>) -> Arc<LogOptions> {
     if rows.is_live() {
         options
@@ -192,6 +198,7 @@ async fn options(
     options = paths("input", parameters)?.fold(options, LogOptions::hash_input);
     options = paths("drop", parameters)?.fold(options, LogOptions::drop_field);
     options = paths("keep", parameters)?.fold(options, LogOptions::keep_field);
+
     for pair in paths("context_field", parameters)? {
         let (key, path) = pair
             .split_once('=')
@@ -207,12 +214,14 @@ async fn options(
             .ok_or_else(|| bad("where", "expected FIELD=VALUE"))?;
         options = options.filter(path, value);
     }
+
     if let Some(format) = parameters.take::<String>("time_format")? {
         options = options.time_format(format);
     }
     if let Some(zone) = parameters.take::<Zone>("timezone")? {
         options = zone.apply_to(options);
     }
+
     if let Some(name) = parameters.take::<Slug>("mapping")? {
         let dir = asker.service.dir.clone();
         options = options.mapping(asker.read(move || load_mapping(&dir, &name)).await?);
@@ -231,6 +240,7 @@ fn load_mapping(ledger: &std::path::Path, name: &Slug) -> Result<Mapping, HttpEr
             format!("{file} in the server's ledger directory: {problem}"),
         )
     };
+
     let mut bytes = Vec::new();
     // Configuration is often mounted through links.
     let opened = files::open(&files::resolve(&ledger.join(&file)));
@@ -259,11 +269,13 @@ async fn record_events(asker: &Asker, body: RawBody) -> Result<ImportReport, Htt
         .into_iter()
         .collect();
     let events = events.map_err(|error| HttpError::bad_request("body.malformed", error))?;
+
     let allowed = [EventKind::Started, EventKind::Stopped, EventKind::Denied];
     if !events.iter().all(|event| allowed.contains(&event.kind())) {
         let message = "expected the event started, stopped or denied";
         return Err(HttpError::bad_request("body.malformed", message));
     }
+
     let (client, answered) = oneshot::channel();
     let answer = move |result| drop(client.send((result, room)));
     asker
@@ -294,6 +306,7 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
     } else {
         GrantKind::Model
     };
+
     let subject: Option<SubjectName> = parameters.take("subject")?;
     let mut subjects = BTreeMap::new();
     for pair in parameters.all("subjects") {
@@ -303,6 +316,7 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
         let name: SubjectName = name.parse().map_err(|error| bad("subjects", error))?;
         subjects.insert(logged.to_owned(), name.subject(grant));
     }
+
     let mut members = BTreeMap::new();
     for (member, name) in [
         (LogMember::About, "about"),
@@ -315,6 +329,7 @@ fn form(kind: &str, parameters: &mut Parameters) -> Result<LogForm, HttpError> {
     ] {
         members.extend(parameters.take(name)?.map(|given| (member, given)));
     }
+
     let (context, _) = take_context(parameters)?;
     Ok(LogForm {
         context,

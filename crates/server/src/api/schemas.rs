@@ -39,6 +39,7 @@ pub(crate) fn response<T: JsonSchema>(generator: &mut SchemaGenerator, added: &V
     if let Some(required) = schema.get_mut("required").and_then(Value::as_array_mut) {
         required.extend(added["required"].as_array().into_iter().flatten().cloned());
     }
+
     let name = format!("{}Response", T::schema_name().trim_end_matches("View"));
     let reference = json!({"$ref": format!("#/components/schemas/{name}")});
     generator.definitions_mut().insert(name, schema);

@@ -1,4 +1,4 @@
-//! Signed statements, and those that the service signs for its member.
+//! Accepts signed statements, and signs statements for the server's own member.
 
 use axum::Json;
 use axum::extract::Path;
@@ -103,12 +103,13 @@ fn proposal_of(command: &Command) -> Option<ProposalId> {
     }
 }
 
-/// Has statements recorded, and tells what came of them.
+/// Submits statements, and reports the outcome.
 async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
     let count = commands.len();
     let mut about: Vec<ProposalId> = commands.iter().filter_map(proposal_of).collect();
     about.sort_unstable();
     about.dedup();
+
     let answers = asker.service.submit(commands).await?;
     let taken = answers.iter().filter(|answer| answer.is_ok()).count();
     let mut recorded = Vec::new();
@@ -123,13 +124,14 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
             problem
         })?);
     }
-    // What was recorded is said, whatever happens to the ledger now.
+
+    // The recorded entries must be reported even if the ledger has become unreadable since.
     let now = Moment::of(asker.service.authorizer_or_last().await?);
     let state = now.settled();
     Ok(Json(SubmitView::of(&state, &recorded, &about).to_json()))
 }
 
-/// Records a signed statement, or several: each as if it had come alone. What is recorded already changes nothing.
+/// Records one signed statement or a list, each independently. A statement that is already recorded changes nothing.
 pub(crate) async fn submit(asker: Asker, body: RequestBody) -> Answer {
     let texts: Vec<Box<serde_json::value::RawValue>> = if body.is_list() {
         body.parse()?
@@ -152,6 +154,7 @@ pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
     let state = now.settled();
     let rules = state.constitution.rules(&state.policy, &action);
     let needs: Vec<String> = rules.iter().map(ToString::to_string).collect();
+
     let mut preview = state.preview(&action);
     let local = now.authorizer().map(|(authorizer, _)| authorizer);
     preview.warnings.extend(block_in_place(|| {
@@ -161,6 +164,7 @@ pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
     (preview.warnings).extend(block_in_place(|| {
         ClusterRole::of(node).cluster_warning(&state, &action)
     }));
+
     Ok(Json(json!({
         "schema": "althing.preview/1",
         "sentence": preview.sentence,
@@ -170,14 +174,15 @@ pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
     })))
 }
 
-/// Prepares and commits an intent for the service's member, one after the other: who asks twice gets one statement.
+/// Prepares and commits an intent for the server's member. Requests are handled one at a time, so a repeated request
+/// yields only one statement.
 pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, HttpError> {
     let service = &asker.service;
     let node = &service.node;
     let mut key = service.signer()?.lock().await;
     service.follow_rotation(&mut key).await?;
 
-    // The journal waits for the disk, and a replica for the host.
+    // This blocks: the journal writes to disk, and a replica waits for the host.
     let (plan, committed) = block_in_place(|| {
         let state = node.signing_state(service.ledger.now())?;
         let member = key.member(&state)?;
@@ -196,7 +201,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
         let (plan, committed) = loop {
             let plan = node.prepare(member, &intent)?;
             match node.commit_logged(&mut key, &plan, log) {
-                // Another member's statement came in between. Nobody has read this plan, so nobody is asked again.
+                // Another member's statement came in between. No user has reviewed this plan, so just prepare it again.
                 Err(error) if error.code() == "plan.changed" => {}
                 committed => break (plan, committed),
             }
@@ -258,10 +263,10 @@ impl VoteRequest {
         Intent::vote(proposal, self.decision, self.rationale)
     }
 
-    /// The vote with line feeds alone: in forms, browsers end lines in a way of their own.
+    /// Converts the rationale's line endings to LF, because browsers submit forms with CRLF.
     pub(crate) fn with_plain_lines(self) -> Self {
         let rationale = self.rationale.as_str().replace("\r\n", "\n");
-        // It only got shorter.
+        // The text only got shorter, so it still parses.
         Self {
             rationale: rationale.parse().unwrap_or(self.rationale),
             ..self
@@ -287,7 +292,7 @@ pub(crate) async fn vote(asker: Asker, Path(id): Path<String>, body: RequestBody
     Ok(Json(sign(&asker, intent).await?.to_json()))
 }
 
-/// Signs that the member takes its proposal back.
+/// Signs and submits the withdrawal of the member's proposal.
 pub(crate) async fn withdraw(asker: Asker, Path(id): Path<String>) -> Answer {
     let intent = Intent::withdraw(named_proposal(&asker, &id).await?);
     Ok(Json(sign(&asker, intent).await?.to_json()))

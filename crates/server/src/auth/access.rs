@@ -105,7 +105,8 @@ pub enum AccessMode {
 }
 
 impl AccessMode {
-    /// Returns whether a scope is open without a token. Records are the member's own word: only its own machine may add to them.
+    /// Returns whether a scope is open without a token. Records are the member's own account of what happened, so only
+    /// its own machine may add to them.
     const fn admits(self, scope: TokenScope, is_own_machine: bool) -> bool {
         match (self, scope) {
             (Self::Tokens, _) | (_, TokenScope::Sign) => false,
@@ -115,22 +116,23 @@ impl AccessMode {
     }
 }
 
-/// The address that a connection comes from, and the one client that all addresses of its owner are.
+/// A connection's address, and the client id that it counts as: the IPv4 address, or the IPv6 /64 network.
 #[derive(Debug, Clone)]
 pub(crate) struct PeerAddress(pub(crate) SocketAddr, pub(crate) Arc<str>);
 
 /// The sender of a request.
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
-    /// The id of its token, or its address: in its name it has a share of the service.
+    /// Identifies the client for its share of the server's capacity, for example by token id or by address.
     pub(crate) id: Arc<str>,
     /// The token's id, and when a login with it ends.
     token: Option<(String, Timestamp)>,
     /// True if somebody logged in with a browser.
     pub(crate) has_login: bool,
-    /// True if its token has the service's member sign.
+    /// True if the client may have the server sign for its member.
     pub(crate) may_sign: bool,
-    /// True if it may know what the member itself did: it has a token, or is on the member's own machine.
+    /// True if the client may see the member's own records, for example because it has a token or is on the same
+    /// machine.
     pub(crate) is_own: bool,
     pub(crate) person: Person,
 }
@@ -142,7 +144,7 @@ impl ApiToken {
 }
 
 impl Client {
-    /// Refuses a client whose token was revoked or has expired since it asked. For answers that take long.
+    /// Fails if the client's token or key has become invalid since the request began. Streams and long polls call this.
     pub(crate) fn check_again(&self, service: &Service) -> Result<(), HttpError> {
         if self.person.has_lost_key(service) {
             return Err(invalid());
@@ -164,7 +166,7 @@ fn find(
     found.map_err(|error| HttpError::internal(error.code(), error))
 }
 
-/// The token that a secret is of.
+/// Looks up a valid token by its secret.
 pub(crate) fn token_of(tokens: &TokenFile, secret: &str) -> Result<ApiToken, HttpError> {
     let hash = Digest::of(secret.trim().as_bytes());
     find(tokens, |it| it.sha256 == hash)?.ok_or_else(invalid)
@@ -175,7 +177,7 @@ fn invalid() -> HttpError {
     HttpError::new(StatusCode::UNAUTHORIZED, "access.token-invalid", message)
 }
 
-/// Refuses a token that does not open a scope.
+/// Fails unless the token grants the scope.
 pub(crate) fn require(token: &ApiToken, scope: TokenScope) -> Result<(), HttpError> {
     if token.opens(scope) {
         return Ok(());
@@ -190,7 +192,7 @@ pub(crate) fn require(token: &ApiToken, scope: TokenScope) -> Result<(), HttpErr
     ))
 }
 
-/// Lets a request for something of a scope pass, if it may.
+/// Middleware that passes a request on only if its client has the scope.
 pub(crate) fn pass(
     service: &Service,
     scope: TokenScope,
@@ -213,6 +215,7 @@ pub(crate) fn client(
 ) -> Result<Client, HttpError> {
     let (headers, tokens) = (request.headers(), &service.tokens);
     let is_reading = [Method::GET, Method::HEAD].contains(request.method());
+
     if let Some(node) = member_of(service, headers)
         && [TokenScope::Check, TokenScope::Read, TokenScope::Submit].contains(&scope)
     {
@@ -225,12 +228,14 @@ pub(crate) fn client(
             person: Person::default(),
         });
     }
+
     let given = match headers.get(header::AUTHORIZATION) {
         Some(given) => Some((
             token_of(tokens, &secret(given, is_reading)?)?,
             Timestamp::MAX,
         )),
-        // Other pages can't use a cookie to change anything. One that opens nothing more than everybody may is none.
+        // A cookie counts for a write only if our own page sent it, which prevents cross-site request forgery. Where
+        // the scope is open anyway, a login that lacks it is ignored.
         None if is_reading || is_from_own_page(headers) => {
             let login = login(&service.cookies, tokens, headers)?;
             let is_open = service.access.admits(scope, true);
@@ -238,11 +243,12 @@ pub(crate) fn client(
         }
         None => None,
     };
+
     if let Some((token, end)) = given {
         require(&token, scope)?;
         service.token_uses.note(&token, system_time());
         let span = tracing::Span::current();
-        // As text, which is escaped.
+        // Recorded as strings, so that the log escapes them.
         span.record("client", token.name.as_str());
         span.record("token", token.id.as_str());
         return Ok(Client {
@@ -254,6 +260,7 @@ pub(crate) fn client(
             token: Some((token.id, end)),
         });
     }
+
     let peer = request.extensions().get::<PeerAddress>();
     let address = peer.map(|PeerAddress(address, _)| address.ip().to_canonical());
     let is_own = address.is_some_and(|it| it.is_loopback());
@@ -262,17 +269,20 @@ pub(crate) fn client(
     {
         return Ok(client);
     }
+
     if !service.access.admits(scope, is_own) {
         let message = format!("expected a bearer token with the scope {scope}");
         let status = StatusCode::UNAUTHORIZED;
         return Err(HttpError::new(status, "access.token-missing", message)
             .hint("the operator can create one with `althing token create`"));
     }
+
     check_host(headers, address)?;
     // Previews are forms that our own pages post.
     if !(is_reading || scope == TokenScope::Read && is_from_own_page(headers)) {
         check_type(headers)?;
     }
+
     Ok(Client {
         id: peer.map_or_else(Arc::default, |PeerAddress(_, owner)| Arc::clone(owner)),
         token: None,
@@ -283,7 +293,7 @@ pub(crate) fn client(
     })
 }
 
-/// The member whose machine has logged in, if it is one still.
+/// The member whose machine has logged in, if it is still a member.
 fn member_of(service: &Service, headers: &HeaderMap) -> Option<NodeId> {
     let secret = secret(headers.get(header::AUTHORIZATION)?, false).ok()?;
     let (node, _) = service.cookies.open(&secret, system_time())?;
@@ -291,8 +301,8 @@ fn member_of(service: &Service, headers: &HeaderMap) -> Option<NodeId> {
     view.state.members.present(node).map(|_| node)
 }
 
-/// The token in a header: a bearer's, or for reading alone the password that feed readers and calendars ask for. Browsers
-/// send passwords along with whatever other pages ask of this server.
+/// Extracts the token from an `Authorization` header. Feed readers and calendars send it as a Basic password. That is
+/// accepted only for reads, because browsers also attach passwords to requests that other sites trigger.
 fn secret(given: &HeaderValue, is_reading: bool) -> Result<String, HttpError> {
     let text = given.to_str().map_err(|_| invalid())?;
     let (scheme, secret) = text.split_once(' ').ok_or_else(invalid)?;
@@ -318,19 +328,20 @@ fn login(
     Ok(token.map(|token| (token, end)))
 }
 
-/// Returns whether a page of this service sends the request. No page can say so of itself: browsers do.
+/// Returns whether the request comes from one of this server's pages. Browsers set these headers, and pages can't forge
+/// them.
 fn is_from_own_page(headers: &HeaderMap) -> bool {
     let text = |name: &str| headers.get(name).and_then(|it| it.to_str().ok());
     let origin = text("origin").and_then(|it| it.split_once("://"));
     match text("sec-fetch-site") {
         Some(site) => site == "same-origin",
-        // Browsers say less to servers without TLS.
+        // Browsers omit `Sec-Fetch-Site` for servers without TLS.
         None => origin.is_some_and(|(_, origin)| text("host") == Some(origin)),
     }
 }
 
-/// Refuses a page in a browser on this machine that reached the service under a name of the page's own
-/// making (DNS rebinding): to the browser, both are one site.
+/// Prevents DNS rebinding, in which a web page points its own domain at this machine so that the browser treats both as
+/// one site. A request over loopback must therefore name `localhost` or an IP address as its host.
 fn check_host(headers: &HeaderMap, peer: Option<IpAddr>) -> Result<(), HttpError> {
     let host = headers
         .get(header::HOST)
@@ -349,7 +360,7 @@ fn check_host(headers: &HeaderMap, peer: Option<IpAddr>) -> Result<(), HttpError
         .hint("behind a proxy, use tokens: --access tokens"))
 }
 
-/// Refuses what a page in a browser could send to another origin without asking first.
+/// Accepts only content types that a web page can't send to another origin without a CORS preflight.
 fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
     let given = headers
         .get(header::CONTENT_TYPE)
@@ -357,7 +368,7 @@ fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
     let essence = given
         .and_then(|it| it.split(';').next())
         .unwrap_or_default();
-    // A page can send none of these to another origin without a preflight request.
+
     let types = [
         "application/json",
         "application/x-ndjson",
@@ -370,6 +381,7 @@ fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
     if types.contains(&essence.trim().to_ascii_lowercase().as_str()) {
         return Ok(());
     }
+
     let found = given.unwrap_or("none");
     let message =
         format!("without a token, expected the content type application/json, found {found}");
@@ -380,7 +392,8 @@ fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
     ))
 }
 
-/// Addresses that one owner has by the million are one client.
+/// The client id for an address. An IPv6 user controls a whole /64 network, so all of its addresses count as one
+/// client.
 pub(crate) fn block(address: IpAddr) -> String {
     match address.to_canonical() {
         IpAddr::V4(address) => address.to_string(),

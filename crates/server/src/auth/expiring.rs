@@ -12,7 +12,7 @@ use althing_app::status::ExpiringToken;
 
 const NOTICE: Seconds = Seconds::days(14);
 
-/// Returns whether it is time to warn of the end of a token or a certificate.
+/// Returns whether a token or a certificate expires soon enough for a warning.
 pub(crate) fn ends_soon(from: Timestamp, until: Timestamp, now: Timestamp) -> bool {
     let left = until.as_micros().saturating_sub(now.as_micros());
     // Automatic renewal usually leaves a third of the lifetime, however short that is.
@@ -64,7 +64,7 @@ impl TokenUses {
         }
     }
 
-    /// Stores them to within an hour, so that a busy token does not cause a write each time.
+    /// Stores the uses with a precision of one hour, so that a busy token does not cause a write each time.
     pub(crate) fn store(&self, file: &TokenFile) -> Result<(), TokenError> {
         let mut uses = std::mem::take(&mut *self.lock());
         if uses.is_empty() {

@@ -18,10 +18,11 @@ use althing::Digest;
 use althing::values::json;
 use althing_app::side_file::SideFile;
 
-/// The nonce of a founding in the browser starts with this, and is then the PRF's salt: the ledger had no id yet.
+/// When a group is founded in the browser, the founding's nonce starts with this prefix. The nonce then serves as the
+/// PRF's salt, because the ledger had no id when the passkeys were created.
 pub(crate) const SALT_PREFIX: &str = "passkey-salt:";
 
-/// The attempts that are kept for one invitation or voting key.
+/// The maximum number of passkeys kept for one invitation or voting key. The oldest is dropped first.
 const PER_HOLDER: usize = 8;
 /// "User present" and "user verified" (WebAuthn, section 6.1).
 const VERIFIED: u8 = 0b101;
@@ -86,6 +87,7 @@ impl Passkeys {
     pub(crate) fn register(&self, holder: Digest, credential: Credential) -> Result<(), HttpError> {
         let _lock = self.0.lock()?;
         let Content { mut passkeys } = self.0.read()?.unwrap_or_default();
+
         if credential.verifier().is_none()
             || passkeys
                 .iter()
@@ -96,6 +98,7 @@ impl Passkeys {
                 "this passkey is registered already, or of an unknown kind",
             ));
         }
+
         if passkeys
             .iter()
             .filter(|known| known.holder == holder)
@@ -105,6 +108,7 @@ impl Passkeys {
         {
             passkeys.remove(oldest);
         }
+
         let mut secret = Zeroizing::new([0; 32]);
         aws_lc_rs::rand::fill(&mut *secret).map_err(std::io::Error::other)?;
         passkeys.push(Passkey {

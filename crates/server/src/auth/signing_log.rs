@@ -31,7 +31,8 @@ fn path(dir: &Path) -> PathBuf {
     files::resolve(dir).join(althing::side_files::SIGNING_LOG.name())
 }
 
-/// Must succeed before the statement leaves the server, so that no signature lacks its person.
+/// Logs who requested a signature. This must succeed before the statement leaves the server, so that every signature
+/// can be traced to a person.
 pub(crate) fn append(
     asker: &Asker,
     member: NodeId,
@@ -48,6 +49,7 @@ pub(crate) fn append(
             ));
         }
     };
+
     let person = &asker.client.person;
     let line = json!(Signature {
         version: 1,
@@ -63,6 +65,7 @@ pub(crate) fn append(
         proposal,
         statement_sha256: Digest::of(statement.as_bytes()),
     });
+
     let path = path(&asker.service.dir);
     let mut file = files::open_append_or_create(&path, 0o600)?;
     let mut last = [b'\n'];
@@ -70,6 +73,7 @@ pub(crate) fn append(
         0 => files::sync_dir(files::parent_of(&path))?,
         length => files::open(&path)?.read_exact_at(&mut last, length - 1)?,
     }
+
     // A line that was torn by a crash must not swallow this one.
     let start = if last == [b'\n'] { "" } else { "\n" };
     file.write_all(format!("{start}{line}\n").as_bytes())?;

@@ -30,13 +30,13 @@ pub use bindings::TokenBinding;
 /// The file in the ledger's directory.
 const FILE: &str = althing::side_files::TOKENS.name();
 
-/// The beginning of every token, by which scanners for leaked secrets know it.
+/// The prefix of every token, by which secret scanners recognize a leak.
 const PREFIX: &str = "althing_";
 
-/// The mode of the file: nobody else reads it.
+/// Only the owner may read or write the file.
 const MODE: u32 = 0o600;
 
-/// The most bytes of the file.
+/// The size limit for the file.
 const MAX_BYTES: u64 = 4 << 20;
 
 /// A stored token.
@@ -135,7 +135,7 @@ impl TokenFile {
         Ok(read_private::<Content>(&self.0)?.unwrap_or_default().tokens)
     }
 
-    /// The token that is wanted, if it opens anything now.
+    /// The first unexpired token that matches.
     pub(crate) fn find(
         &self,
         is_wanted: impl Fn(&ApiToken) -> bool,
@@ -180,6 +180,7 @@ impl TokenFile {
             created_at: system_time(),
             expires_at,
         };
+
         self.change(|tokens| {
             // The binding is written first, so that a crash never leaves the token unbound.
             if binding != TokenBinding::default() {
@@ -188,6 +189,7 @@ impl TokenFile {
             tokens.push(token.clone());
             Ok(())
         })?;
+
         Ok(NewToken { token, secret })
     }
 
@@ -233,6 +235,7 @@ fn read_private<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, TokenErro
     if metadata.mode() & 0o077 != 0 {
         return Err(TokenError::Permissions(path.to_owned()));
     }
+
     let text = io::read_to_string(io::Read::take(file, MAX_BYTES)).map_err(io_error(path))?;
     serde_json::from_str(&text)
         .map(Some)
@@ -255,7 +258,7 @@ fn io_error(path: &Path) -> impl FnOnce(io::Error) -> TokenError + '_ {
     }
 }
 
-/// So many random bytes, in hexadecimal.
+/// `N` random bytes, in hexadecimal.
 fn random<const N: usize>() -> Result<String, TokenError> {
     let mut bytes = [0_u8; N];
     let filled = SystemRandom::new().fill(&mut bytes);

@@ -114,8 +114,8 @@ impl Draft {
         unsigned.map(StoredProposal::to_draft).collect()
     }
 
-    /// Whether the group has taken up a use since a grant for it was drafted. Signing the draft unread could
-    /// then undo a revocation, or widen a grant.
+    /// Whether another proposal about the same use is open or has passed since this grant was drafted. Signing the
+    /// draft unread could then undo a revocation, or widen a grant.
     pub(crate) fn is_overtaken(&self, state: &State, proposal: &ProposalDraft) -> bool {
         let action = &proposal.action;
         let own = SystemFacts::of(&proposal.parameters);
@@ -193,7 +193,7 @@ impl<'a> Drafts<'a> {
         }
     }
 
-    /// The file, without what is done or has expired.
+    /// Reads the file, leaving out signed and expired drafts, and expired requests.
     fn read(&self) -> Result<Content, HttpError> {
         let mut content: Content = self.file.read()?.unwrap_or_default();
         let is_fresh = |since: Timestamp| self.now < since.saturating_add(KEPT_FOR);

@@ -36,10 +36,10 @@ use althing_app::invitations::{Invitation, InvitationError, Invitations};
 use althing_app::side_file::SideFile;
 use althing_views::wording::names::PersonName;
 
-/// How long a link that nobody has used keeps working.
+/// How long an unused link stays valid.
 pub const VALID_FOR: Seconds = Seconds::days(7);
 
-/// One founder's place.
+/// One founder's link, key and signature.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Seat {
     pub(crate) name: Slug,
@@ -79,6 +79,7 @@ impl PendingGroup {
                 .iter()
                 .map(|_| uuid::Uuid::new_v4().simple().to_string()),
         );
+
         let seats = founders.iter().zip(&secrets).map(|(founder, secret)| Seat {
             name: founder.name.clone(),
             display_name: founder.display_name.clone(),
@@ -86,6 +87,7 @@ impl PendingGroup {
             key: None,
             signature: None,
         });
+
         std::fs::create_dir_all(files::resolve(dir))?;
         file(dir).write(&Self {
             name,
@@ -97,6 +99,7 @@ impl PendingGroup {
             machine_key: hosted_keys::create(keys)?,
             seats: seats.collect(),
         })?;
+
         Ok(secrets
             .iter()
             .map(|secret| format!("/join/{secret}"))
@@ -118,7 +121,7 @@ impl PendingGroup {
             .ok_or(InvitationError::Unknown)
     }
 
-    /// What all sign, once all have a key.
+    /// The founding statement that every founder signs; `None` until all of them have a key.
     pub(crate) fn statement(&self) -> Option<Statement<Founding>> {
         let founders = self.seats.iter().enumerate().map(|(index, seat)| {
             Some(Founder {
@@ -131,6 +134,7 @@ impl PendingGroup {
             })
         });
         let founders: Vec<Founder> = founders.collect::<Option<_>>()?;
+
         let founding = Founding {
             created_at: self.created_at,
             host: Host {
@@ -188,6 +192,7 @@ impl PendingGroup {
     /// Turns the founders' links into accepted invitations, which say that these members belong to this server.
     fn hand_over(self, dir: &Path, genesis: &Genesis) -> Result<(), InvitationError> {
         let state = State::founded(&genesis.statement, self.created_at, Constitution::default());
+
         let invitations = self.seats.into_iter().map(|seat| Invitation {
             secretary: None,
             name: seat.name,
@@ -206,13 +211,14 @@ impl PendingGroup {
                 }),
             sha256: seat.sha256,
         });
+
         Invitations::new(dir, &state, self.created_at).change(|all| {
             *all = invitations.collect();
             Ok(())
         })
     }
 
-    /// Call this when the ledger exists.
+    /// Deletes the founders' file. Call this once the ledger exists.
     pub fn remove(dir: &Path) -> io::Result<()> {
         file(dir).remove()
     }
@@ -254,6 +260,7 @@ pub fn await_founders(config: &ServerConfig) -> Result<Option<Genesis>, ServeErr
         cookies: LoginCookies::new(false, "").map_err(io::Error::other)?,
         is_complete: Notify::new(),
     });
+
     if desk.group().map_err(io::Error::other)?.genesis().is_none() {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
@@ -261,6 +268,7 @@ pub fn await_founders(config: &ServerConfig) -> Result<Option<Genesis>, ServeErr
             .build()?;
         runtime.block_on(listen(config, &desk))?;
     }
+
     let group = desk.group().map_err(io::Error::other)?;
     let genesis = group.genesis();
     if let Some(genesis) = &genesis {
@@ -276,6 +284,7 @@ async fn listen(config: &ServerConfig, desk: &Arc<FoundingDesk>) -> Result<(), S
     if config.tls.is_none() && !config.insecure && !address.ip().is_loopback() {
         return Err(ServeError::Insecure(address));
     }
+
     let tls = config.tls.as_ref().map(tls::watched).transpose()?;
     let listener = bind(address)
         .await
@@ -284,10 +293,12 @@ async fn listen(config: &ServerConfig, desk: &Arc<FoundingDesk>) -> Result<(), S
         signal(SignalKind::terminate())?,
         signal(SignalKind::interrupt())?,
     );
+
     let (seats, router) = (
         Arc::new(Semaphore::new(config.connections)),
         founders::router(desk),
     );
+
     let accept = async {
         while let Ok(seat) = Arc::clone(&seats).acquire_owned().await {
             let Ok((stream, _)) = listener.accept().await else {
@@ -307,11 +318,13 @@ async fn listen(config: &ServerConfig, desk: &Arc<FoundingDesk>) -> Result<(), S
             }));
         }
     };
-    // The pause lets the last founder's answer go out.
+
+    // The pause lets the response to the last founder go out.
     let complete = async {
         desk.is_complete.notified().await;
         sleep(Duration::from_millis(500)).await;
     };
+
     tokio::select! {
         () = accept => {}
         () = complete => {}

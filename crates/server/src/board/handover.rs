@@ -33,12 +33,13 @@ struct Content {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Round {
     pub(crate) election: HostElection,
-    /// Members whose machine keys are here. Those sign last, because they sign no more heads of this term afterwards.
+    /// Supporters whose machine keys this server holds. Those keys sign only once the round is won, because afterwards
+    /// they can't sign any more heads of this term.
     consenting: BTreeSet<NodeId>,
 }
 
 impl Round {
-    /// Every round has its own term, so that nobody signs two statements for one.
+    /// Every round has its own term, so that nobody signs two statements for the same term.
     fn new(view: &LedgerView, candidate: NodeId, last: Option<&Self>) -> Result<Self, HttpError> {
         let (state, tree) = (&view.state, view.merkle.tree_root());
         let change = HostChange {
@@ -148,7 +149,8 @@ impl<'a> Handover<'a> {
 
     fn check_candidate(&self, member: NodeId) -> Result<(), HttpError> {
         let state = &self.view.state;
-        // Once they host, further approvals are refused. A vote that has enough already could still pass.
+        // Once the member is the host, further approvals to remove them or replace their key are refused. But a vote
+        // that already has enough approvals could still pass.
         let is_in_question = state.proposals.open().any(|proposal| {
             let is_about_them = match &proposal.content.action {
                 Action::RemoveNode { node } => *node == member,
@@ -172,6 +174,7 @@ impl<'a> Handover<'a> {
         if self.key_of(member).is_some() {
             return Ok(None);
         }
+
         let (_lock, state) = (self.file.lock()?, &self.view.state);
         let mut content: Content = self.file.read()?.unwrap_or_default();
         if content
@@ -195,6 +198,7 @@ impl<'a> Handover<'a> {
         self.check_candidate(member)?;
         self.key_of(member)
             .ok_or_else(|| refuse("this server holds no machine key of yours: start again"))?;
+
         let (_lock, state) = (self.file.lock()?, &self.view.state);
         let mut content: Content = self.file.read()?.unwrap_or_default();
         content.round = Some(Round::new(self.view, member, content.round.as_ref())?);
@@ -215,11 +219,13 @@ impl<'a> Handover<'a> {
     ) -> Result<Option<HostElection>, HttpError> {
         let (_lock, state) = (self.file.lock()?, &self.view.state);
         let mut content: Content = self.file.read()?.unwrap_or_default();
+
         let round = self
             .current(content.round.take())?
             .filter(|round| round.change() == seen);
         let mut round = round
             .ok_or_else(|| refuse("the ledger has grown since you opened this page: reload it"))?;
+
         let (message, key) = (
             round.election.statement.message(),
             state
@@ -236,6 +242,7 @@ impl<'a> Handover<'a> {
             None if self.key_of(member).is_some() => drop(round.consenting.insert(member)),
             _ => return Err(refuse("that is not the key that signs handovers for you")),
         }
+
         let is_won = round.weight(state) * 2 > state.members.total_weight();
         let (mut election, consenting) = (round.election.clone(), round.consenting.clone());
         content.round = Some(round);
@@ -243,6 +250,7 @@ impl<'a> Handover<'a> {
         if !is_won {
             return Ok(None);
         }
+
         let records = RecordLog::at(&self.service.dir);
         records
             .inherit(state, state.host.node)
@@ -259,7 +267,7 @@ impl<'a> Handover<'a> {
         Ok(Some(election))
     }
 
-    /// After the handover is recorded: forgets the former host's key.
+    /// Deletes the former host's key and the handover file. Call this once the handover is recorded.
     pub(crate) fn finish(&self) -> Result<(), HttpError> {
         let state = &self.view.state;
         hosted_keys::prune(self.keys, state, &[state.host.node])?;

@@ -5,7 +5,7 @@ use std::io;
 use althing::storage::files;
 use althing::{KeyAlgorithm, KeyStore, NodeId, PublicKey, SigningKey, State};
 
-/// Tells these keys from those that people made, which are never deleted.
+/// Distinguishes these keys from those that people created, which are never deleted.
 const PREFIX: &str = "hosted-";
 
 pub(crate) fn create(keys: &KeyStore) -> io::Result<PublicKey> {

@@ -7,14 +7,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::Notify;
 
-/// All connections. Where there are as many as may be, one of the client with most of them gives way to a new one: the
-/// one that has been longest without a new request. So nobody is locked out.
+/// The open connections. At the limit, a new connection evicts one from the client that has the most: the connection
+/// that has gone longest without a request. So no client can lock others out.
 pub(crate) struct Connections {
     most: usize,
     open: Mutex<Open>,
 }
 
-/// By address, and by the order of the last requests.
+/// The eviction signal of each connection, by client address and then by the number of its last request.
 type Open = BTreeMap<Arc<str>, BTreeMap<u64, Arc<Notify>>>;
 
 impl Connections {
@@ -25,7 +25,7 @@ impl Connections {
         }
     }
 
-    /// A seat for a new connection from an address.
+    /// Registers a new connection, and evicts another if the limit is reached.
     pub(crate) fn enter(self: &Arc<Self>, address: Arc<str>) -> ConnectionSeat {
         let mut open = self.lock();
         let count: usize = open.values().map(BTreeMap::len).sum();
@@ -39,6 +39,7 @@ impl Connections {
             oldest.notify_one();
         }
         drop(open);
+
         let seat = ConnectionSeat {
             connections: Arc::clone(self),
             address,
@@ -55,17 +56,17 @@ impl Connections {
     }
 }
 
-/// The place of one connection, until this is dropped.
+/// A connection's registration, which ends when this is dropped.
 pub(crate) struct ConnectionSeat {
     connections: Arc<Connections>,
     address: Arc<str>,
-    /// Its last request among those of all connections.
+    /// The sequence number of this connection's last request, counted across all connections.
     number: AtomicU64,
     gives_way: Arc<Notify>,
 }
 
 impl ConnectionSeat {
-    /// Waits until the connection has to give way to another.
+    /// Waits until the connection is evicted.
     pub(crate) async fn gives_way(&self) {
         self.gives_way.notified().await;
     }

@@ -36,13 +36,13 @@ use crate::{MailSettings, ServeError, ServerConfig, ServerOptions, following};
 use althing::storage::{files, shared_volume};
 use althing_hosting::internal::Replication;
 
-/// The most bytes that the head of a request takes.
+/// The size limit for a request's headers.
 const HEAD_BYTES: usize = 32 << 10;
 
-/// Open files that the ledger, its readers, tokens and keys need at a time, with a good margin.
+/// The file descriptors reserved for the ledger, its readers, tokens and keys, with a good margin.
 const OTHER_FILES: u64 = 192;
 
-/// Time that nobody is listened to after no connection could be accepted.
+/// How long to wait after `accept` fails.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// The least time that a shutdown allows for anchoring the records.
@@ -72,6 +72,7 @@ impl Listener {
         if config.tls.is_none() && !config.insecure && !address.ip().is_loopback() {
             return Err(ServeError::Insecure(address));
         }
+
         // Log rotation and closed terminals send this. The handler stays after the value is dropped.
         drop(signal(SignalKind::hangup())?);
         let refused = |source| ServeError::Address { address, source };
@@ -106,6 +107,7 @@ impl Listener {
             mail,
             grace,
         } = self;
+
         service.certificate.clone_from(&tls);
         let service = Arc::new(service);
         shared_volume::reclaim_files_in(&files::resolve(&service.dir))?;
@@ -114,6 +116,7 @@ impl Listener {
             .inspect_err(|error| {
                 tracing::warn!(%error, "the status can't tell that this server is running");
             });
+
         // It first catches up, which waits for the network.
         let follower = tokio::task::block_in_place(|| {
             let warn = |trouble: &str| tracing::warn!(trouble, "replication needs attention");
@@ -121,7 +124,8 @@ impl Listener {
         });
         let follower = follower.map_err(io::Error::other)?;
         let watcher = leases::watch(Arc::clone(&service))?;
-        // They end where this is dropped.
+
+        // Dropping the set aborts these background tasks.
         let mut besides = JoinSet::new();
         besides.spawn(health::alert(Arc::clone(&service), mail.clone()));
         besides.spawn(resources::warn(Arc::clone(&service), mail.clone()));
@@ -133,12 +137,13 @@ impl Listener {
         besides.spawn_blocking(move || drop(counting.uses()));
         match webhook {
             Some(webhook) => drop(besides.spawn(webhook::run(Arc::clone(&service), webhook))),
-            // The last server's failure is over, since nothing is to be posted.
+            // Without a webhook, clear any failure that the previous server left behind.
             None => webhook::note_outcome(&service.dir, None),
         }
         if let Some(mail) = mail {
             besides.spawn(mail::run(Arc::clone(&service), mail));
         }
+
         let front = Front {
             tls,
             router: routes::router(&service),
@@ -146,12 +151,14 @@ impl Listener {
             connections: Arc::new(connections),
             served: GracefulShutdown::new(),
         };
+
         listening(listener.local_addr()?);
         tokio::select! {
             () = front.accept(&listener) => {}
             _ = terminated.recv() => {}
             _ = interrupted.recv() => {}
         }
+
         drop(listener);
         tracing::info!("shutting down: no longer accepting connections");
         service.ending.send_replace(true);
@@ -159,6 +166,7 @@ impl Listener {
             tracing::warn!("some connections did not end in time");
         }
         drop(besides);
+
         // Denials are records too, and a replica needs its follower to see the anchor recorded.
         service.denials.flush();
         anchors::at_shutdown(&service, grace.max(MIN_ANCHOR_TIME)).await;
@@ -189,15 +197,15 @@ pub(crate) async fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     socket.listen(BACKLOG)
 }
 
-/// Raises the limit of open files as far as the system lets it, and returns how many of `wanted` connections leave
-/// enough of them for the ledger.
+/// Raises the open-file limit as far as the system allows, and returns how many of the `wanted` connections fit while
+/// leaving enough descriptors for the ledger.
 fn allowed(wanted: usize) -> usize {
     let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
     let raised = Rlimit {
         current: maximum,
         maximum,
     };
-    // Where it can't be raised, it is as it was.
+    // If this fails, the old limit stays, and is read back below.
     let _ = setrlimit(Resource::Nofile, raised);
     let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
     let possible = usize::try_from(files.saturating_sub(OTHER_FILES)).unwrap_or(usize::MAX);
@@ -211,7 +219,7 @@ fn allowed(wanted: usize) -> usize {
     wanted.min(possible).max(1)
 }
 
-/// Common parts of all connections.
+/// The state that all connections share.
 struct Front {
     tls: Option<watch::Receiver<ServedCertificate>>,
     router: Router,
@@ -231,14 +239,17 @@ impl Front {
                     continue;
                 }
             };
+
             let _ = stream.set_nodelay(true);
             drop_the_deaf(&stream, self.service.patience);
             // An IPv6 socket reports an IPv4 client as ::ffff:192.0.2.1.
             let peer = SocketAddr::new(peer.ip().to_canonical(), peer.port());
             let peer = PeerAddress(peer, block(peer.ip()).into());
+
             let seat = Arc::new(self.connections.enter(Arc::clone(&peer.1)));
             let counted = self.service.news.metrics.connection();
             let served = self.serve(stream, peer.clone(), Arc::clone(&seat));
+
             tokio::spawn(async move {
                 let _counted = counted;
                 tokio::select! {
@@ -268,6 +279,7 @@ impl Front {
             watcher: self.served.watcher(),
             patience,
         };
+
         async move {
             let Some(tls) = tls else {
                 return client.speak(stream).await;
@@ -281,7 +293,7 @@ impl Front {
     }
 }
 
-/// Has the system end a connection whose client takes nothing in for so long.
+/// Tells the kernel to close the connection if the client accepts no data for `patience`. This works only on Linux.
 fn drop_the_deaf(stream: &TcpStream, patience: Duration) {
     #[cfg(target_os = "linux")]
     {
@@ -313,12 +325,14 @@ impl Speaker {
             patience,
         } = self;
         let address = peer.0;
+
         let answer = hyper::service::service_fn(move |mut request: hyper::Request<Incoming>| {
             seat.asks();
             request.extensions_mut().insert(peer.clone());
             let (router, service) = (router.clone(), Arc::clone(&service));
             async move { Ok::<_, Infallible>(service.url.answer(router, request).await) }
         });
+
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
             .header_read_timeout(patience)

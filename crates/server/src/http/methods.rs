@@ -10,7 +10,7 @@ use axum::handler::Handler;
 use axum::response::Response;
 use axum::routing::{self, MethodRouter};
 
-/// What a handler that is a function returns.
+/// The future that Axum returns for a handler function.
 pub(crate) type Responding = Pin<Box<dyn Future<Output = Response> + Send>>;
 
 #[derive(Clone)]

@@ -36,7 +36,7 @@ const REPEATED: [&str; 5] = [
     "/v1/checkpoint",
 ];
 
-/// Names, times and counts a request.
+/// Middleware that assigns an id to a request, and times, logs and counts it.
 pub(crate) fn observe(
     news: Arc<LedgerNews>,
     request: Request,
@@ -44,18 +44,20 @@ pub(crate) fn observe(
 ) -> impl Future<Output = Result<Response, Infallible>> + use<> {
     let begun = Instant::now();
     let id = id_of(&request);
+
     let method = match request.method().as_str() {
         "GET" => "GET",
         "HEAD" => "HEAD",
         "POST" => "POST",
-        // Clients make up methods, too.
+        // Clients can invent methods, which would each become a metric label.
         _ => "other",
     };
     let route = request.extensions().get::<MatchedPath>();
     let route = route.map_or("unknown", MatchedPath::as_str).to_owned();
     let address = request.extensions().get::<PeerAddress>();
     let address = address.map(|it| field::display(it.0));
-    // At the highest level: every line that is logged of a request says whose it is.
+
+    // The span has the error level so that it is enabled at every log level, and each line identifies its request.
     let span = tracing::error_span!(
         "request",
         id = id.to_str().unwrap_or_default(),
@@ -63,8 +65,10 @@ pub(crate) fn observe(
         client = field::Empty,
         token = field::Empty,
     );
+
     let path = request.uri().path();
-    // Feed readers and calendars ask for a password where they are told that there is one; so would browsers.
+    // Feed readers and calendars prompt for a password on a Basic challenge. Browsers would too, so only these paths
+    // send one.
     let asks_for_password = ["/feed.atom", "/calendar.ics"].contains(&path);
     let answered = next.call(request).map_ok(move |response| {
         let mut response = guarded(response, asks_for_password);
@@ -87,7 +91,7 @@ fn log(request: &RequestLabels, problem: Option<&HttpError>, took: Duration) {
     let (method, route, status) = (request.method, request.route.as_str(), request.status);
     let micros = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
     let code = problem.map(|it| it.code);
-    // As text, which is escaped.
+    // The detail is logged as a string, so that it is escaped.
     match problem
         .filter(|_| status >= 500)
         .map(|it| it.detail.as_str())
@@ -107,7 +111,7 @@ fn is_routine(request: &RequestLabels) -> bool {
     request.status < 400 && (request.method != "POST" || is_repeated)
 }
 
-/// The client's id, if it is a plain word, or a new one.
+/// The request id that the client sent, if it is short and has only safe characters; otherwise a new id.
 fn id_of(request: &Request) -> HeaderValue {
     let given = request.headers().get(&REQUEST_ID).filter(|id| {
         let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(byte);
@@ -118,7 +122,7 @@ fn id_of(request: &Request) -> HeaderValue {
     id.unwrap_or(HeaderValue::from_static("-"))
 }
 
-/// An id that no other request has, of this service or another.
+/// A request id that is unique across servers.
 fn new_id() -> String {
     static SERVICE: LazyLock<Uuid> = LazyLock::new(Uuid::new_v4);
     static REQUESTS: AtomicU64 = AtomicU64::new(1);

@@ -33,13 +33,13 @@ impl<S: Sync> FromRequestParts<S> for Parameters {
     }
 }
 
-/// A parameter that is not as it is expected.
+/// The error for an invalid parameter.
 pub(crate) fn bad(name: &str, problem: impl Display) -> HttpError {
     HttpError::bad_request("request.query", format!("{name}: {problem}"))
 }
 
 impl Parameters {
-    /// Adds one that stands elsewhere in the address.
+    /// Adds a parameter that came from elsewhere, such as the path or a header.
     pub(crate) fn with(mut self, name: &str, value: String) -> Self {
         self.0.push((name.to_owned(), value));
         self
@@ -83,7 +83,7 @@ impl Parameters {
         value.transpose().map_err(|error| bad(name, error))
     }
 
-    /// As [`take`](Self::take), a number.
+    /// As [`take`](Self::take), for a number.
     pub(crate) fn number(&mut self, name: &str) -> Result<Option<u64>, HttpError> {
         let text = self.take::<String>(name)?;
         let number = text.map(|text| text.parse().map_err(|_| bad(name, "expected a number")));
@@ -101,12 +101,12 @@ impl Parameters {
         status.transpose().map_err(|error| bad("status", error))
     }
 
-    /// As [`take`](Self::take), where there is no answer without it.
+    /// As [`take`](Self::take), for a required parameter.
     pub(crate) fn require<T: FromStr<Err: Display>>(&mut self, name: &str) -> Result<T, HttpError> {
         self.take(name)?.ok_or_else(|| bad(name, "required"))
     }
 
-    /// Refuses parameters that nobody has taken.
+    /// Fails if any parameter is left that the handler has not taken.
     pub(crate) fn end(self) -> Result<(), HttpError> {
         match self.0.first() {
             None => Ok(()),
@@ -136,10 +136,10 @@ impl FromRequest<Arc<Service>> for Posted {
     }
 }
 
-/// The most bytes of a body.
+/// The default size limit for a request body.
 pub(crate) const MAX_BODY: usize = 1 << 20;
 
-/// A body as text, and the room that it takes.
+/// A body as text, with its reservation in the server's memory budget.
 pub(crate) struct RequestBody {
     text: String,
     _room: ShareGuard,
@@ -156,7 +156,7 @@ impl FromRequest<Arc<Service>> for RequestBody {
     }
 }
 
-/// A body as bytes, and the room that it takes.
+/// A body as bytes, with its reservation in the server's memory budget.
 pub(crate) struct RawBody {
     pub(crate) bytes: Vec<u8>,
     pub(crate) room: ShareGuard,
@@ -178,18 +178,21 @@ impl RawBody {
     ) -> Result<Self, HttpError> {
         let (mut parts, body) = request.into_parts();
         let asker = Asker::from_request_parts(&mut parts, service).await?;
+
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         let expected = format!("expected a whole body of at most {max_bytes} bytes");
         if announced > max_bytes {
             let status = StatusCode::PAYLOAD_TOO_LARGE;
             return Err(HttpError::new(status, "body.too-long", expected));
         }
+
         let length = if body.size_hint().exact().is_some() {
             announced
         } else {
             max_bytes
         };
         let room = asker.room(length).await?;
+
         let received = timeout(service.patience, to_bytes(body, max_bytes)).await;
         let received = received.map_err(|_| {
             let message = format!(
@@ -207,7 +210,7 @@ impl RawBody {
 }
 
 impl RequestBody {
-    /// Returns whether there are several values in a list.
+    /// Returns whether the body starts like a JSON array.
     pub(crate) fn is_list(&self) -> bool {
         self.text.trim_start().starts_with('[')
     }

@@ -14,7 +14,7 @@ use tower::Service as _;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PublicUrl {
     url: String,
-    /// The path in it, such as `/althing`, or nothing.
+    /// The URL's path, such as `/althing`, or empty.
     pub(crate) prefix: String,
 }
 
@@ -26,7 +26,7 @@ impl FromStr for PublicUrl {
         let text = text.trim_end_matches('/');
         let uri: Uri = text.parse().map_err(|_| EXPECTED)?;
         let prefix = uri.path().trim_end_matches('/');
-        // It is put into markup.
+        // The prefix is inserted into HTML unescaped, so it may have only safe characters.
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "/-._~".contains(c);
         let is_web = matches!(uri.scheme_str(), Some("https" | "http"));
         if !is_web || uri.query().is_some() || !prefix.chars().all(is_plain) {
@@ -52,12 +52,12 @@ impl PublicUrl {
             .filter(|origin| !origin.is_empty())
     }
 
-    /// The whole address of a path; nothing where it isn't known.
+    /// The absolute URL of a path; `None` if no public address is configured.
     pub(crate) fn of(&self, path: &str) -> Option<String> {
         (!self.url.is_empty()).then(|| format!("{}{path}", self.url))
     }
 
-    /// Has a request answered whose path may begin with the prefix: some proxies take it away, and others don't.
+    /// Routes a request with or without the path prefix, because some proxies strip it and others don't.
     pub(crate) async fn answer(
         &self,
         mut router: Router,
@@ -86,7 +86,7 @@ impl PublicUrl {
         }
     }
 
-    /// Has everything in an answer that leads to a path of the service lead there from outside.
+    /// Rewrites redirects and links in a response so that they work at the public address.
     async fn with_prefix(&self, response: Response) -> Response {
         let (mut parts, body) = response.into_parts();
         if let Some(to) = parts.headers.get_mut(header::LOCATION)
@@ -95,17 +95,19 @@ impl PublicUrl {
         {
             *to = whole;
         }
+
         let kind = parts.headers.get(header::CONTENT_TYPE);
         let kind = kind.and_then(|it| it.to_str().ok()).unwrap_or_default();
         let before = match kind {
-            // Feeds are read far from here.
+            // Feeds are read outside this site, so they need absolute URLs.
             kind if kind.starts_with("application/atom") => &self.url,
             kind if kind.starts_with("text/html") => &self.prefix,
             _ => return Response::from_parts(parts, body),
         };
+
         let bytes = to_bytes(body, usize::MAX).await.unwrap_or_default();
         let mut text = String::from_utf8_lossy(&bytes).into_owned();
-        // Text has no quotes in markup, so that these are always attributes.
+        // Quotes in text are escaped, so these patterns match only attributes.
         for name in ["href", "src", "action"] {
             text = text.replace(&format!(" {name}=\"/"), &format!(" {name}=\"{before}/"));
         }

@@ -31,12 +31,12 @@ use althing_app::status::Status;
 use althing_hosting::internal::{ClusterRole, WRITER_BUSY_HEADER};
 use althing_views::wording::vocabulary::Vocabulary;
 
-/// Answers that the process runs.
+/// The liveness probe: succeeds while the process is running.
 pub(crate) async fn alive() -> Json<Value> {
     Json(json!({"status": "alive"}))
 }
 
-/// Answers whether the ledger can be read and written to.
+/// The readiness probe: whether this server should receive traffic.
 pub(crate) async fn ready(State(service): State<Arc<Service>>) -> Result<Response, HttpError> {
     let found = service.ready().await?;
     let (ledger, entries) = (found.view.state.ledger, found.view.head.seq);
@@ -48,26 +48,28 @@ pub(crate) async fn ready(State(service): State<Arc<Service>>) -> Result<Respons
     Ok(response)
 }
 
-/// Answers with the description of all routes.
+/// Returns the OpenAPI document.
 pub(crate) async fn openapi() -> Json<&'static Value> {
     static DESCRIPTION: LazyLock<Value> = LazyLock::new(|| describe(&endpoints()));
     Json(&DESCRIPTION)
 }
 
-/// The type of metrics.
+/// The media type of the Prometheus text format.
 pub(crate) const METRICS: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-/// Answers with counts and times.
+/// Returns the metrics in the Prometheus text format.
 pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
     let service = Arc::clone(&asker.service);
     let text = service.news.metrics.text(*service.news.head.borrow());
     let mut text = text.map_err(|error| HttpError::internal("server.metrics", error))?;
+
     let measured = Arc::clone(&service);
     let resources = move || {
         let failing = measured.outbox.failing_addresses();
         Ok(metrics::resources(&Resources::of(&measured)) + &metrics::mail(failing))
     };
     text += &asker.read(resources).await?;
+
     if let Ok(authorizer) = service.authorizer_or_last().await {
         let reader = asker.clone();
         let waiting = move || {
@@ -84,6 +86,7 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
         };
         text += &asker.read(waiting).await?;
     }
+
     Ok(([(header::CONTENT_TYPE, METRICS)], text).into_response())
 }
 
@@ -112,12 +115,14 @@ pub(crate) fn router(service: &Arc<Service>) -> Router {
         }
         router = router.route(path, handler);
     }
-    // Not with `from_fn`, which copies all layers below it once more for each request.
+
+    // `from_fn` is avoided here, because it clones all inner layers again for each request.
     let news = Arc::clone(&service.news);
     let observer = layer_fn(move |mut next: Route| {
         let news = Arc::clone(&news);
         service_fn(move |request| observe(Arc::clone(&news), request, &mut next))
     });
+
     router
         .merge(first_release::router(service))
         .merge(pages::router(service))
@@ -126,7 +131,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router {
         .with_state(Arc::clone(service))
 }
 
-/// Lets only those through who may, and long answers one after the other.
+/// Requires `scope` for a route. Large responses to checks and reads also wait for a share of the memory budget.
 pub(crate) fn gated(
     service: &Arc<Service>,
     scope: TokenScope,
@@ -141,14 +146,14 @@ pub(crate) fn gated(
         let room = from_fn_with_state(Arc::clone(service), with_room);
         return handler.route_layer(room).route_layer(gate);
     }
-    // What was recorded is always said.
+    // A write has already happened when its response is ready, so that response must never fail for lack of memory.
     handler.route_layer(gate)
 }
 
-/// The longest answer that takes no room.
+/// Responses up to this size don't count against the memory budget.
 const SHORT: usize = 16 << 10;
 
-/// Takes room for a long answer until the last byte of it is sent.
+/// Reserves memory for a large response until its last byte is sent.
 async fn with_room(asker: Asker, request: Request, next: Next) -> Result<Response, HttpError> {
     let (parts, body) = next.run(request).await.into_parts();
     let length = body
@@ -158,6 +163,7 @@ async fn with_room(asker: Asker, request: Request, next: Next) -> Result<Respons
     let Some(length) = length.filter(|length| *length > SHORT) else {
         return Ok(Response::from_parts(parts, body));
     };
+
     let room = asker.room(length).await?;
     let bytes = to_bytes(body, length).await;
     let bytes = bytes.map_err(|error| HttpError::internal("server.answer", error))?;
@@ -165,7 +171,7 @@ async fn with_room(asker: Asker, request: Request, next: Next) -> Result<Respons
     Ok(Response::from_parts(parts, Body::from(sent)))
 }
 
-/// Bytes, and the room that they take.
+/// A response body, with its reservation in the memory budget.
 struct SentAnswer {
     bytes: Bytes,
     _room: ShareGuard,
@@ -187,20 +193,22 @@ pub(crate) async fn other_method() -> HttpError {
     .api_hint("GET /openapi.json lists the routes and methods")
 }
 
-/// Sees to it that no browser takes an answer for something else, or into a page of another origin, and that every
-/// refusal is a problem document.
+/// Turns every rejection into a problem document, and adds the headers that stop browsers from sniffing the content
+/// type or embedding the response in another origin's page.
 pub(crate) fn guarded(mut response: Response, asks_for_password: bool) -> Response {
     const RESOURCES: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
     let is_told = response.extensions().get::<HttpError>().is_some();
     if !is_told && let Some(error) = HttpError::of(&response) {
         response = error.into_response();
     }
+
     let is_unknown = response.status() == StatusCode::UNAUTHORIZED;
     let headers = response.headers_mut();
     if is_unknown {
         let scheme = if asks_for_password { "Basic" } else { "Bearer" };
         headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(scheme));
     }
+
     headers.insert(
         header::X_CONTENT_TYPE_OPTIONS,
         HeaderValue::from_static("nosniff"),

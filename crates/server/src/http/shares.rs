@@ -7,7 +7,8 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// The most requests of one client that wait for their turn: more than it has streams, which wake up together.
+/// The maximum number of queued requests per client. It exceeds the number of streams that a client can have, because
+/// those all wake up together.
 const WAITING: usize = 256;
 
 /// A number of places, for requests or for bytes.
@@ -44,15 +45,15 @@ impl FairShares {
         })))
     }
 
-    /// Takes `count` places for a client, or half of all where that is less. Waits for the client's turn; `None`
-    /// where that takes longer than `patience`, or too many requests of this client wait already.
+    /// Takes `count` places for a client, but at most half of all places, and waits if necessary. Returns `None` if the
+    /// wait exceeds `patience`, or if the client already has too many queued requests.
     pub(crate) async fn take(
         &self,
         client: &Arc<str>,
         count: usize,
         patience: Duration,
     ) -> Option<ShareGuard> {
-        // Mostly nobody waits.
+        // Fast path: usually the queue is empty.
         if let Some(place) = self.take_now(client, count) {
             return Some(place);
         }
@@ -61,7 +62,7 @@ impl FairShares {
         timeout(patience, turn).await.ok()?.ok()
     }
 
-    /// Takes places where nobody waits and the client may have them.
+    /// Takes places at once, if the queue is empty and the client's share allows it.
     fn take_now(&self, client: &Arc<str>, count: usize) -> Option<ShareGuard> {
         let mut places = self.lock();
         let count = places.at_most(count);
@@ -94,14 +95,14 @@ impl FairShares {
         Some(called)
     }
 
-    /// Gives what is free to those whose turn it is.
+    /// Hands free places to the waiting requests that are next in line.
     fn call_next(&self) {
         loop {
             let next = self.lock().next();
             let Some((client, Waiting { count, turn, .. })) = next else {
                 return;
             };
-            // Who has gone leaves the place to others: it is given back when it is dropped.
+            // If the request has given up, the guard is dropped, which frees the places for others.
             let _ = turn.send(ShareGuard {
                 shares: self.clone(),
                 client,
@@ -117,7 +118,7 @@ impl FairShares {
 }
 
 impl Places {
-    /// Whose turn it is, if there is enough for them.
+    /// Dequeues the next request and assigns its places, if enough are free.
     fn next(&mut self) -> Option<(Arc<str>, Waiting)> {
         self.waiting.retain(|_, queue| {
             while queue.front().is_some_and(|first| first.turn.is_closed()) {
@@ -125,18 +126,20 @@ impl Places {
             }
             !queue.is_empty()
         });
+
         let first = |(client, queue): (&Arc<str>, &VecDeque<Waiting>)| {
             let first = queue.front()?;
             let has = self.taken.get(client).copied().unwrap_or(0);
             Some((has, first.arrival, first.count, Arc::clone(client)))
         };
         let (.., count, client) = self.waiting.iter().filter_map(first).min()?;
+
         self.give(&client, count)?;
         let next = self.waiting.get_mut(&client)?.pop_front()?;
         Some((client, next))
     }
 
-    /// Gives a client places, if it would have no more than is left for others.
+    /// Assigns places to a client, unless its total would exceed the number of places that are free now.
     fn give(&mut self, client: &Arc<str>, count: usize) -> Option<()> {
         let has = self.taken.get(client).copied().unwrap_or(0);
         if has + count > self.free {
@@ -147,7 +150,7 @@ impl Places {
         Some(())
     }
 
-    /// No request gets more than half of all.
+    /// Caps a request at half of all places.
     fn at_most(&self, count: usize) -> usize {
         count.min(self.all / 2).max(1)
     }
@@ -163,7 +166,7 @@ impl Places {
     }
 }
 
-/// Places that somebody has until this is dropped.
+/// Places that a client holds until this is dropped.
 pub(crate) struct ShareGuard {
     shares: FairShares,
     client: Arc<str>,

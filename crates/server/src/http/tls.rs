@@ -25,7 +25,7 @@ const POLL: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub(crate) struct ServedCertificate {
     pub(crate) acceptor: TlsAcceptor,
-    /// That of the chain's certificate which expires first; `None` if none can be parsed.
+    /// The validity of the certificate in the chain that expires first; `None` if none can be parsed.
     pub(crate) validity: Option<Validity>,
 }
 
@@ -56,6 +56,7 @@ pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<ServedCertific
     // Contents are compared, because mounted secrets change through symbolic links.
     let mut loaded = fs::read(&files.certificate).ok();
     let ((current, receiver), files) = (watch::channel(load(files)?), files.clone());
+
     tokio::spawn(async move {
         let mut refused = None;
         while !current.is_closed() {
@@ -64,6 +65,7 @@ pub(crate) fn watched(files: &TlsFiles) -> Result<watch::Receiver<ServedCertific
             if found == loaded {
                 continue;
             }
+
             match block_in_place(|| load(&files)) {
                 Ok(renewed) => {
                     current.send_replace(renewed);
@@ -89,12 +91,15 @@ fn load(files: &TlsFiles) -> Result<ServedCertificate, ServeError> {
     };
     let read = |path: &PathBuf| fs::read(path).map_err(|error| problem(path, &error));
     let TlsFiles { certificate, key } = files;
+
     let chain = CertificateDer::pem_slice_iter(&read(certificate)?).collect::<Result<Vec<_>, _>>();
     let chain = chain.map_err(|error| problem(certificate, &error))?;
     let validities = chain.iter().filter_map(Validity::of);
     let validity = validities.min_by_key(|validity| validity.until);
+
     let private = PrivateKeyDer::from_pem_slice(&read(key)?);
     let private = private.map_err(|error| problem(key, &error))?;
+
     let provider = Arc::new(crypto::aws_lc_rs::default_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

@@ -1,4 +1,4 @@
-//! The pages themselves, made of views.
+//! The content of the timeline, proposal list, search, evidence and verification pages.
 
 use super::{Content, PageContent, PageSource};
 use crate::api::group::find_evidence;
@@ -20,16 +20,16 @@ use althing_views::wording::vocabulary::Vocabulary;
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
-/// Rows of a list or of the timeline that one page has.
+/// The number of rows per page in a list or the timeline.
 pub(super) const ROWS: usize = 50;
 
-/// Pieces of evidence that one page has, each with everything about it.
+/// The number of pieces of evidence per page. Each is shown in full.
 const DETAILS: usize = 15;
 
-/// The longest text to look for, in bytes.
+/// The length limit for a search query, in bytes.
 const LONGEST_SEARCH: usize = 256;
 
-/// A part of a list, from the item `from` on, and where its neighbours are.
+/// One page of a list, starting at item `from`, with links to the first page and the next one.
 pub(super) fn part<'a, T>(
     shown: &'a [T],
     (from, all): (usize, usize),
@@ -46,7 +46,7 @@ pub(super) fn part<'a, T>(
 pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let is_opening = parameters.names().next().is_none();
     let mut query = HistoryQuery::take(parameters, HistoryCursor::Before(u64::MAX))?;
-    // The lines are a link away.
+    // The page links to the raw lines, so none is kept here.
     (query.limit, query.longest_line) = (ROWS, 0);
     let mut part = query.find(source.files, source.view, Vocabulary::Board(&source.names));
     if matches!(query.cursor, HistoryCursor::After(_)) {
@@ -72,6 +72,7 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         &|name| source.names.person_named(name),
         LINKS,
     );
+
     let place = [("after", (first - 1).to_string())];
     let twin = links::query("/v1/log", place.into_iter().chain(query.filter.parts()));
     if !is_opening {
@@ -109,13 +110,14 @@ pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) ->
     Ok(PageContent::of(NavItem::Proposals, twin, decisions.page(&list)).with_own_title())
 }
 
-/// Everything with some words. Programs take the lists that it is in.
+/// The search page. It has no JSON form of its own, so it points programs to the list of proposals.
 pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let text: String = parameters.take("q")?.unwrap_or_default();
     if text.len() > LONGEST_SEARCH {
         let message = "the search is too long: use fewer words";
         return Err(HttpError::bad_request("request.query", message));
     }
+
     let ballots = super::voting::ballots_with_reasons(source)?;
     let mut found = search::hits(&source.state, &source.names, &ballots, &text, LINKS);
     if let Ok(hash) = text.trim().parse() {
@@ -127,6 +129,7 @@ pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Con
         used.retain(|it| found.iter().all(|known| known.link() != it.link));
         found.extend(used.into_iter().map(Hit::from));
     }
+
     let body = pages::search::results(&text, &found);
     Ok(PageContent {
         title: "Search".to_owned(),
@@ -134,7 +137,7 @@ pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Con
     })
 }
 
-/// The number of the entry with a hash, which stands at the end of its line.
+/// The number of the entry with this hash. An entry's hash is the last field of its line.
 fn entry_with(source: &PageSource<'_>, hash: &Digest) -> Result<Option<u64>, HttpError> {
     let end = format!("\"entry_hash\":\"{hash}\"}}");
     let lines = source.files.range(1, source.view.head.seq)?;
@@ -153,12 +156,14 @@ pub(super) fn evidence(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         .map(|it| it.entry)
         .filter(|entry| *entry < before)
         .collect();
+
     let some = older.iter().take(DETAILS);
     let shown = some.map(|entry| find_evidence(&source.state, source.files, *entry));
     let mut shown: Vec<EvidenceView> = shown.collect::<Result<_, _>>()?;
     for view in &mut shown {
         view.summary.use_display_name(&source.state, &source.names);
     }
+
     let link = |before: String| links::query("/evidence", [("before", before)]);
     let next = shown.last().filter(|_| shown.len() < older.len());
     let list = ListPage {
@@ -166,6 +171,7 @@ pub(super) fn evidence(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         back: (before < u64::MAX).then(|| link(String::new())),
         on: next.map(|last| link(last.summary.seq.to_string())),
     };
+
     let body = parts::join([
         pages::evidence::page(&shown, LINKS),
         list.steps("Other cases"),

@@ -1,4 +1,5 @@
-//! The ledger and the host's checkpoint as one download. It is the proof of a board whose passkeys can't cosign a receipt.
+//! The ledger and the host's checkpoint as one download. A board whose passkeys can't cosign a receipt uses it as
+//! proof.
 
 use std::io::{self, Cursor, Write as _};
 use std::sync::Arc;
@@ -41,12 +42,14 @@ fn archive(files: &LedgerFiles, checkpoint: &Checkpoint) -> Result<Vec<u8>, Http
                 .hint("copy its files one by one, as the Verify page shows under \"By hand\""),
         );
     }
+
     let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
     let mut add = |name: &str, content: &[u8]| -> io::Result<()> {
         let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored);
         zip.start_file(format!("ledger-copy/{name}"), options)?;
         zip.write_all(content)
     };
+
     add("README.txt", readme(head.origin.ledger).as_bytes())?;
     add("checkpoint.txt", checkpoint.to_string().as_bytes())?;
     for (segment, bytes) in segments {

@@ -32,7 +32,7 @@ pub(crate) fn link(draft: &str) -> String {
 #[derive(Default)]
 struct Checked {
     ready: Vec<ProposalDraft>,
-    /// Each with the reason.
+    /// The proposals that can't be signed, each with the reason.
     refused: Vec<(ProposalDraft, String)>,
 }
 
@@ -45,6 +45,7 @@ impl Checked {
             1 => 1,
             _ => daily_allowance(state, member, state.at),
         };
+
         let mut checked = Self::default();
         for proposal in proposals {
             let refusal = if draft.is_overtaken(state, &proposal) {
@@ -64,6 +65,7 @@ impl Checked {
                 None => checked.ready.push(proposal),
             }
         }
+
         checked
     }
 }
@@ -128,13 +130,14 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     Ok(PageContent::titled(&draft.title, NavItem::Proposals, body))
 }
 
-/// Stores proposals under the secretary's name, and leads to their page.
+/// Stores proposals as a draft under the secretary's name, and redirects to its page.
 pub(super) async fn hand_over(
     asker: &Asker,
     title: String,
     mut proposals: Vec<ProposalDraft>,
 ) -> Result<Response, HttpError> {
     let prepared_by = asker.require_secretary()?;
+
     // Voters see only the member who signs, and would assume that this member has checked the fingerprint.
     for proposal in &mut proposals {
         if offered_key(&proposal.action).is_some() {
@@ -144,6 +147,7 @@ pub(super) async fn hand_over(
                 .map_err(|problem| bad("title", problem))?;
         }
     }
+
     let authorizer = asker.service.authorizer().await?;
     let dir = asker.service.dir.clone();
     let add = move || {
@@ -152,7 +156,7 @@ pub(super) async fn hand_over(
     Ok(login::see(&link(&asker.read(add).await?)))
 }
 
-/// Takes a previewed form from a secretary.
+/// Stores a form that a secretary has previewed as a draft.
 pub(super) async fn add(
     asker: Asker,
     Posted(mut parameters): Posted,
@@ -183,6 +187,7 @@ async fn ready(
     asker.require_preparer()?;
     let authorizer = asker.service.authorizer().await?;
     let reader = asker.clone();
+
     let find = move || {
         let state = SettledState::at_hand(
             &authorizer.view().state,
@@ -191,6 +196,7 @@ async fn ready(
         );
         let draft = Drafts::new(&reader.service.dir, &state, state.at).get(&id)?;
         let ready = Checked::of(&reader, &state, &draft, Some(member)).ready;
+
         if ready.is_empty() {
             let problem = "nothing in this draft can be signed now";
             return Err(

@@ -47,7 +47,7 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
     Ok(PageContent::titled("Hosting", NavItem::Nodes, body))
 }
 
-/// The call for signatures on *Today*.
+/// The notice on *Today* that asks members to sign a handover.
 pub(super) fn notice(source: &PageSource<'_>) -> Markup {
     let round =
         Handover::of(&source.asker.service, source.view).and_then(|handover| handover.round());

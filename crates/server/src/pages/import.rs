@@ -67,7 +67,7 @@ impl Choice {
         Ok(Some(ImportTerms { scope, review_date }))
     }
 
-    /// The terms to plan with before they are answered. No new system is signed on these.
+    /// Provisional terms for planning, until the user has chosen some. No new system is ever signed with these.
     fn open_terms(&self, now: Timestamp) -> ImportTerms {
         let mut terms = ImportTerms::usual(now);
         terms.review_date =
@@ -95,10 +95,12 @@ impl Choice {
         register
             .check(&self.mapping)
             .map_err(|problem| HttpError::bad_request("inventory.rows", problem))?;
+
         let mut plan = ImportPlan::new(state, member, now, &register, &terms);
         plan.today.retain(|row| {
             tokens.contains(&token(row)) && (answered.is_some() || row.change != Change::New)
         });
+
         if plan.today.is_empty() && !tokens.is_empty() {
             let problem = "these rows have been proposed or have changed since the preview";
             return Err(HttpError::conflict("inventory.rows", problem).hint("reload the page"));
@@ -331,7 +333,7 @@ pub(super) async fn sign(
     Ok(login::see("/proposals"))
 }
 
-/// Takes the previewed rows from a secretary.
+/// Stores the rows that a secretary has previewed as a draft.
 pub(super) async fn hand_over(
     asker: Asker,
     Posted(mut parameters): Posted,

@@ -1,7 +1,7 @@
-//! The leases that the server holds for proxies, which keep no state: one for each grant and client.
+//! The leases that the server holds on behalf of stateless proxies: one for each grant and client.
 //!
-//! There may be thousands, and asking about each every second would cost more than the requests do. So they are renewed
-//! together, and one is judged again only when its answer can have changed.
+//! There may be thousands, and checking each every second would cost more than the requests do. So they are renewed
+//! together, and a lease is checked again only when its answer may have changed.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,13 +18,13 @@ use althing::{GrantId, Head, Timestamp};
 use althing_hosting::internal::{EnforcementPoints, Lease, Point};
 use althing_hosting::{Node, NodeError};
 
-/// How long after its last allowed request a gate counts as working.
+/// How long after its last allowed request a gate counts as active.
 const IDLE: Duration = Duration::from_secs(60);
 
 type GateKey = (Option<GrantId>, Arc<str>);
 
 pub(crate) struct Gates {
-    /// Under this id, all leases of this process are renewed.
+    /// The id under which all leases of this process are renewed together.
     set: Uuid,
     open: Mutex<BTreeMap<GateKey, Gate>>,
 }
@@ -32,7 +32,7 @@ pub(crate) struct Gates {
 struct Gate {
     lease: Box<Lease>,
     used: Instant,
-    /// When time alone can end its permission.
+    /// When to check the lease again even if nothing else changes, because a grant expires.
     judge_at: Timestamp,
     is_stored: bool,
 }
@@ -56,7 +56,7 @@ impl Grounds {
 }
 
 impl Gate {
-    /// Asks its question again, and returns the reason if that is denied.
+    /// Repeats the lease's check, and returns the reason if it is denied.
     fn judge(&mut self, now: &Authorizer) -> Option<&'static str> {
         self.judge_at = Timestamp::EARLIEST;
         let answer = self.lease.ask(|question| now.authorize(question)).ok()?;
@@ -90,6 +90,7 @@ impl Gates {
     pub(crate) fn passed(&self, client: &Client, question: Question<'_>, answer: &Answer) {
         let grant = answer.verdict().grant;
         let used = Instant::now();
+
         let open = || Gate {
             lease: Box::new(Lease {
                 id: Uuid::new_v4(),
@@ -111,6 +112,7 @@ impl Gates {
             judge_at: Timestamp::EARLIEST,
             is_stored: false,
         };
+
         let key = (grant, Arc::clone(&client.id));
         self.lock().entry(key).or_insert_with(open).used = used;
     }
@@ -159,7 +161,7 @@ impl Gates {
             return Ok(());
         }
 
-        // It leaves the map first, so that a later request opens a new lease.
+        // Remove the gate first, so that a later request opens a new lease.
         let gate = self.lock().remove(&key);
         let stored = points.hold(lease, None);
         if let Some(gate) = gate

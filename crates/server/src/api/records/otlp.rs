@@ -186,13 +186,15 @@ impl Part {
         })
     }
 
-    /// Adds about the memory that a decoded message takes besides its text. It stops where decoding would fail.
+    /// Adds to `total` an estimate of the decoded message's memory, excluding its text. It stops where decoding would
+    /// fail.
     fn measure(self, mut bytes: &[u8], levels: u32, total: &mut usize) -> Option<()> {
         *total += match self {
             Self::Span => size_of::<Span>(),
             Self::Value => size_of::<AnyValue>(),
             _ => size_of::<KeyValue>(),
         };
+
         while !bytes.is_empty() {
             let (tag, wire_type) = decode_key(&mut bytes).ok()?;
             match (self.child(tag), wire_type) {
@@ -207,7 +209,8 @@ impl Part {
     }
 }
 
-/// Returns whether decoding a request would take too much memory. An empty span has two bytes, and takes 200.
+/// Returns whether decoding a request would take too much memory. An empty span is two bytes on the wire, but about 200
+/// in memory.
 pub(super) fn is_too_dense(request: &[u8]) -> bool {
     let mut total = 0;
     // The decoder reports a malformed request, and allows fewer levels.
@@ -215,7 +218,7 @@ pub(super) fn is_too_dense(request: &[u8]) -> bool {
     total > 320 << 20
 }
 
-/// Protobuf does not tell a missing number from zero.
+/// Protobuf does not distinguish a missing number from zero.
 const fn is_unset(time: &u64) -> bool {
     *time == 0
 }

@@ -86,6 +86,7 @@ impl Encoding {
             #[serde(default, borrow)]
             resource_spans: Vec<&'a RawValue>,
         }
+
         let mut json = match self {
             Self::Protobuf if otlp::is_too_dense(body) => {
                 return Err(malformed("the body holds millions of nearly empty spans or values; export smaller batches"));
@@ -151,7 +152,7 @@ async fn export(
     if let Err(error) = &outcome
         && !RETRIED.contains(&error.status)
     {
-        // The message may quote the batch, which no erasure would reach.
+        // Record only the code: the message may quote personal data from the batch, which could not be erased later.
         let event = RecordEvent::new(EventKind::BatchRefused, asker.service.ledger.now())
             .with_detail(error.code);
         let records = asker.service.records.records.clone();
@@ -181,12 +182,14 @@ async fn record(
         Some(b"gzip") => true,
         Some(_) => return Err(unsupported("expected the content encoding gzip, or none")),
     };
+
     if parameters.has("subject") {
         return Err(bad(
             "subject",
             "a trace holds calls of models and of agents; set default_model or default_agent in a mapping",
         ));
     }
+
     if let Some(name) = mapping_of(request.headers(), &mut parameters)? {
         parameters = parameters.with("mapping", name);
     }
@@ -200,7 +203,7 @@ async fn record(
     let records = desk.records.clone();
     let permit = Arc::clone(&desk.expanding).acquire_owned().await.ok();
     let written = blocking(move || -> Result<_, HttpError> {
-        // The body takes its room until it is written, also if the client has gone.
+        // The body's memory stays reserved until it is written, even if the client has disconnected.
         let _held = (room, permit);
         let body = if is_compressed {
             decompress(&bytes)?
@@ -211,6 +214,7 @@ async fn record(
         drop(body);
         Ok(record_export(&records, &json, &options)?)
     });
+
     let report = written
         .await
         .map_err(|_| HttpError::from(&RecordsError::Closed))??;
@@ -222,6 +226,7 @@ async fn record(
     for warning in report.warnings().filter(is_shown) {
         desk.log_warning(warning);
     }
+
     let warnings: Vec<_> = report
         .warnings()
         .filter(is_shown)

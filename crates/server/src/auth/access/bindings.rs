@@ -31,12 +31,13 @@ impl Asker {
             .hint("create one with `althing token create NAME --operator`"))
     }
 
-    /// Rejects a token that belongs to another member. An unbound token is bound to `signer`, which waits for the disk.
+    /// Rejects a token that belongs to another member. An unbound token is bound to `signer`, which writes to disk.
     pub(crate) fn require_member(&self, signer: NodeId, state: &State) -> Result<(), HttpError> {
         // Proxy rules belong to this one server, so they can't be meant for another member.
         if self.client.person.is_from_proxy {
             return Ok(());
         }
+
         let token = self.token()?.ok_or_else(invalid)?;
         let owner = self
             .service
@@ -46,6 +47,7 @@ impl Asker {
         if owner == signer {
             return Ok(());
         }
+
         let [owner, signer] = [owner, signer].map(|member| state.members.name_of(member));
         let message = format!("this token signs for {owner}, but this server signs for {signer}");
         Err(HttpError::new(StatusCode::FORBIDDEN, "access.other-member", message).hint(

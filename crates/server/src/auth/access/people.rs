@@ -104,6 +104,7 @@ pub(super) fn client(
     let (mut person, mut scopes) = (Person::default(), Vec::new());
     // Logging in must not hide what an open server shows to its own machine anyway.
     let mut is_own = service.access.admits(TokenScope::Record, is_loopback);
+
     if let Some(session) = KeySession::read(service, headers)
         // Not the cached view: another process may just have removed the member.
 && let Ok(view) = tokio::task::block_in_place(|| service.ledger.view())
@@ -127,6 +128,7 @@ pub(super) fn client(
         scopes = vec![TokenScope::Read];
         is_own = true;
     }
+
     if let Some(proxy) = &service.proxy_login
         && let Some(user) = proxy.user(headers)?
     {
@@ -139,10 +141,12 @@ pub(super) fn client(
         is_own |= user.scopes.iter().any(|held| held.opens(TokenScope::Read));
         scopes.extend(user.scopes);
     }
+
     let Some(name) = &person.name else {
         return Ok(None);
     };
     tracing::Span::current().record("client", name.as_str());
+
     if !scopes.iter().any(|held| held.opens(scope)) {
         let message = format!("{name} does not have the {scope} permission on this server");
         return Err(
@@ -150,6 +154,7 @@ pub(super) fn client(
                 .hint("ask the server's operator for it"),
         );
     }
+
     Ok(Some(Client {
         id: format!("person {name}").into(),
         token: None,

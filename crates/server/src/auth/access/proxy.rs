@@ -28,16 +28,19 @@ impl FromStr for ProxyRule {
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const EXPECTED: &str = "expected user:EMAIL=SCOPES or group:NAME=SCOPES, where SCOPES is a \
             comma-separated list of check, read, submit, record, sign and operator";
+
         let (who, permissions) = text.rsplit_once('=').ok_or(EXPECTED)?;
         let (kind, name) = who.split_once(':').ok_or(EXPECTED)?;
         if !["user", "group"].contains(&kind) || name.trim().is_empty() || name.contains(',') {
             return Err(EXPECTED);
         }
+
         let permissions = permissions.split(',').map(str::trim);
         let scopes = permissions.clone().map(|permission| match permission {
             "operator" => Ok(TokenScope::Read),
             scope => scope.parse().map_err(|_| EXPECTED),
         });
+
         Ok(Self {
             is_group: kind == "group",
             name: name.trim().to_owned(),
@@ -89,6 +92,7 @@ impl ProxyLogin {
             self.secret_hash.as_bytes(),
         )
         .map_err(|_| refuse("the proxy's secret differs from the one in --proxy-secret-file"))?;
+
         let values = |name: &str| -> Vec<&str> {
             let lines = headers
                 .get_all(name)
@@ -109,11 +113,13 @@ impl ProxyLogin {
                 ));
             }
         };
+
         let groups = values(GROUPS);
         let mut rules = self.rules.iter().filter(|rule| match rule.is_group {
             true => groups.contains(&rule.name.as_str()),
             false => rule.name == "*" || rule.name.eq_ignore_ascii_case(name),
         });
+
         Ok(Some(ProxyUser {
             name: name.to_owned(),
             scopes: rules

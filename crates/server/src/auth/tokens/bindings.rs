@@ -57,7 +57,7 @@ struct Content {
     version: u32,
     // Keyed by hash: ids are short enough that a later token could inherit a revoked one's entry.
     tokens: BTreeMap<Digest, TokenBinding>,
-    /// Only of the tokens that expire.
+    /// When each token was last used. Only tokens with an expiry are tracked.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     used_at: BTreeMap<Digest, Timestamp>,
 }
@@ -77,6 +77,7 @@ impl TokenFile {
         if let Some(member) = self.binding(token)?.member {
             return Ok(member);
         }
+
         let _lock = self.lock()?;
         // Another server may have bound it while this one waited for the lock.
         let binding = self.binding(token)?;

@@ -22,7 +22,7 @@ use althing_views::model::system_uses::{Use, UseIndex};
 use althing_views::wording::names::Names;
 use althing_views::wording::owners::Ownership;
 
-/// Whose owner an address is for.
+/// The use or proposal whose owner an address belongs to.
 #[derive(Debug, Clone, Copy)]
 pub enum Addressee<'a> {
     /// An approved use, by any of its grants.
@@ -39,7 +39,7 @@ pub(super) struct OwnerAddress {
     key: Key,
     address: String,
     since: Timestamp,
-    /// The keys of the news that the owner has been mailed.
+    /// The keys of the notifications that have been mailed to the owner.
     sent: BTreeSet<String>,
 }
 
@@ -139,6 +139,7 @@ impl Content {
                 });
             }
         }
+
         for owner in &self.owners {
             if is_wanted(owner.subject.as_str())
                 && let Some(vote) = owner.vote(state)
@@ -151,6 +152,7 @@ impl Content {
                 });
             }
         }
+
         contacts
     }
 
@@ -184,7 +186,7 @@ impl Content {
             return Some(());
         }
 
-        // Of what has happened before, the owner needs to hear only of a stop that is still in force.
+        // Mark past events as sent, except for a stop that is still in force, which the owner needs to hear about.
         let latest = state.proposals.get(*found.grants.last()?)?;
         let past = Ownership::of(state, names, latest).news(&[]).into_iter();
         let sent = past.filter(|news| !news.is_stop).map(|news| news.key);
@@ -221,7 +223,7 @@ impl Content {
     }
 }
 
-/// Stores where the owners of uses get their mail, in place of any earlier address.
+/// Stores the mail addresses of the owners of uses, replacing any earlier ones.
 ///
 /// # Errors
 /// If the drafts of the ledger in `dir` can't be read or written.
@@ -233,6 +235,7 @@ pub fn keep_owner_addresses(
     if addresses.is_empty() {
         return Ok(());
     }
+
     let names = Names::of(state);
     let kept = Drafts::new(dir, state, state.at).change(|content| {
         for (addressee, address) in addresses {
@@ -248,6 +251,7 @@ pub fn keep_owner_addresses(
         }
         Ok(())
     });
+
     kept.map_err(|error| io::Error::other(error.detail))
 }
 
@@ -271,7 +275,7 @@ pub fn keep_imported_addresses(
             KnownOwner::OfUse(grant) => (Addressee::Use(*grant), address),
             KnownOwner::OfVote(draft) => (Addressee::Proposal(draft), address),
         });
-    // The import has read each address by the same rule, so none is lost here.
+    // The import has already validated each address by the same rule, so none is dropped here.
     let addresses = proposed
         .chain(known)
         .filter_map(|(owner, address)| Some((owner, address.parse().ok()?)));
@@ -336,7 +340,7 @@ impl<'a> Drafts<'a> {
         Ok(())
     }
 
-    /// Takes former owners' addresses off the disk, without waiting for the next change of a draft.
+    /// Deletes former owners' addresses from disk, without waiting for the next change to a draft.
     pub(crate) fn drop_outdated_addresses(&self) -> Result<(), HttpError> {
         if self.read()?.update_addresses(self.state, self.now) {
             self.change(|_| Ok(()))?;

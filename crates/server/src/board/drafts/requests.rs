@@ -16,7 +16,7 @@ use althing::rules::state::ProposalState;
 use althing::{Digest, ProposalStatus, Seconds, State, Timestamp};
 use althing_views::forms::request::RequestForm;
 
-/// The links whose requests nobody has signed.
+/// The maximum number of links without a signed request.
 const MOST_UNSIGNED: usize = 100;
 const SUBMISSIONS_A_DAY: usize = 20;
 
@@ -33,7 +33,7 @@ pub(crate) struct Request {
     pub(crate) form: RequestForm,
     /// `None` until it is submitted, and after the board has discarded it.
     pub(crate) draft: Option<Draft>,
-    /// The keys of the news that the owner has been mailed.
+    /// The keys of the notifications that have been mailed to the owner.
     pub(crate) sent: BTreeSet<String>,
 }
 
@@ -177,7 +177,7 @@ impl Drafts<'_> {
         })
     }
 
-    /// Closes a link, and drops its request unless that is signed. Its owner then still gets mail.
+    /// Revokes a link, and deletes its request unless that is signed. The owner of a signed request still gets mail.
     pub(crate) fn revoke_link(&self, id: &str) -> Result<(), HttpError> {
         self.change(|content| {
             content

@@ -45,6 +45,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             .hint(hint)
         })
     };
+
     let routes = [
         ("/v1/authorizations/check", Check, check(false)),
         ("/v1/authorizations/why", Read, check(true)),
@@ -67,6 +68,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             gone("use GET /uses.csv, or `althing records find`"),
         ),
     ];
+
     routes
         .into_iter()
         .fold(Router::new(), |router, (path, scope, handler)| {
@@ -87,7 +89,8 @@ async fn authorize(asker: Asker, parameters: Parameters, explains: bool) -> Answ
         .await
 }
 
-/// A running host applies deadlines by itself, so this only reports.
+/// Serves the old `close` and `execute` routes. A running host applies deadlines by itself, so this only reports the
+/// outcome.
 async fn outcome(asker: Asker, id: String, must_pass: bool) -> Answer {
     let moment = asker.service.now().await?;
     let state = moment.settled();
@@ -116,22 +119,26 @@ async fn record(
         .map(|key| key.to_str().map(str::to_owned))
         .transpose();
     let key = key.map_err(|error| HttpError::bad_request("idempotency.key", error))?;
+
     let writer = asker.clone();
     let write = move || {
         let (predictions, is_batch) = parse(&writer, &body, key.as_deref())?;
         let (service, failed) = (&writer.service, |error| HttpError::from(&error));
+
         let mut log = log.lock().unwrap_or_else(PoisonError::into_inner);
         let log = match &mut *log {
             Some(log) => log,
             unopened => unopened
                 .insert(PredictionLog::open(&service.dir, Default::default()).map_err(failed)?),
         };
+
         let results = match key {
             Some(_) => log.append_once(&predictions, &service.ledger),
             None => log.append(&predictions, &service.ledger),
         };
         respond(&results.map_err(failed)?, is_batch)
     };
+
     asker.read(write).await
 }
 
@@ -146,11 +153,13 @@ fn parse(
     struct Batch {
         predictions: Vec<Box<RawValue>>,
     }
+
     let whole: Box<RawValue> = body.parse()?;
     let (reports, is_batch) = match serde_json::from_str::<Batch>(whole.get()) {
         Ok(batch) => (batch.predictions, true),
         Err(_) => (vec![whole], false),
     };
+
     if !(1..=MAX_PREDICTIONS).contains(&reports.len()) {
         let message = format!(
             "expected 1 to {MAX_PREDICTIONS} predictions, found {}",
@@ -158,6 +167,7 @@ fn parse(
         );
         return Err(unprocessable("prediction.batch", message));
     }
+
     let recorder = asker.token()?.map(|token| token.name);
     let predictions = reports.iter().enumerate().map(|(index, report)| {
         let key = key.map(|key| {
@@ -203,6 +213,7 @@ fn respond(
             );
         }
     }
+
     let status = if recorded > 0 {
         StatusCode::CREATED
     } else {
