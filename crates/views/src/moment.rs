@@ -7,13 +7,13 @@ use althing::ledger::Moment;
 
 /// The views of a [`Moment`].
 pub trait MomentViews {
-    /// The state for other views. Grants that this installation denies are shown as denied.
+    /// The state that other views are built from. Grants that this installation denies are shown as denied.
     fn settled(&self) -> SettledState<'_>;
 
     /// Answers an authorization question.
     ///
     /// # Errors
-    /// [`Unavailable`] if the installation can't tell.
+    /// [`Unavailable`] if the installation can't determine the answer.
     fn authorize(&self, question: Question<'_>) -> Result<AnswerView, Unavailable>;
 }
 

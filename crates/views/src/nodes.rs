@@ -97,7 +97,7 @@ fn last_decided<'a>(state: &'a SettledState<'_>) -> Vec<&'a ProposalState> {
 }
 
 impl Participation {
-    /// Votes under an earlier name are left out, because the seat may have changed hands.
+    /// Counts a member's votes. Those under an earlier name are left out, because the seat may have changed hands.
     fn of(state: &SettledState<'_>, decided: &[&ProposalState], id: NodeId) -> Self {
         let former_names = state.former_names();
         let own = decided
@@ -143,6 +143,7 @@ impl NodeView {
             0
         };
         let evidence = state.evidence.iter().filter(|found| found.node == id);
+
         Self {
             node: NodeName::of(state, id),
             weight: member.weight.get(),

@@ -1,4 +1,4 @@
-//! Turns a timeline's events into notices, each worded once.
+//! Turns a timeline's events into notices, so that each notice is worded in one place.
 //!
 //! Whatever a notice says about running or stopping comes from the standings, which include this installation's blocks
 //! and pending stops.
@@ -42,7 +42,7 @@ impl Timeline<'_> {
         self.notices_about(names, events, None)
     }
 
-    /// The same, with the words and remedies of one use, if the events are `only` its own.
+    /// Builds the notices for `events`. If they belong to one use, pass it as `only` to get its wording and remedies.
     pub(crate) fn notices_about(
         &self,
         names: &Names<'_>,
@@ -90,7 +90,7 @@ impl Timeline<'_> {
         notices
     }
 
-    /// The recent decisions as notices. They are apart from the others because describing thousands takes time.
+    /// The recent decisions as notices. They are separate from the other notices because describing thousands is slow.
     pub fn decision_notices(&self, names: &Names<'_>) -> impl Iterator<Item = Notice> {
         self.recent_decisions().map(|event| {
             let effect = words::effect(self.state, names, event.proposal);
@@ -122,10 +122,10 @@ struct Notifier<'a> {
     standings: Standings<'a>,
     successors: BTreeMap<GrantId, ProposalId>,
     reversals: BTreeMap<ProposalId, reversals::Reversal<'a>>,
-    /// The grants that allow what a replacement was meant to end, each with that replacement.
+    /// Maps each grant that still allows what a replacement was meant to end to that replacement.
     outlasting: BTreeMap<GrantId, ProposalId>,
     names: &'a Names<'a>,
-    /// The use that the reader is looking at. The system's other uses then count for nothing.
+    /// The use that the reader is looking at. If it is set, the system's other uses are ignored.
     only: Option<&'a Use>,
 }
 
@@ -136,13 +136,14 @@ impl<'a> Notifier<'a> {
     }
 
     fn live(&self, subject: &Subject, at: Timestamp) -> Vec<GrantStanding> {
-        // The forecast has applied deadlines that the host may still be holding back, so it can't speak for the present.
+        // The forecast applies deadlines that the host may not have recorded yet, so use it only for future times.
         let present = self.timeline.state.standings();
         let standings = if at <= self.now {
             &present
         } else {
             &self.standings
         };
+
         let mut live = live_grants(standings, subject, at);
         if let Some(own) = self.only {
             live.retain(|grant| self.names.is_grant_of(own, grant.id));
@@ -159,7 +160,8 @@ impl<'a> Notifier<'a> {
         self.names.system(subject.as_str())
     }
 
-    /// Among votes, stops come first, then those with an objection.
+    /// The sort key within a topic. Among open votes, freezes come first, then revocations, then votes with an
+    /// objection.
     fn rank(&self, notice: &Notice) -> u8 {
         let proposal = self.state.proposals.get(notice.proposal_id);
         let Some(open) = proposal.filter(|proposal| proposal.ended.is_none()) else {
@@ -210,7 +212,7 @@ impl<'a> Notifier<'a> {
             })
     }
 
-    /// Of two votes on one system: whether they are about the same use, or one is about all of them.
+    /// Whether two votes on one system are about the same use, or either vote is about all of its uses.
     fn share_a_use(&self, one: &ProposalState, other: &ProposalState) -> bool {
         let [first, second] = [one, other].map(|vote| match self.names.use_of_vote(vote) {
             Some(found) => Some(found.id),
@@ -223,7 +225,7 @@ impl<'a> Notifier<'a> {
         let Some(subject) = system_of(&cause.content.action) else {
             return;
         };
-        // A freeze is about every use, but a use's own page must not lead to another's revocation.
+        // A freeze covers every use, but a use's page must not link to the revocation of a different use.
         let own = self.only.and_then(|own| self.state.proposals.get(own.id));
         let cause = own.unwrap_or(cause);
 

@@ -171,11 +171,13 @@ impl ProposalView {
             ProposalStatus::Open => state.shortfalls(proposal, OtherVotes::AsCast),
             _ => Vec::new(),
         };
+
         let awaited = BTreeSet::from_iter(awaited(state, proposal));
         let votes = proposal.electorate.iter();
         let votes =
             votes.map(|(node, it)| member_vote(state, proposal, &tally, &awaited, *node, it));
         let ended = proposal.ended.as_ref();
+
         Self {
             summary: ProposalSummary::of(state, proposal),
             description: content.description.to_string(),
@@ -195,7 +197,7 @@ impl ProposalView {
     }
 }
 
-/// The rules at the opening, and while it is open those of today, which must hold as well.
+/// The vote's rules in words: those at its opening and, while it is open, the current rules, which also apply.
 fn needs(state: &SettledState<'_>, proposal: &ProposalState) -> Vec<String> {
     let rules = rules_of(state, proposal);
     let said = |rule: &Rule| match &rule.requirement {
@@ -217,6 +219,7 @@ fn member_vote(
     let ballot = vote.map(|vote| vote.ballot.content());
     let member = state.members.present(node);
     let is_lost = |it: &CastVote| member.is_some_and(|now| now.replacements != it.replacements);
+
     MemberVote {
         voter: NodeName::of_voter(state, proposal, node),
         weight: elector.weight.get(),
@@ -275,7 +278,7 @@ impl ProposalEnd {
     }
 }
 
-/// The last decision before the end of a vote that is on the same, and was opened later.
+/// The proposal that superseded `older`: the last overriding proposal that opened after it and passed before its end.
 fn superseding(
     state: &SettledState<'_>,
     older: &ProposalState,
@@ -289,6 +292,7 @@ fn superseding(
             && ended.entry < end.entry
             && it.content.action.overtakes(&older.content.action)
     });
+
     let last = causes.max_by_key(|(_, ended)| ended.entry);
     last.map(|(cause, _)| cause.id)
 }
@@ -316,9 +320,11 @@ fn counted(
         format!("Out of a total weight of {total}, {approve} approved and {reject} rejected.");
     let missing = decision.shortfalls.iter();
     let missing = missing.map(|it| format!("Requirement not met: {it}."));
+
     let mut said = vec![count];
     said.extend(total_note(state, proposal, total).map(str::to_owned));
     said.extend(missing);
+
     if decision.has_passed() {
         let held = needs(state, proposal).into_iter();
         said.extend(held.map(|it| format!("It met the requirement: {it}.")));
@@ -332,7 +338,7 @@ fn counted(
 const EARLY: &str = "It was decided at once: it would pass even if everyone else rejected it.";
 
 impl Outcome {
-    /// How the vote of a summary ended.
+    /// The outcome of the vote that a summary describes.
     pub fn of_summary(summary: &ProposalSummary) -> Self {
         Self::counted(
             summary.status,

@@ -1,4 +1,4 @@
-//! Looking for a name, a title, a reason, a subject, an id, a hash or a number.
+//! Searches for a name, title, reason, subject, id, hash or entry number.
 
 pub(crate) mod excerpt;
 
@@ -18,25 +18,25 @@ use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::words;
 
-/// The number of things of one sort that are found at most.
+/// The maximum number of results of each kind.
 const MOST: usize = 50;
 
-/// The most passages that one result shows.
+/// The maximum number of passages that one result shows.
 const PASSAGES: usize = 3;
 
 /// A text that is searched, with its label, such as "Owner".
 type Field = (&'static str, String);
 
-/// Something that was found.
+/// A search result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FoundItem {
-    /// The place where it is.
+    /// The URL of the result.
     pub link: String,
-    /// Its sort.
+    /// The kind of result, such as "member" or "decision".
     pub sort: &'static str,
-    /// It, in words that are made from signed terms.
+    /// The result's name, or a decision's effect as generated from its signed terms.
     pub text: String,
-    /// The words that somebody gave it, which promise nothing.
+    /// The proposer's title, which is not binding. Empty unless the result is a decision.
     pub title: String,
 }
 
@@ -46,7 +46,7 @@ pub struct FoundItem {
 pub struct Hit {
     pub(crate) item: FoundItem,
     pub(crate) decision: Option<(Effect, Outcome)>,
-    /// What people wrote comes before identifiers.
+    /// The searched texts, with those that people wrote before identifiers.
     fields: Vec<Field>,
 }
 
@@ -65,12 +65,12 @@ impl Hit {
         }
     }
 
-    /// Where it leads.
+    /// The URL of the result.
     pub fn link(&self) -> &str {
         &self.item.link
     }
 
-    /// Excerpts with those of the [folded] `words` that its name and title don't show.
+    /// Excerpts that contain the [folded] `words` that the result's name and title don't show.
     pub(crate) fn passages(&self, words: &str) -> Vec<Field> {
         let name = match &self.decision {
             Some((Effect { label, .. }, _)) => format!(
@@ -98,7 +98,7 @@ impl Hit {
     }
 }
 
-/// Everything that has all of the words, whatever their case; the newest decisions first.
+/// Finds everything that contains all of the words, ignoring case. Decisions are listed newest first.
 #[must_use]
 pub fn search(state: &SettledState<'_>, text: &str, links: LinkStyle) -> Vec<FoundItem> {
     search_with(state, &Names::of(state), &[], text, links)
@@ -118,7 +118,7 @@ pub fn search_with(
     hits.into_iter().map(|hit| hit.item).collect()
 }
 
-/// As [`search_with`], with what each result was found by.
+/// Like [`search_with`], but each result includes the texts that it was found in.
 #[doc(hidden)]
 #[must_use]
 pub fn hits(
@@ -154,7 +154,7 @@ fn members(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: Link
     members.take(MOST).collect()
 }
 
-/// A system is found by everything that was ever said about it, such as an earlier owner.
+/// Finds systems by any fact that was ever proposed for them, such as an earlier owner.
 fn systems(state: &SettledState<'_>, names: &Names<'_>, words: &str, links: LinkStyle) -> Vec<Hit> {
     let mut subjects = BTreeMap::<(GrantKind, &str), Vec<Field>>::new();
     for proposal in state.proposals.iter().rev() {
@@ -199,6 +199,7 @@ fn decisions(
         if !have_all(&fields, words) {
             return None;
         }
+
         let item = FoundItem {
             title: words::title_of(names, &vote.content),
             ..found(
@@ -207,6 +208,7 @@ fn decisions(
                 words::effect(state, names, vote),
             )
         };
+
         let decision = Some((Effect::of(state, names, vote), Outcome::of(vote)));
         Some(Hit {
             item,
@@ -217,7 +219,7 @@ fn decisions(
     decisions.take(MOST).collect()
 }
 
-/// The models and agents with all of the words that were used here, whether the group has heard of them or not.
+/// Finds the models and agents used here whose names contain all of the words, even if they were never proposed.
 #[must_use]
 pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
     let text = folded(text);
@@ -232,7 +234,7 @@ pub fn used(uses: &UseCounts, text: &str, links: LinkStyle) -> Vec<FoundItem> {
     found.take(MOST).collect()
 }
 
-/// Returns whether a text has all words of another, which is [folded].
+/// Returns whether `text` contains all of the `words`, which must already be [folded].
 pub(crate) fn has_all(text: &str, words: &str) -> bool {
     let text = folded(text);
     !words.trim().is_empty() && words.split_whitespace().all(|word| text.contains(word))
@@ -243,7 +245,8 @@ fn have_all(fields: &[Field], words: &str) -> bool {
     has_all(&texts.join(" "), words)
 }
 
-/// In lower case, without accents, which not every keyboard has, and without hyphens, on which spellings differ.
+/// Normalizes text for matching. It lowercases the text, and removes accents, which not every keyboard has, and
+/// hyphens, on which spellings differ.
 pub(crate) fn folded(text: &str) -> String {
     // Descriptions are long, and most need no normalizing.
     if text.is_ascii() {
@@ -256,7 +259,8 @@ pub(crate) fn folded(text: &str) -> String {
     folded
 }
 
-/// Appends one [folded] character. It must not depend on its neighbours, so that a match can be traced back to the text.
+/// Appends one [folded] character. The result must not depend on neighbouring characters, so that a match can be traced
+/// back to the original text.
 fn fold_into(folded: &mut String, letter: char) {
     decompose_canonical(letter, |part| {
         for small in part.to_lowercase() {
@@ -271,7 +275,7 @@ fn fold_into(folded: &mut String, letter: char) {
     });
 }
 
-/// An entry that was found.
+/// The search result for an entry number.
 #[must_use]
 pub fn entry(number: u64, links: LinkStyle) -> FoundItem {
     found("entry", links.entry(number), format!("Entry {number}"))
@@ -286,7 +290,7 @@ fn found(sort: &'static str, link: String, text: String) -> FoundItem {
     }
 }
 
-/// What a decision is found by, including the case for it and the reasons that voters gave.
+/// The searchable texts of a decision, including its description and the reasons that voters gave.
 fn fields_of(proposal: &ProposalState, ballots: &[&Ballot]) -> Vec<Field> {
     let content = &proposal.content;
     let name = system_name(&content.parameters).unwrap_or_default();

@@ -15,12 +15,12 @@ use althing::{State, Timestamp};
 /// A group's state at one time, with the deadlines up to that time applied.
 #[derive(Debug, Clone)]
 pub struct SettledState<'a> {
-    /// The time.
+    /// The time that the state is for.
     pub at: Timestamp,
     /// The state as it is recorded.
     pub recorded: &'a State,
     pub(crate) settled: Cow<'a, State>,
-    /// Knows the grants that this installation denies although the group's history doesn't.
+    /// The authorizer, if this installation denies grants that the group's history allows.
     pub(crate) denials: Option<Authorizer>,
     future: OnceLock<Future>,
     former_names: OnceLock<FormerNames>,
@@ -46,7 +46,7 @@ impl<'a> SettledState<'a> {
         }
     }
 
-    /// The present that an installation answers for.
+    /// The current state as an installation sees it, including its local denials.
     #[doc(hidden)]
     #[must_use]
     pub fn of(authorizer: &'a Authorizer) -> Self {
@@ -58,7 +58,7 @@ impl<'a> SettledState<'a> {
         .with_denials(authorizer)
     }
 
-    /// What holds for each grant, including the installation's own denials if they are known.
+    /// The standing of each grant, including the installation's own denials if they are known.
     #[doc(hidden)]
     #[must_use]
     pub fn standings(&self) -> Standings<'_> {
@@ -83,7 +83,7 @@ impl<'a> SettledState<'a> {
         self.future.get_or_init(|| Future::of(self))
     }
 
-    /// What becomes of a vote. A stop never waits for its deadline, so it is only counted.
+    /// The expected outcome of a vote. A stop never waits for its deadline, so it needs only a count, not a forecast.
     pub(crate) fn prospect(&self, vote: &ProposalState) -> Prospect {
         if vote.ended.is_some() || vote.content.action.is_stop() {
             return Prospect::of(self, vote);
@@ -95,7 +95,7 @@ impl<'a> SettledState<'a> {
         self.former_names.get_or_init(|| FormerNames::of(self))
     }
 
-    /// The number of an entry; none for what is due, but yet to be recorded.
+    /// Returns the entry's number, or `None` if the entry is due but not yet recorded.
     pub(crate) fn entry(&self, number: u64) -> Option<u64> {
         (number <= self.recorded.entries).then_some(number)
     }

@@ -3,8 +3,8 @@
 //! The timeline is a pure function of the state and the time. Its future comes from the rules themselves: every open
 //! vote is run to its deadline with the ballots that it has now.
 //!
-//! **Promise:** whenever a system's permission changes with time alone, its timeline has an event at that instant, and
-//! has had it since the last signed statement. [`notices`](super::notices) decides when to tell people.
+//! **Invariant:** whenever a system's permission changes with time alone, its timeline has an event at that instant,
+//! and has had it since the last signed statement. [`notices`](super::notices) decides when to tell people.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,9 +36,9 @@ pub enum EventKind {
 pub struct Event<'a> {
     pub at: Timestamp,
     pub kind: EventKind,
-    /// The proposal that it follows from, as it stands now.
+    /// The current state of the proposal that causes the event.
     pub proposal: &'a ProposalState,
-    /// False for a forecast. A review is never past while its date is on record.
+    /// False for a forecast. Always false for a review, even an overdue one.
     pub is_past: bool,
 }
 
@@ -78,20 +78,22 @@ impl<'a> Timeline<'a> {
         Self::of_proposals(state, state.proposals.iter())
     }
 
-    /// As much of the timeline as [`of_system`](Self::of_system) needs, which does not grow with the other systems: the
-    /// votes on this one, on the agents that delegate to it, and on freezing everything.
+    /// The part of the timeline that [`of_system`](Self::of_system) needs: the votes on this system, on the agents that
+    /// delegate to it, and on freezing everything. Its size does not depend on the number of other systems.
     pub fn for_system(state: &'a SettledState<'a>, subject: &Subject) -> Self {
         let holders = state.future().state().grants.holders(subject);
         Self::of_proposals(state, state.proposals.bearing_on(&holders).into_iter())
     }
 
-    /// As much of the timeline as its [notices](Self::notices) follow from, which does not grow with the history: the
-    /// votes that are open or ended lately, the freezes and grants that may be news, and those systems' rejections.
+    /// The part of the timeline that [notices](Self::notices) need: open and recently ended votes, current and recent
+    /// freezes and grants, and rejected votes on the systems of those grants and open votes. The rest of the history is
+    /// skipped.
     pub fn for_notices(state: &'a SettledState<'a>) -> Self {
         let ago = |time: Seconds| {
             let micros = state.at.as_micros().saturating_sub(time.get() * 1_000_000);
             Timestamp::from_micros(micros).unwrap_or(Timestamp::EARLIEST)
         };
+
         let proposals = &state.proposals;
         let mut chosen = Vec::from_iter(proposals.open());
         let ended = proposals.last_ended();
@@ -111,6 +113,7 @@ impl<'a> Timeline<'a> {
         for system in systems {
             chosen.extend(proposals.rejected_about(system.as_str()));
         }
+
         let in_order = BTreeMap::from_iter(chosen.into_iter().map(|it| (it.entry, it)));
         Self::of_proposals(state, in_order.into_values())
     }
@@ -124,6 +127,7 @@ impl<'a> Timeline<'a> {
         let future = state.future().state();
         let mut events = Vec::new();
         let mut reviews = ReviewDates::default();
+
         for proposal in proposals {
             let ended = future.proposals.get(proposal.id).unwrap_or(proposal);
             for (at, kind) in consequences(future, ended) {
@@ -146,6 +150,7 @@ impl<'a> Timeline<'a> {
                 });
             }
         }
+
         events.order_by(|event| event.at);
         Self {
             state,
@@ -168,16 +173,17 @@ impl<'a> Timeline<'a> {
         })
     }
 
-    /// A review date names a whole day.
+    /// Whether a review is overdue. A review date covers a whole day, so that day must have ended.
     pub fn is_overdue(&self, review: &Event<'_>) -> bool {
         review.at.saturating_add(Seconds::DAY) <= self.now
     }
 
-    /// One system's events, including freezes of everything and what befalls the agents that delegate to it.
+    /// One system's events, including freezes of everything and events that affect the agents that delegate to it.
     pub fn of_system(&self, subject: &Subject) -> Vec<Event<'a>> {
         let standings = self.standings();
         let mut decisions = BTreeSet::<ProposalId>::new();
         let mut delegators = BTreeSet::new();
+
         for (own, _) in self.grants_of(subject) {
             decisions.extend(
                 standings
@@ -191,8 +197,10 @@ impl<'a> Timeline<'a> {
                 delegators.insert(&grant.terms.subject);
             }
         }
+
         let first_grant = self.grants_of(subject).map(|(_, grant)| grant.granted_at);
         let first_grant = first_grant.min().unwrap_or(Timestamp::MAX);
+
         let concerns_it = |event: &&Event<'a>| {
             let action = &event.proposal.content.action;
             if system_of(action) == Some(subject) {
@@ -204,10 +212,11 @@ impl<'a> Timeline<'a> {
             }
             event.kind != EventKind::ReviewDue && decisions.contains(&event.proposal.id)
         };
+
         self.events.iter().filter(concerns_it).copied().collect()
     }
 
-    /// What holds at this installation at any time, past or future.
+    /// The standing of each grant at this installation, at any past or future time.
     pub fn standings(&self) -> Standings<'_> {
         Standings::of(self.future).with_denials(self.state.denials.as_ref())
     }
@@ -217,9 +226,9 @@ impl<'a> Timeline<'a> {
         self.future.grants.get(id)
     }
 
-    /// Whether a delegation from this grant stands, or will once its vote has ended.
+    /// Whether this grant has a delegation that has not been ended, including one that an open vote will issue.
     pub(crate) fn has_delegations(&self, id: GrantId) -> bool {
-        // Only agents delegate, and a thousand models can be up for renewal.
+        // Skip the scan for models: only agents delegate, and a thousand models can be up for renewal.
         if self
             .grant(id)
             .is_some_and(|grant| grant.kind == GrantKind::Model)
@@ -239,12 +248,13 @@ impl<'a> Timeline<'a> {
     }
 }
 
-/// The end of a vote, and everything that time will make of its decision.
+/// The end of a vote, and the timed events that follow from it: a grant's start and expiry, or the end of a freeze.
 fn consequences(future: &State, proposal: &ProposalState) -> Vec<(Timestamp, EventKind)> {
     let Some(end) = &proposal.ended else {
         return Vec::new();
     };
     let mut found = vec![(end.at, EventKind::VoteEnds(Outcome::of(proposal)))];
+
     if let Some(grant) = future.grants.get(proposal.id) {
         let limits = [
             (
@@ -267,6 +277,7 @@ fn consequences(future: &State, proposal: &ProposalState) -> Vec<(Timestamp, Eve
             }
         }
     }
+
     if let Action::EmergencyFreeze {
         duration_seconds, ..
     } = proposal.content.action
@@ -278,10 +289,11 @@ fn consequences(future: &State, proposal: &ProposalState) -> Vec<(Timestamp, Eve
             found.push((until, EventKind::FreezeEnds));
         }
     }
+
     found
 }
 
-/// Each use's review date, under its newest live grant.
+/// Each use's review date, keyed by its newest live grant. A subject's dates are computed on first access.
 #[derive(Default)]
 struct ReviewDates<'a> {
     read: BTreeSet<(GrantKind, &'a Subject)>,
@@ -310,6 +322,7 @@ impl<'a> ReviewDates<'a> {
                     .filter(|live| !live.is_over())
                     .map(|live| live.id),
             );
+
             for found in Uses::of(state, kind, subject).all() {
                 // An agent is reviewed under its own grant rather than under a delegation.
                 let is_own = |id: &GrantId| {

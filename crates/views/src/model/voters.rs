@@ -5,7 +5,7 @@ use althing::rules::state::{CastVote, Elector, ProposalState};
 use althing::rules::tally::Tally;
 use althing::{Decision, NodeId, State};
 
-/// Whether a vote counts as it was cast.
+/// Whether a ballot counts as cast. It doesn't if the voter equivocated, or if the tally leaves out its approval.
 pub(crate) fn counts(tally: &Tally, node: NodeId, vote: &CastVote) -> bool {
     let approves = vote.ballot.content().decision == Decision::Approve;
     !vote.is_contradicted && (!approves || tally.approving.contains(&node))
@@ -19,7 +19,7 @@ pub(crate) struct Count {
 }
 
 impl Count {
-    /// The count of a vote that has ended is history, so it does not depend on today's members.
+    /// Counts a vote. A vote that has ended keeps its historical count, regardless of the current members.
     pub(crate) fn of(state: &State, proposal: &ProposalState) -> Self {
         let Some(end) = &proposal.ended else {
             let tally = state.tally(proposal);
@@ -29,6 +29,7 @@ impl Count {
                 total: tally.total,
             };
         };
+
         match &end.decision {
             Some(decision) => Self {
                 approve: decision.approve,
@@ -39,7 +40,7 @@ impl Count {
         }
     }
 
-    /// The ledger has no count of a vote that was withdrawn or superseded.
+    /// Counts a withdrawn or superseded vote with the weights at its opening, because the ledger has no count for it.
     fn at_opening_weights(proposal: &ProposalState) -> Self {
         let mut count = Self {
             approve: 0,
@@ -66,6 +67,7 @@ pub fn awaited(state: &State, proposal: &ProposalState) -> Vec<NodeId> {
     if proposal.ended.is_some() || is_dormant(state, proposal) {
         return Vec::new();
     }
+
     let tally = state.tally(proposal);
     let electorate = proposal.electorate.iter();
     let awaited = electorate.filter(|(node, elector)| has_to_vote(state, &tally, **node, elector));

@@ -1,4 +1,4 @@
-//! Notices of open votes that cross a revocation of the same system.
+//! Notices of open votes that overlap with a revocation of the same system.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,8 @@ use althing::plan::crossing;
 use althing::rules::action::FreezeTarget;
 
 impl Notifier<'_> {
-    /// Approvals of a revocation and of a freeze do not add up, so a system can run although enough members want it stopped.
+    /// Asks members who approved a revocation to approve the open freeze too. Approvals of the two don't add up, so the
+    /// system can keep running although enough members want it stopped.
     pub(super) fn freeze_instead(&self, event: &Event<'_>) -> Option<Notice> {
         let state = self.state;
         let freeze = event.proposal;

@@ -18,14 +18,14 @@ impl Notifier<'_> {
         let Action::EmergencyFreeze { target, .. } = &event.proposal.content.action else {
             return None;
         };
-        // The freeze of an open vote is only a forecast.
+        // A freeze whose vote is still open is only a forecast, and gets no notice.
         let began = event.proposal.ended.as_ref()?.at;
         if let Some(own) = self.only {
-            // A freeze means nothing to a use that has no approval left.
+            // A freeze doesn't affect a use that has no approval left.
             self.status(&own.subject, self.now)?;
         }
 
-        // It may have been blocked, or have expired, since the freeze ended.
+        // The system may have been blocked, or its grant may have expired, since the freeze ended.
         let what_runs = self.unfrozen(target, event.at.max(self.now));
         let runs_again = what_runs.is_some();
         let what_runs = what_runs.unwrap_or_default();
@@ -50,7 +50,7 @@ impl Notifier<'_> {
                     "Unless the group acts, {what_runs} may run again when the freeze ends."
                 );
             }
-            // A short freeze would otherwise begin with its warning.
+            // Wait until the freeze is half over. Otherwise a short freeze would be "ending soon" from its start.
             let is_late = self.now.as_micros() >= began.as_micros().midpoint(event.at.as_micros());
             if runs_again && is_late && self.is_within(event, Seconds::DAY) {
                 notice.topic = Topic::FreezeEnding;
@@ -81,7 +81,7 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    /// The words for what may run at a time after a freeze; `None` if nothing may.
+    /// Describes what may run at `at`, after the freeze has ended. `None` if nothing may.
     fn unfrozen(&self, target: &FreezeTarget, at: Timestamp) -> Option<String> {
         let subject = match (self.only, target) {
             (Some(own), _) => &own.subject,
@@ -102,6 +102,7 @@ impl Notifier<'_> {
         if !self.has_several_uses(subject) {
             return Some("it".to_owned());
         }
+
         let votes = allowed
             .iter()
             .filter_map(|grant| self.state.proposals.get(grant.id));

@@ -24,7 +24,7 @@ use althing::{Grant, GrantId, Subject, Timestamp};
 /// The longest gap between two monthly meetings.
 const MEETING: Seconds = Seconds::days(35);
 
-/// The time that the last call for a renewal leaves to propose it.
+/// How long members have left to propose a renewal when they get the last reminder.
 const LAST_CALL: Seconds = Seconds::days(3);
 
 impl Notifier<'_> {
@@ -38,7 +38,7 @@ impl Notifier<'_> {
         let mut approved = self.approved(&terms.subject, self.now);
         let grant = approved.find(|id| self.carries_on(*id, &terms.replaces))?;
 
-        // The group has refused to revoke it, or a later failure has its own notice.
+        // Drop the notice if the group has since rejected a revocation, or a later failed review has its own notice.
         let is_settled = |(later, outcome): (&ProposalState, Outcome)| {
             outcome == Outcome::Rejected
                 && (later.content.action.revokes().is_some() || has_failed(state, later))
@@ -46,6 +46,7 @@ impl Notifier<'_> {
         if self.votes_after(event).any(is_settled) {
             return None;
         }
+
         let headline = format!(
             "{} failed its review, but stays approved",
             self.names.grant(grant)
@@ -53,6 +54,7 @@ impl Notifier<'_> {
         let label = if event.is_past { "closed" } else { "closes" };
         let mut notice = Notice::new(Topic::ReviewFailed, label, event, headline);
         notice.key = format!("review-failed:{}", proposal.id);
+
         let standing = state.standings().grant(grant, self.now);
         notice.detail = match standing.as_ref().map(Status::from) {
             Some(Status::Approved) => "Rejecting a review stops nothing. It may run until the group revokes or limits it.",
@@ -62,6 +64,7 @@ impl Notifier<'_> {
             _ => "It is stopped here now, but stays approved until the group revokes or limits it.",
         }
         .to_owned();
+
         self.offer_revocation(&mut notice, proposal);
         notice.offer("Review it again", review::link(grant));
         Some(notice)
@@ -98,6 +101,7 @@ impl Notifier<'_> {
         let id = event.proposal.id;
         let grant = self.state.grants.get(id)?;
         let subject = &grant.terms.subject;
+
         let is_due = match event.is_past {
             true => self.is_news(event),
             false => {
@@ -109,7 +113,7 @@ impl Notifier<'_> {
             return None;
         }
 
-        // The group has replaced what it allows, so nobody should be asked to renew it.
+        // The group has voted to replace what this grant allows, so nobody should be asked to renew it.
         if self.outlasted_replacement(event.proposal).is_some() {
             return None;
         }
@@ -120,7 +124,7 @@ impl Notifier<'_> {
             return None;
         }
 
-        // Another use's grant is no renewal of this one, even with the same limits.
+        // A grant for another use doesn't renew this grant, even if it has the same limits.
         let is_same_use = |other: &GrantId| {
             self.state
                 .proposals
@@ -182,8 +186,8 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    /// A board is not asked to renew a short approval as soon as it has given it. For systems that nobody has
-    /// described, programs read these notices, and keep getting the whole lead time.
+    /// Whether it is too early to ask for a renewal, so that a board isn't asked to renew a short approval that it has
+    /// just given. Systems without a description keep the whole lead time, because programs read their notices.
     fn is_too_early(&self, id: GrantId, subject: &Subject) -> bool {
         let mut described = self.state.proposals.described_about(subject.as_str());
         described.next().is_some() && !is_half_over(self.state, id, self.now)
@@ -214,6 +218,7 @@ impl Notifier<'_> {
         if event.is_past || !self.is_within(event, NEWS) {
             return None;
         }
+
         let headline = format!(
             "{} of {} begins",
             capitalized(self.names.a_grant()),
@@ -227,11 +232,13 @@ impl Notifier<'_> {
         if event.at > self.end_of_vote(event.proposal, MEETING) {
             return None;
         }
+
         let label = if self.timeline.is_overdue(event) {
             "overdue"
         } else {
             "due"
         };
+
         let mut notice = Notice::new(
             Topic::ReviewDue,
             label,

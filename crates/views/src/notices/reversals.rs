@@ -19,8 +19,8 @@ pub(super) struct Reversal<'a> {
     decision: &'a ProposalState,
 }
 
-/// The decisions that have passed or are going to, and that a vote can still undo. Each is filed under that vote, or
-/// under the decision if only that is still open.
+/// Finds the decisions that have passed or will pass, and that another vote can still undo. Each is keyed by that vote,
+/// or by the decision if the vote has already ended.
 pub(super) fn by_open_vote<'a>(state: &'a SettledState<'_>) -> BTreeMap<ProposalId, Reversal<'a>> {
     let mut found = BTreeMap::new();
     for (vote, decision) in reversals(state) {
@@ -143,7 +143,7 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    /// The same once both votes have passed, for as long as the grant is in force.
+    /// Warns about a grant that has outlasted its replacement, once both votes have passed and while it is in force.
     pub(super) fn outlasted(&self, event: &Event<'_>) -> Option<Notice> {
         let grant = event.proposal;
         let replacement = self.outlasted_replacement(grant)?;
@@ -169,7 +169,7 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    /// The replacement that a grant has outlasted. Another use of the same model is meant to go on.
+    /// The replacement that a grant has outlasted. A replacement for a different use of the same model doesn't count.
     pub(super) fn outlasted_replacement(&self, grant: &ProposalState) -> Option<ProposalId> {
         let replacement = self.state.proposals.get(*self.outlasting.get(&grant.id)?)?;
         self.share_a_use(grant, replacement)
@@ -182,6 +182,7 @@ impl Notifier<'_> {
             let revoked = vote.content.action.revokes();
             vote.ended.is_none() && revoked.is_some_and(|(_, terms)| terms.grant_id == Some(grant))
         });
+
         Some(match revocation {
             Some(vote) => format!("Vote {} would end it.", vote.id.short()),
             None if self.names.is_for_terminal() => {

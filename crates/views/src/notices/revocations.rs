@@ -14,7 +14,8 @@ use althing::plan::crossing;
 use althing::{Action, Decision, Subject};
 
 impl Notifier<'_> {
-    /// A revocation is open for one day, so it lapses over a weekend without anyone having decided to keep the system.
+    /// Reports a revocation that lapsed without objection. Its vote is open for one day, so it can lapse over a weekend
+    /// without anyone having decided to keep the system.
     pub(super) fn unopposed_revocation(
         &self,
         event: &Event<'_>,
@@ -26,6 +27,7 @@ impl Notifier<'_> {
         if outcome != Outcome::Lapsed || Count::of(state, vote).reject > 0 || !self.is_news(event) {
             return None;
         }
+
         let ballots = vote.electorate.values().flat_map(|elector| &elector.vote);
         let approvals = ballots
             .filter(|cast| cast.ballot.content().decision == Decision::Approve)
@@ -73,7 +75,7 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    /// Tells those who approve an open revocation that they are enough for a freeze, unless one is open already.
+    /// Tells the approvers of an open revocation that their votes would pass a freeze, unless a freeze is already open.
     pub(super) fn could_freeze(&self, event: &Event<'_>) -> Option<Notice> {
         let (state, vote) = (self.state, event.proposal);
         let (_, terms) = vote.content.action.revokes()?;

@@ -24,6 +24,7 @@ impl Notifier<'_> {
         {
             return Vec::new();
         }
+
         let mut vote = Notice::new(Topic::Vote, "until", event, self.proposed(proposal));
         vote.at = proposal.deadline;
         if outgrown::is_outgrown(state, proposal) {
@@ -51,6 +52,7 @@ impl Notifier<'_> {
         }
 
         let mut notices = Vec::new();
+
         if let Some(stage) = self.reminder_stage(proposal)
             && !awaited.is_empty()
         {
@@ -62,6 +64,7 @@ impl Notifier<'_> {
                 ..vote.clone()
             });
         }
+
         for objection in brief.objections() {
             notices.push(Notice {
                 topic: Topic::Objection,
@@ -71,6 +74,7 @@ impl Notifier<'_> {
                 ..vote.clone()
             });
         }
+
         if !is_dormant {
             vote.audience = Some(awaited);
             notices.push(vote);

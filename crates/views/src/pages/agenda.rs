@@ -29,9 +29,9 @@ use althing::values::order::OrderBy as _;
 use althing::{NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
-/// The rows of one list. A link leads to the rest.
+/// The maximum number of rows in a list. A link leads to the rest.
 const MOST: usize = 6;
-/// The alarms that are shown in full.
+/// The maximum number of alarms that are shown in full.
 const ALARMS: usize = 20;
 
 pub struct Today<'a> {
@@ -46,7 +46,7 @@ pub struct Today<'a> {
     pub unjudged: &'a [UnjudgedCalls],
     pub refused: &'a [Refusal],
     pub needs_attention: bool,
-    /// What only this server knows, such as pending stops.
+    /// Alerts that only this server knows about, such as pending stops.
     pub local: Markup,
     /// The stopped uses that somebody has to switch off.
     pub not_switched_off: &'a [StoppedUse],
@@ -54,11 +54,11 @@ pub struct Today<'a> {
     pub may_record: bool,
     /// One row for each thing that a secretary has prepared.
     pub drafts: Vec<Markup>,
-    /// How far a stop has come, counting the approvals that the ledger does not show.
+    /// Describes a stop's progress, including approvals that the ledger does not show.
     pub unrecorded: &'a dyn Fn(ProposalId) -> Option<String>,
 }
 
-/// The open votes, each in one list.
+/// The open votes, grouped by the list that shows them.
 #[derive(Default)]
 struct OpenVotes {
     /// Approved by the reader, and rejected by a colleague.
@@ -96,6 +96,7 @@ impl Today<'_> {
             (parts::title("Today", &beside_title))
             (self.local)
             (self.alerts())
+
             div.columns.today {
                 div {
                     @if waiting.0.is_empty() {
@@ -126,6 +127,7 @@ impl Today<'_> {
             .iter()
             .filter(|notice| notice.topic == Topic::Objection && is_for_reader(notice));
         let disputed = BTreeSet::from_iter(objections.map(|notice| notice.proposal_id));
+
         let mut votes = OpenVotes::default();
         for notice in notices.iter().filter(|notice| notice.topic == Topic::Vote) {
             let id = notice.proposal_id;
@@ -142,6 +144,7 @@ impl Today<'_> {
                 votes.others.push(id);
             }
         }
+
         votes
     }
 
@@ -179,6 +182,7 @@ impl Today<'_> {
             stopped.subject.as_str(),
             &stopped.facts.name,
         );
+
         let text = html! {
             p { (effect::name(&label, None)) " " strong { (MAY_BE_RUNNING) } }
             small {
@@ -190,6 +194,7 @@ impl Today<'_> {
                 @if stop.is_owner_untold { (OWNER_UNTOLD) }
             }
         };
+
         let words = if self.may_record {
             "Record that it is off"
         } else {
@@ -354,7 +359,7 @@ fn alarm_row(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
     parts::alert(&text, &remedies(notice))
 }
 
-/// What only this server knows, such as a ballot that the host has left out. Each has a label and a sentence.
+/// Alerts that only this server knows about, such as a ballot that the host left out. Each is a label and a sentence.
 pub fn local_alerts(alerts: impl ExactSizeIterator<Item = (&'static str, String)>) -> Markup {
     let more = alerts.len().saturating_sub(ALARMS);
     html! {
@@ -379,7 +384,7 @@ fn heading(title: &str, count: usize, link: &Markup) -> Markup {
     html! { div.label { h3 { (title) } " " span.count { (count) } (link) } }
 }
 
-/// The link to the rest of a list of `all` rows.
+/// The link to the rest of a list, if its total of `all` rows is more than is shown.
 fn more(all: usize, link: &str) -> Markup {
     html! { @if all > MOST { p.foot { a.link href=(link) { (all - MOST) " more" } } } }
 }

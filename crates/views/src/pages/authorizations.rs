@@ -1,4 +1,4 @@
-//! Grants, and for each subject why it may act or may not, as a tree.
+//! The list of grants, and a tree for each subject that explains why it may or may not act.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,6 +39,7 @@ fn list(grants: &[GrantView], links: LinkStyle) -> Markup {
         let lineage = std::iter::successors(by_id.get(&id), |it| by_id.get(&it.parent?));
         lineage.filter_map(|it| it.ended_at.or(it.expires_at)).min()
     };
+
     html! {
         div.scroll tabindex="0" role="group" aria-label="List of grants" {
             table {
@@ -57,7 +58,8 @@ fn list(grants: &[GrantView], links: LinkStyle) -> Markup {
     }
 }
 
-/// The form in which a server is asked about a subject: `why` was answered, in circumstances that were `given`.
+/// The form that asks a server whether a subject may run. It is filled in from the previous answer, `why`, and the
+/// context that was `given` for it.
 #[must_use]
 pub fn question(why: Option<&WhyView>, given: &[String]) -> Markup {
     let subject = html! {
@@ -72,7 +74,7 @@ pub fn question(why: Option<&WhyView>, given: &[String]) -> Markup {
     question_form(&subject, why, given, &html! {})
 }
 
-/// As [`question`], on the page of the subject itself, and for a day.
+/// Like [`question`], but for the subject's own page: the subject is fixed, and the reader can choose a day.
 #[doc(hidden)]
 #[must_use]
 pub fn question_about(why: &WhyView, given: &[String], day: &str) -> Markup {
@@ -95,6 +97,7 @@ fn question_form(
     let is_choice = |pair: &&String| choices.values().any(|pairs| pairs.contains(*pair));
     let others = given.iter().filter(|pair| !is_choice(pair));
     let others = others.map(String::as_str).chain([""]);
+
     html! {
         form.filters.question method="get" action=(action) autocapitalize="none" autocorrect="off" aria-label="May it run?" {
             (subject)
@@ -106,6 +109,7 @@ fn question_form(
                     }
                 } }
             }
+
             @for pair in others {
                 label { "Where " input type="text" name="context" autocomplete="off" spellcheck="false"
                     pattern="[^=]+=.+" title="KEY=VALUE, such as environment=prod" placeholder="environment=prod" value=[(!pair.is_empty()).then_some(pair)]; }
@@ -116,7 +120,7 @@ fn question_form(
     }
 }
 
-/// The circumstances that a subject's grants name, each with its values as KEY=VALUE.
+/// The context keys in a subject's grants, each with its values as `KEY=VALUE`.
 fn choices(why: &WhyView) -> BTreeMap<&ScopeKey, BTreeSet<String>> {
     let mut choices = BTreeMap::<_, BTreeSet<String>>::new();
     let grants = why.grants.iter();
@@ -130,7 +134,7 @@ fn choices(why: &WhyView) -> BTreeMap<&ScopeKey, BTreeSet<String>> {
     choices
 }
 
-/// The answer for one subject, the uses that were made of it, and the reasons.
+/// The answer for one subject, its recorded uses, and the grants and freezes that explain the answer.
 #[must_use]
 pub fn tree(why: &WhyView, uses: &Markup, links: LinkStyle) -> Markup {
     let check = &why.check;
@@ -159,13 +163,15 @@ pub fn history(why: &WhyView, links: LinkStyle) -> Markup {
     }
 }
 
-/// Proposals that are at hand: another grant, the end of all, a freeze or the end of one.
+/// The proposals to offer for a subject: grant or renew, revoke, and freeze or lift the freeze.
 fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
     let (kind, subject) = (why.check.kind, &why.check.subject);
     let last = why.grants.last().map(|it| &it.grant);
+
     let lasts = |grant: &GrantView| grant.ended_at.is_none() && !grant.is_over(why.check.at);
     let stands = |it: &GrantOrigin| it.parents.iter().chain([&it.grant]).all(lasts);
     let is_standing = why.grants.iter().any(stands);
+
     let grant = match last {
         Some(last) => ("Propose to renew it", ProposalForm::renew(last)),
         None => ("Propose to allow it", ProposalForm::allow(kind, subject)),
@@ -178,6 +184,7 @@ fn proposable(why: &WhyView) -> Vec<(&'static str, ProposalForm)> {
         ),
         None => ("Propose to freeze it", ProposalForm::freeze(subject)),
     };
+
     let recall = is_standing.then_some(recall);
     let freeze = (is_standing || !why.freezes.is_empty()).then_some(freeze);
     let grant = why.open_vote.is_none().then_some(grant);

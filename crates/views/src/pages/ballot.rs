@@ -11,7 +11,7 @@ use crate::wording::consequences;
 use crate::wording::names::Names;
 use althing::{Action, Decision, NodeId, ProposalStatus};
 
-/// Everything that a ballot on one proposal is made of.
+/// The data for the form to vote on one proposal.
 #[derive(Debug)]
 pub struct BallotForm<'a> {
     proposal: &'a ProposalView,
@@ -21,7 +21,7 @@ pub struct BallotForm<'a> {
 }
 
 impl<'a> BallotForm<'a> {
-    /// The form for an open proposal; none for one that is over.
+    /// The form for an open proposal, or `None` if the vote has ended.
     #[must_use]
     pub fn of(
         state: &SettledState<'_>,
@@ -31,7 +31,7 @@ impl<'a> BallotForm<'a> {
         Self::until_deadline(state, proposal, signer).filter(|form| !form.is_late())
     }
 
-    /// As [`of`](Self::of), and also after an early decision, when a ballot is still recorded (CON-10).
+    /// Like [`of`](Self::of), but also after an early decision, because ballots are recorded until the deadline.
     #[doc(hidden)]
     #[must_use]
     pub fn until_deadline(
@@ -44,12 +44,14 @@ impl<'a> BallotForm<'a> {
             ProposalStatus::Passed | ProposalStatus::Failed => state.at < proposal.summary.deadline,
             _ => false,
         };
+
         let signer = signer.filter(|signer| {
             proposal
                 .votes
                 .iter()
                 .any(|vote| vote.voter.id == signer.node)
         });
+
         takes_ballots.then(|| Self {
             proposal,
             signing: Signing::new(state, signer),
@@ -75,7 +77,7 @@ impl<'a> BallotForm<'a> {
     }
 }
 
-/// The form.
+/// Renders the ballot form, with the reader's current vote if they have one.
 #[must_use]
 pub fn form(form: &BallotForm<'_>) -> Markup {
     let own = form
@@ -84,6 +86,7 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
         .iter()
         .find(|vote| Some(vote.voter.id) == form.voter);
     let path = format!("/proposals/{}", form.proposal.summary.proposal_id);
+
     html! {
         div.ballot #vote {
             @if form.voter.is_some() && own.is_none() {
@@ -110,7 +113,7 @@ pub fn form(form: &BallotForm<'_>) -> Markup {
     }
 }
 
-/// A choice, named by its result where "Approve" could be read as approving the system.
+/// The label of a choice. It names the result wherever "Approve" could be misread as approving the system.
 pub(super) fn choice_label(action: &Action, decision: Decision) -> &'static str {
     let (approve, reject) = match action {
         _ if action.revokes().is_some() => ("Revoke it", "Keep it"),
@@ -126,7 +129,8 @@ pub(super) fn choice_label(action: &Action, decision: Decision) -> &'static str 
     }
 }
 
-/// The fields of one ballot. As one of several, it can be skipped, and its fields end in the proposal's id.
+/// The fields of one ballot. If the form has several, each can be skipped, and its field names end in the proposal's
+/// id.
 #[doc(hidden)]
 pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: bool) -> Markup {
     let id = if is_one_of_several {
@@ -134,6 +138,7 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
     } else {
         String::new()
     };
+
     html! {
         div data-ballot=(proposal.proposal_hash) {
             fieldset.choice {
@@ -148,6 +153,7 @@ pub fn choice(proposal: &ProposalView, if_rejected: &str, is_one_of_several: boo
             }
             // The style sheet shows this only while Reject is chosen.
             @if !if_rejected.is_empty() { p.if-rejected { (crate::text::escaped(if_rejected)) } }
+
             details.reason {
                 summary { (Icon::Plus) span { "Add a reason or a question" } }
                 div { label.field {

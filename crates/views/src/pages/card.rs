@@ -34,7 +34,7 @@ use althing::{Decision, NodeId, Timestamp};
 pub use warnings::Warning;
 pub(crate) use warnings::{Concern, Emphasis};
 
-/// What a card in a list shows of a reason. The proposal's page has all of it.
+/// The maximum length of a reason on a card in a list. The proposal's page has the full text.
 const BRIEF_CHARS: usize = 280;
 
 pub const NOT_ENFORCED: &str =
@@ -42,38 +42,38 @@ pub const NOT_ENFORCED: &str =
 
 /// Everything that someone needs to know before voting on a proposal.
 pub struct Card {
-    /// With display names for the members.
+    /// The proposal, with display names for the members.
     pub view: ProposalView,
-    /// The proposer's title, which never stands without the effect.
+    /// The proposer's title, which is never shown without the effect.
     pub heading: String,
     /// The effect in sentences, for text.
     pub effect: String,
     /// The effect as a verb, a name and a term, for pages.
     pub outline: Effect,
-    /// The approved facts that it changes.
+    /// The approved facts that the proposal changes.
     pub changes: Vec<FactChange>,
-    /// What stops if it passes, or what its failure has left running.
+    /// What stops if the proposal passes, or what keeps running because it failed.
     pub consequences: Vec<String>,
-    /// What Reject will do, while it is open.
+    /// What rejecting will do. `None` once the vote has ended.
     pub if_rejected: Option<String>,
-    /// What becomes of it if nobody else votes, while it is open.
+    /// What happens if nobody else votes. `None` once the vote has ended.
     pub outlook: Option<String>,
-    /// The files behind the digests that it approves.
+    /// The files behind the digests that the proposal approves.
     pub model_files: Vec<ModelFiles>,
     /// How each folder differs from the one that it replaces.
     pub file_changes: BTreeMap<Digest, String>,
     /// The other uses that software can't tell from this one.
     overlaps: Vec<String>,
-    /// The warnings that a ballot has beyond those of a list.
+    /// The warnings that are shown on the ballot, but not in lists.
     added_warnings: Vec<Warning>,
-    /// What each of its rules asks, while it is open.
+    /// What each of the vote's rules requires. Empty once the vote has ended.
     pub(super) rules: Vec<String>,
     needed: u64,
     /// The approving weight that ends the vote at once, if any does.
     decisive: Option<u64>,
-    /// What stands in its way, or who can remove that.
+    /// What is holding up the vote, or who can decide it.
     status: Option<String>,
-    /// Whether the status is that the reader can decide it.
+    /// Whether `status` says that the reader's vote can decide the proposal.
     is_up_to_reader: bool,
     reasons: Vec<Reason>,
     now: Timestamp,
@@ -96,6 +96,7 @@ impl Card {
         );
         view.summary.ended_at = decided_at(state, proposal);
         view.summary.title = words::title_of(names, &proposal.content);
+
         let mut consequences =
             Vec::from_iter(consequences::of_failure(state, names, proposal, state.at));
         let mut if_rejected = None;
@@ -124,6 +125,7 @@ impl Card {
         }
         let (needed, decisive) = progress::thresholds(state, proposal, view.summary.total_weight);
         let is_cancelled = proposal.ended.is_none() && names.is_cancelled(action);
+
         let model_files = ProposedFiles::of(state, action, &proposal.content.parameters).files;
         let file_changes = model_files
             .iter()
@@ -131,9 +133,11 @@ impl Card {
         let file_changes = file_changes
             .filter_map(|(digest, changes)| Some((digest, changes?)))
             .collect();
+
         let mut all_reasons = earlier_rejections(state, names, proposal);
         all_reasons.extend(reasons(&|node| names.voter(proposal.id, node), proposal));
         let outline = Effect::of(state, names, proposal);
+
         Self {
             heading: view.summary.title.clone(),
             effect: words::effect(state, names, proposal),
@@ -161,7 +165,7 @@ impl Card {
         }
     }
 
-    /// The card with a status that knows more than the ledger, if there is one.
+    /// Replaces the status, if `status` is given. A server may know more than the ledger shows.
     pub fn with_status(mut self, status: Option<String>) -> Self {
         self.status = status.or(self.status);
         self
@@ -207,6 +211,7 @@ impl Card {
             .find(|vote| Some(vote.voter.id) == member && vote.is_awaited);
         let approving =
             own.map(|own| self.view.summary.approve_weight + own.weight.min(own.weight_now));
+
         if self.status.is_none()
             && self.view.can_pass
             && self.decisive.is_some()
@@ -225,8 +230,8 @@ impl Card {
             .any(|vote| Some(vote.voter.id) == member && vote.is_awaited)
     }
 
-    /// Whether it may be approved along with others, unread: never members or the policy, nor over a question, an
-    /// objection or a warning, such as an earlier stop.
+    /// Whether the proposal may be approved in bulk, unread. That excludes changes to members or the policy, and
+    /// proposals with a question, an objection or a consequence to warn of, such as an earlier stop.
     pub fn allows_bulk_approval(&self) -> bool {
         self.view.action.matter() != Matter::Order
             && self.consequences.is_empty()
@@ -241,7 +246,7 @@ impl Card {
         is_stated.then(|| format!("{CONDITIONS}: {conditions}"))
     }
 
-    /// Whether the head has all of the use's conditions, so that they need not be repeated.
+    /// Whether the card's header shows the use's conditions in full, so that they need not be repeated.
     pub(crate) fn shows_all_conditions(&self) -> bool {
         self.conditions()
             .is_some_and(|text| text.chars().count() <= BRIEF_CHARS)
@@ -259,21 +264,21 @@ impl Card {
         )
     }
 
-    /// The proposer's words are the only explanation of a stop that nobody has voted on.
+    /// The start of a stop's description. Until someone votes, it is the only explanation of the stop.
     fn why(&self) -> Option<String> {
         let is_urgent = self.view.action.is_stop();
         (is_urgent && !self.view.description.is_empty())
             .then(|| shortened(&self.view.description, BRIEF_CHARS))
     }
 
-    /// The first explanation that anyone gave for it.
+    /// The reason for the proposal: a stop's description, or else the first approver's reason, or else the title.
     pub fn cause(&self) -> Option<String> {
         let approval = self
             .reasons
             .iter()
             .find(|reason| reason.decision == Decision::Approve);
         let reason = approval.map(|reason| shortened(&reason.text, BRIEF_CHARS));
-        // Titles that a form made from the name explain nothing.
+        // A title that a form generated from the system's name explains nothing.
         let starts = [
             "Freeze ",
             "Renew ",
@@ -287,7 +292,7 @@ impl Card {
             .or_else(|| (!is_generated).then(|| self.heading.clone()))
     }
 
-    /// The first reason that anyone gave against it.
+    /// The first reason that anyone gave against the proposal.
     pub fn objection(&self) -> Option<String> {
         let mut objections = self
             .reasons
@@ -297,7 +302,7 @@ impl Card {
         Some(shortened(&reason.line(), BRIEF_CHARS))
     }
 
-    /// On its own, the effect of a proposal that has not passed would read as a fact.
+    /// The prefix for the effect. Without it, the effect of a proposal that has not passed would read as a fact.
     pub fn verdict(&self) -> &'static str {
         match Outcome::of_summary(&self.view.summary) {
             Outcome::Open => "Proposed: ",
@@ -319,10 +324,12 @@ impl Card {
             format!("“{}”, proposed by {}", self.heading, summary.proposer.name),
             format!("{}{}", self.verdict(), self.effect),
         ];
+
         lines.extend(self.changes.iter().map(ToString::to_string));
         lines.extend(self.conditions());
         lines.extend(self.consequences.iter().cloned());
         lines.extend(self.why().map(|why| format!("Why: {why}")));
+
         lines.push(match summary.ended_at {
             Some(end) => format!(
                 "{} · {} on {}",
@@ -336,6 +343,7 @@ impl Card {
                 words::moment(summary.deadline)
             ),
         });
+
         lines.extend(self.status.clone().or_else(|| self.outlook.clone()));
         lines.extend(self.if_rejected.clone());
         lines.extend(
@@ -343,7 +351,8 @@ impl Card {
                 .iter()
                 .map(|reason| format!("- {}", reason.line())),
         );
-        // Indenting keeps a member's line breaks from passing for lines of the card.
+
+        // Indent continuation lines, so that a member's text can't pose as a line of the card.
         lines
             .iter()
             .map(|line| escaped_lines(line).join("\n    ") + "\n")
@@ -360,6 +369,7 @@ fn overlaps(
     if verb.keeps_terms() {
         return Vec::new();
     }
+
     let (action, parameters) = (&vote.content.action, &vote.content.parameters);
     let found = [
         shared_model::overlap(state, names, action, parameters, Some(vote)),

@@ -20,7 +20,7 @@ use althing::{Ballot, NodeId};
 
 /// What a server knows about a proposal beyond its card.
 pub struct Extras {
-    /// Whether what it stops is running.
+    /// Whether the system that the proposal stops is running.
     pub running: Markup,
     /// What follows the warnings, such as the way to revoke a system that has failed its review.
     pub notices: Markup,
@@ -40,8 +40,8 @@ pub struct Extras {
     pub reader: Option<NodeId>,
 }
 
-/// A server's page, with its own title. On a phone, the choices follow the effect, the reason, one coloured box and the
-/// objections.
+/// A proposal's page on a server, with its own title. On a phone, only the effect, the reason, one coloured box and the
+/// objections come before the choices.
 pub fn page(card: &Card, extras: &Extras) -> Markup {
     let links = LinkStyle::Paths;
     let view = &card.view;
@@ -58,7 +58,7 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
         [("proposal", view.summary.proposal_id.to_string())],
     );
 
-    // Once a stop has passed, what became of it matters more than why it was proposed.
+    // Once a stop has passed, its outcome matters more than why it was proposed.
     let is_stopped = view.action.is_stop() && card.outcome() == Outcome::Passed;
     let changes =
         html! { (parts::change_table(&view.summary.preview)) (fact_changes(&card.changes)) };
@@ -66,7 +66,7 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
     let long_description = card.long_description();
     let use_facts = use_facts(card);
     let can_withdraw = view.ended.is_none() && extras.reader == Some(view.summary.proposer.id);
-    // What is running takes the box, because no warning says more about a stop.
+    // For a stop, whether the system is running matters more than any warning, so that gets the only coloured box.
     let emphasis = if extras.running.0.is_empty() {
         Emphasis::Box
     } else {
@@ -87,6 +87,7 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
                 (card.cautions(emphasis, leading_changes))
                 (extras.notices)
             }
+
             aside aria-label="The vote" {
                 (extras.proof)
                 div.card.verdict {
@@ -97,6 +98,7 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
                     @if view.ended.is_none() { p.deadline { "Voting closes on " (parts::utc(view.summary.deadline)) "." } }
                 }
             }
+
             div {
                 @if is_stopped { h3.label { "Why" } (card.reason()) }
                 @if !long_description.0.is_empty() { h3.label { "The proposer’s case" } div.card { (long_description) } }
@@ -106,12 +108,14 @@ pub fn page(card: &Card, extras: &Extras) -> Markup {
                 (votes.list())
                 @for changes in card.file_changes.values() { p.soft.hash { (parts::said(changes)) } }
                 (model_files::all(&card.model_files))
+
                 div.cards.folded {
                     (extras.details)
                     (citations(&view.parameters, links))
                     @if view.ended.is_none() { (everyday_rules(card)) } @else { (rules(view)) }
                     (signed_terms(view, links))
                 }
+
                 p.foot {
                     @if can_withdraw { a.link href={ (links.proposal(view.summary.proposal_id)) "/withdraw" } { "Withdraw your proposal" } }
                     (extras.system_link)
@@ -134,7 +138,7 @@ pub(super) fn grounds(card: &Card) -> Markup {
     }
 }
 
-/// The facts that the head does not show.
+/// The use's facts that the card's header does not show.
 fn use_facts(card: &Card) -> Markup {
     let facts = &card.outline.facts;
     let review = words::stated_day(&facts.review_date);
@@ -149,7 +153,7 @@ fn use_facts(card: &Card) -> Markup {
     html! { @if !rows.0.is_empty() { dl.cards.facts { (rows) } } }
 }
 
-/// A proposal below its signed sentence, where only its view is known, as in an exported file.
+/// The details below a proposal's signed sentence, for pages that have only its view, such as an exported file.
 pub(super) fn detail(view: &ProposalView, ballot: &Markup, links: LinkStyle) -> Markup {
     let summary = &view.summary;
     let tally = Tally::of(summary);
@@ -159,12 +163,14 @@ pub(super) fn detail(view: &ProposalView, ballot: &Markup, links: LinkStyle) -> 
         reader: None,
         links,
     };
+
     html! {
         p.words { (parts::node(&summary.proposer, links)) ": " q { (parts::said(&summary.title)) } }
         (parts::changes(&summary.preview))
         (case(&view.description, &view.parameters, links))
         (model_files::stated(&ProposedFiles::stated(&view.action, &view.parameters)))
         p { strong { (tally.count()) } ", of " (tally.total) (tally.bar(None)) }
+
         @match &view.ended {
             Some(end) => (ended(end, links)),
             None => p.outlook {
@@ -172,6 +178,7 @@ pub(super) fn detail(view: &ProposalView, ballot: &Markup, links: LinkStyle) -> 
                 @if view.shortfalls.is_empty() { "passes then." } @else { "does not pass." }
             },
         }
+
         (ballot)
         (votes.list())
         div.cards { (rules(view)) (signed_terms(view, links)) }

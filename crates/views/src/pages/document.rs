@@ -15,26 +15,27 @@ use althing::{Context, Digest};
 pub struct LedgerDocument {
     /// The state.
     pub state: StateView,
-    /// Everything that waits for somebody.
+    /// Everything that needs someone's attention.
     pub status: StatusView,
-    /// The root over all entries.
+    /// The Merkle root of all entries.
     pub root: Digest,
     /// The proposals, in the order in which they were opened.
     pub proposals: Vec<ProposalView>,
-    /// For every subject and kind that ever had a grant, why it may act or may not.
+    /// For every subject and kind that ever had a grant, why it may or may not act.
     pub authorizations: Vec<WhyView>,
     /// The evidence, in the order in which it was recorded.
     pub evidence: Vec<EvidenceView>,
     /// All entries, the oldest first.
     pub history: Vec<TimelineRow>,
-    /// The checkpoint that the ledger was held against.
+    /// The checkpoint that the ledger was verified against.
     pub checkpoint: Option<CheckpointView>,
-    /// The outcome of the simulation that the ledger comes from, line by line; none for a real group.
+    /// The outcome of the simulation that produced the ledger, line by line. `None` for a real group.
     pub simulation: Option<Vec<String>>,
 }
 
 impl LedgerDocument {
-    /// A verified ledger: its state, the hash of its last entry, the root over all of them, and its whole history.
+    /// Builds the document from a verified ledger: its state, the hash of its last entry, its Merkle root and its
+    /// history.
     #[must_use]
     pub fn of(
         state: &SettledState<'_>,
@@ -48,6 +49,7 @@ impl LedgerDocument {
             TimelineRow::Entry(entry) => entry.evidence.as_deref(),
             TimelineRow::Damaged(_) => None,
         });
+
         Self {
             state: StateView::of(state, head, true),
             status: StatusView::of(state, None, None),
@@ -63,7 +65,7 @@ impl LedgerDocument {
         }
     }
 
-    /// Returns whether every line stands in the document, so that it can be verified alone.
+    /// Returns whether the document includes every stored line, so that it can be verified without the ledger's files.
     #[must_use]
     pub fn has_lines(&self) -> bool {
         let has_line = |row: &TimelineRow| match row {

@@ -26,7 +26,7 @@ pub fn verb(verb: Verb, outcome: Outcome) -> Markup {
     html! { span class={ "verb" @if counts { " " (tone) } } { (icon) (verb.label()) } }
 }
 
-/// A name with its tag. With a `link`, the whole row or card around it leads there.
+/// A name with its tag. With a `link`, the whole row or card around the name is clickable.
 pub fn name(label: &Label, link: Option<&str>) -> Markup {
     html! {
         @match link {
@@ -42,7 +42,7 @@ pub fn tag(label: &Label) -> Markup {
     html! { @if let Some(tag) = &label.tag { " " span.id { (said(tag)) } } }
 }
 
-/// The name and the term, over the proposer's title.
+/// The name and the term, above the proposer's title.
 pub fn lede(effect: &Effect, link: Option<&str>, proposer: &str, title: &str) -> Markup {
     html! {
         div.lede {

@@ -21,6 +21,7 @@ pub fn page(evidence: &[EvidenceView], links: LinkStyle) -> Markup {
 
 fn detail(evidence: &EvidenceView, links: LinkStyle) -> Markup {
     let summary = &evidence.summary;
+
     html! {
         article.evidence id=(evidence_anchor(summary.seq)) {
             h3 { (parts::said(&summary.sentence)) }
@@ -34,6 +35,7 @@ fn detail(evidence: &EvidenceView, links: LinkStyle) -> Markup {
                 @if summary.is_judged { "The group has since decided about this member, or the member has left." }
                 @else { "Nobody has acted on this yet. You can propose to remove the member or to replace their key." }
             }
+
             details.more {
                 summary { "Compare the two statements" }
                 div.scroll tabindex="0" role="group" aria-label={ "Evidence of entry " (summary.seq) } {

@@ -1,4 +1,4 @@
-//! A system's use by day, over a strip of when it was allowed, on one time axis.
+//! A chart of a system's daily use, above a strip that shows when it was allowed. Both share one time axis.
 
 use maud::{Markup, html};
 
@@ -12,9 +12,9 @@ use althing::values::time::Seconds;
 
 /// The width of the axis. Positions are drawn as percentages, so that text keeps its size on a phone.
 const WIDTH: u64 = 1_000;
-/// The room that a label takes on a phone.
+/// The width of a label on a phone, in the units of `WIDTH`.
 const LABEL_WIDTH: u64 = 300;
-/// Where the room for the word "Today" begins.
+/// Where the space reserved for the word "Today" begins, in the units of `WIDTH`.
 const TODAY: u64 = 850;
 
 // Heights, in pixels.
@@ -23,7 +23,7 @@ const STRIP: u64 = 8;
 const LINE: u64 = 18;
 const LABEL: u64 = 2 * LINE + 4;
 
-/// The latest changes that are drawn, and those that get a label.
+/// How many of the latest changes are drawn, and how many get a label.
 const DRAWN: usize = 200;
 const LABELLED: usize = 4;
 
@@ -65,8 +65,9 @@ pub(crate) fn figure(
         (_, _, Some(first)) => (first.at, state.at),
         _ => return html! {},
     };
+
     let length = end.as_micros().saturating_sub(start.as_micros()).max(1);
-    // The margin shows the present, so that a system that has just stopped does not look allowed.
+    // Leave a margin after the last change, so that a system that has just stopped does not look allowed.
     let last_change = changes.last().map_or(0, |last| {
         last.at.as_micros().saturating_sub(start.as_micros())
     });
@@ -78,6 +79,7 @@ pub(crate) fn figure(
     let top = if days.is_empty() { 4 } else { LINE + BARS + 12 };
     let (labels, lines) = labels(&axis, changes, top + STRIP);
     let total = uses.map(|(name, uses)| summary(name.kind, uses));
+
     html! {
         figure.uses {
             // The history and the caption say the same in words.
@@ -97,7 +99,7 @@ pub(crate) fn figure(
     }
 }
 
-/// Use that was not allowed is stacked on top. The highest bar has its number.
+/// One bar for each day, with denied use stacked on top of allowed use. The highest bar is labelled with its total.
 fn bars(axis: &Axis, days: &[ChartDay]) -> Markup {
     let total = |day: &ChartDay| day.allowed.saturating_add(day.denied);
     let Some(busiest) = days.iter().max_by_key(|day| total(day)) else {
@@ -109,6 +111,7 @@ fn bars(axis: &Axis, days: &[ChartDay]) -> Markup {
     };
     let day_width = axis.x(axis.start.saturating_add(Seconds::DAY));
     let (width, base) = (percent(day_width * 4 / 5), LINE + BARS);
+
     html! {
         rect.all y=(base) width="100%" height="1" {}
         @for day in days {
@@ -130,6 +133,7 @@ fn strip(axis: &Axis, changes: &[Change], top: u64, may_be_running: bool) -> Mar
         .map(|last| axis.x(last.at));
     let known = unknown_from.unwrap_or(WIDTH);
     let ends = changes.iter().skip(1).map(|next| axis.x(next.at));
+
     html! {
         rect.all y=(top) width=(percent(known)) height=(STRIP) rx="2" {}
         @for (change, end) in changes.iter().zip(ends.chain([known])) {
@@ -161,6 +165,7 @@ fn labels(axis: &Axis, changes: &[Change], top: u64) -> (Markup, u64) {
             placed.push((change, x, is_leftwards, line));
         }
     }
+
     let labels = html! {
         @for (change, x, is_leftwards, line) in &placed {
             @let y = top + (line - 1) * LABEL + LINE;
@@ -169,6 +174,7 @@ fn labels(axis: &Axis, changes: &[Change], top: u64) -> (Markup, u64) {
             text x=(percent(*x)) y=(y + LINE) text-anchor=[anchor] { (words::day(change.at)) }
         }
     };
+
     let lines = placed.iter().map(|(.., line)| *line).max();
     (labels, lines.unwrap_or(0))
 }

@@ -1,4 +1,4 @@
-//! All pages as one file: head, navigation, and the policy of what may run.
+//! All pages as one file, with its head, navigation and content security policy.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
@@ -19,14 +19,14 @@ pub const STYLE: &str = concat!(
     include_str!("assets/audit.css")
 );
 
-/// The script of all pages, which none of them needs.
+/// The script for all pages. They also work without it.
 pub const SCRIPT: &str = concat!(
     include_str!("assets/signatures.js"),
     include_str!("assets/vendor/noble.js"),
     include_str!("assets/page.js")
 );
 
-/// The script of served pages: [`SCRIPT`], the reader's own times, and ballots.
+/// The script for served pages: [`SCRIPT`], plus local times and voting.
 pub const SERVED_SCRIPT: &str = concat!(
     include_str!("assets/signatures.js"),
     include_str!("assets/vendor/noble.js"),
@@ -44,8 +44,7 @@ pub const SERVED_SCRIPT: &str = concat!(
 /// The icon of served pages.
 pub const ICON: &str = include_str!("assets/icon.svg");
 
-/// The content security policy of a page that holds [`STYLE`] and [`SCRIPT`] inline: these two, and
-/// nothing else of any kind.
+/// The content security policy of a page with [`STYLE`] and [`SCRIPT`] inline. It allows those two and nothing else.
 #[must_use]
 pub fn csp() -> String {
     let hash = |text: &str| BASE64.encode(Sha256::digest(text.as_bytes()));
@@ -57,7 +56,7 @@ pub fn csp() -> String {
     )
 }
 
-/// All pages as one file that needs nothing else.
+/// Renders all pages as one self-contained HTML file.
 #[must_use]
 pub fn file(document: &LedgerDocument) -> String {
     let links = LinkStyle::Anchors;
@@ -122,12 +121,14 @@ fn frame(document: &LedgerDocument, body: &Markup, links: LinkStyle) -> Markup {
                 title { (crate::text::escaped(name)) " – governance history" }
                 style { (PreEscaped(STYLE)) }
             }
+
             body {
                 a.skip href="#main" { "Skip to the content" }
                 header.top {
                     h1 { (icons::logo()) (parts::said(name)) }
                     nav aria-label="Sections" { ol { (links::places(None, links)) } }
                 }
+
                 main #main {
                     div.notice {
                         p {
@@ -140,6 +141,7 @@ fn frame(document: &LedgerDocument, body: &Markup, links: LinkStyle) -> Markup {
                     }
                     (body)
                 }
+
                 footer { p { "Made by althing " (env!("CARGO_PKG_VERSION")) " from the group's signed history. Times are UTC." } }
                 script { (PreEscaped(SCRIPT)) }
             }

@@ -2,7 +2,7 @@
 
 use maud::{Markup, PreEscaped, Render, html};
 
-/// A small picture beside words that say the same.
+/// A small decorative picture, shown next to words that say the same thing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Icon {
     Approve,

@@ -16,7 +16,8 @@ use crate::wording::vocabulary::Vocabulary;
 /// The whole form, filled in. It is posted, because a draft can be longer than a proxy's limit for URLs.
 pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalForm) -> Markup {
     let form = &form.with_policy_rows(&state.policy);
-    // A change of facts keeps the terms, so they are folded away.
+
+    // A change of facts keeps the terms, so their fields are collapsed.
     let replaced = form
         .value("replaces")
         .parse()
@@ -34,7 +35,8 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
                 .filter(|field| field.is_rare || is_term(field.name));
             terms.all(|field| form.value(field.name) == same.value(field.name))
         });
-    // Keys and identifiers that a page has filled in are not for people to read.
+
+    // Collapse the keys and identifiers that a page has filled in, because people don't need to read them.
     let is_prefilled = |field: &FormField| match field.name {
         "key" | "parent" | "replaces" | "grant" => is_filled(field),
         "subject" => form.value("subject").starts_with("urn:"),
@@ -47,6 +49,7 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
         && rare
             .iter()
             .any(|field| is_filled(field) && !is_prefilled(field));
+
     html! {
         form.draft method="post" action="/propose/preview" autocapitalize="none" autocorrect="off" autocomplete="off"
             aria-label=(invitation(form.kind)) {
@@ -56,6 +59,7 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
             @for field in &usual {
                 @if field.name == "policy" { (policy(form)) } @else { (input(state, names, form, field)) }
             }
+
             details open[!form.rows(FILE, 0).is_empty()] {
                 summary { "Cite files" }
                 p { "For example, a model card or an evaluation. The file stays on your device: only its name, link and checksum are signed. Each preview adds room for more." }
@@ -67,6 +71,7 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
                     @for field in &rare { (input(state, names, form, field)) }
                 }
             }
+
             p { button type="submit" { "Preview" } }
         }
     }
@@ -127,6 +132,7 @@ fn input(
     let capitals = ["title", "description", "purpose", "owner", "conditions"]
         .contains(&name)
         .then_some("sentences");
+
     html! {
         label.field {
             (label) @if !is_needed { span.quiet { " (optional)" } }

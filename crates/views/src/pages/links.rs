@@ -7,7 +7,7 @@ pub(super) use crate::links::{
     entry_anchor, evidence_anchor, grant_anchor, node_anchor, proposal_anchor,
 };
 
-/// The items of the navigation: the places, of which the audit is one.
+/// The navigation items. All audit pages share one item, "Audit".
 pub(super) fn places(here: Option<NavItem>, links: LinkStyle) -> Markup {
     let is_here = |place: NavItem| {
         here.is_some_and(|here| here == place || (here.is_audit() && place.is_audit()))

@@ -1,27 +1,27 @@
-//! Long lists, a part at a time.
+//! Pagination of long lists.
 
 use maud::{Markup, html};
 
-/// A part of a list, and where its neighbours are.
+/// One page of a list, with links to other pages.
 #[derive(Debug)]
 pub struct ListPage<'a, T> {
-    /// The part.
+    /// The items on this page.
     pub shown: &'a [T],
-    /// The place of the first part, if it is another one.
+    /// The URL of the first page, unless this is the first page.
     pub back: Option<String>,
-    /// The place of the next part, if there is one.
+    /// The URL of the next page, if there is one.
     pub on: Option<String>,
 }
 
 impl<T> ListPage<'_, T> {
-    /// Leads to the neighbours, `what` they are.
+    /// The links to the first and next pages. `what` labels them for screen readers.
     #[must_use]
     pub fn steps(&self, what: &str) -> Markup {
         steps(what, ("← First", &self.back), ("More →", &self.on))
     }
 }
 
-/// Two ways to go on, each with its name.
+/// A back link and a forward link, each given as a label and a URL. A link without a URL is shown as plain text.
 pub(super) fn steps(
     what: &str,
     back: (&str, &Option<String>),

@@ -13,7 +13,7 @@ pub fn login_to(board: Option<&str>, problem: Option<&str>, to: &str) -> Markup 
     html! { div.alone { (parts::title(&title, &html! {})) (login(problem, to)) } }
 }
 
-/// The body of the login page; `to` is where its reader wants to go.
+/// The body of the login page. `to` is the path to open after logging in.
 #[must_use]
 pub fn login(problem: Option<&str>, to: &str) -> Markup {
     html! {

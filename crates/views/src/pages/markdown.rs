@@ -1,17 +1,18 @@
 //! The case for a proposal, in the Markdown that its author wrote.
 //!
-//! Paragraphs, lists, tables, quotations, code, emphasis and links are shown. Anything else is text: HTML, and pictures, which would
-//! be fetched from elsewhere. A link always says where it leads.
+//! Paragraphs, lists, tables, quotations, code, emphasis and links are rendered. HTML is shown as text, and images as
+//! links, because they would be fetched from elsewhere. A link always shows its URL.
 
 use maud::{Markup, PreEscaped, html};
 use pulldown_cmark::{Event, Options, Parser, Tag, TagEnd};
 
 use crate::text::{escaped, escaped_lines};
 
-/// Text as markup.
+/// Renders Markdown as HTML, escaping all of the author's text.
 pub(crate) fn markdown(text: &str) -> Markup {
     let (mut out, mut targets) = (String::new(), Vec::new());
     let mut cell = "td";
+
     for event in Parser::new_ext(text, Options::ENABLE_TABLES) {
         match event {
             Event::Start(Tag::TableHead) => {
@@ -41,7 +42,7 @@ pub(crate) fn markdown(text: &str) -> Markup {
             Event::Code(text) => out += &html! { code { (escaped(&text)) } }.into_string(),
             Event::Text(text) | Event::Html(text) | Event::InlineHtml(text) => {
                 out += &html! { (escaped_lines(&text).join("\n")) }.into_string();
-                // Code has lines of its own.
+                // Keep the final line break, which separates the lines of a code block.
                 if text.ends_with('\n') {
                     out.push('\n');
                 }
@@ -49,10 +50,11 @@ pub(crate) fn markdown(text: &str) -> Markup {
             _ => {}
         }
     }
+
     PreEscaped(out)
 }
 
-/// Its words on one line, for an excerpt. Headings are left out.
+/// The words of a Markdown text on one line, for an excerpt. Headings are left out.
 pub(crate) fn plain_text(text: &str) -> String {
     let mut out = String::new();
     let mut is_heading = false;
@@ -72,7 +74,7 @@ pub(crate) fn plain_text(text: &str) -> String {
     Vec::from_iter(out.split_whitespace()).join(" ")
 }
 
-/// The beginning or end of an element; nothing for what is shown as text.
+/// An element's opening tag, or its closing tag if `slash` is "/". Empty for elements that are shown as plain text.
 fn element(tag: TagEnd, slash: &str) -> String {
     let name = match tag {
         TagEnd::Heading(_) if slash.is_empty() => "p class=\"heading\"",
@@ -96,13 +98,14 @@ pub(super) fn address(target: &str) -> Markup {
     link(&html! { (escaped(target)) }.into_string(), target)
 }
 
-/// Words that are markup, and the place where they lead. Only addresses of the web can be followed.
+/// Renders `words`, which are already HTML, followed by the target URL. Only HTTP and HTTPS URLs are clickable.
 fn link(words: &str, target: &str) -> Markup {
     let shown = escaped(target);
     let is_web = ["https://", "http://"]
         .iter()
         .any(|it| target.starts_with(it));
     let says_it = words == html! { (shown) }.into_string();
+
     html! {
         @if !says_it { (PreEscaped(words)) " (" }
         @if is_web { a href=(target) rel="noreferrer" { (shown) } } @else { (shown) }

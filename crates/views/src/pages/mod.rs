@@ -1,15 +1,15 @@
-//! A ledger as pages for people: for auditors, without a server, a script or a network.
+//! Renders a ledger as HTML pages, which an auditor can read without a server, a script or a network.
 //!
-//! Every page is a pure function from views to markup. [`file()`] puts all of them into one file that can
-//! lie in a folder of evidence: links are anchors, style and script are part of it, and its content
-//! security policy allows nothing else. With [`LinkStyle::Paths`] the same pages are served one by one, each in
-//! a [`PageShell`], and long lists are [cut](lists).
+//! Every page is a pure function from views to markup. [`file()`] puts all of them into one file that can be archived
+//! as evidence: links are anchors, the style and script are inline, and its content security policy allows nothing
+//! else. With [`LinkStyle::Paths`] the same pages are served one by one, each in a [`PageShell`], and long lists are
+//! [paginated](lists).
 //!
 //! The pages work without JavaScript. With it, the reader's browser computes every hash itself: see
 //! [`verify`].
 //!
-//! Text from the ledger is never markup here, whatever stands in it: `maud` escapes it, and what would be
-//! invisible or turn the direction of writing is written as its number.
+//! Text from the ledger is never treated as HTML: `maud` escapes it, and characters that are invisible or change the
+//! writing direction are shown as their code points.
 
 #[doc(hidden)]
 pub mod agenda;

@@ -8,7 +8,7 @@ use super::parts;
 use crate::wording::model_files::{SHOWN_FILES, WRONG_LIST, first_names, heading};
 use althing::model_files::{ModelContents, ModelFiles, PARAMETER, ProposedFiles};
 
-/// Every file of each folder. A long list is folded.
+/// Every file of each folder. A long list is collapsed.
 pub(super) fn all(models: &[ModelFiles]) -> Markup {
     html! {
         @for model in models {
@@ -31,10 +31,10 @@ pub(super) fn all(models: &[ModelFiles]) -> Markup {
     }
 }
 
-/// The lists that a proposal itself carries, for a page that knows nothing else, and has no other warnings.
+/// The file lists in the proposal itself, with a warning if one is wrong. For pages that have only the proposal.
 pub(super) fn stated(proposed: &ProposedFiles) -> Markup {
     let mut models = proposed.files.clone();
-    // An earlier proposal may list the others.
+    // Skip digests without a file list here, because an earlier proposal may have listed their files.
     models.retain(|model| matches!(model.contents, ModelContents::Folder { .. }));
     html! {
         @if proposed.has_wrong_list { p.notice.bad { (WRONG_LIST) } }

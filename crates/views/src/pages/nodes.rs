@@ -10,7 +10,7 @@ use crate::nodes::{NodeList, NodeView};
 use althing::values::slug::Slug;
 use althing::{Digest, ProposalKind};
 
-/// The page: the members, those who left, and what the group should know about itself.
+/// The page: the members, warnings about the group's weights and policy, and the former members.
 #[must_use]
 pub fn page(members: &NodeList, links: LinkStyle) -> Markup {
     let have_equal_votes = members.nodes.iter().all(|member| member.weight == 1);
@@ -28,7 +28,7 @@ pub fn page(members: &NodeList, links: LinkStyle) -> Markup {
     }
 }
 
-/// A member in one row, which opens to show the rest. A warning stays outside the fold.
+/// A member's row, which expands to show the details. Evidence against the member is always visible.
 fn row(view: &NodeView, have_equal_votes: bool, links: LinkStyle) -> Markup {
     let roles: Vec<&str> = view.roles.iter().map(Slug::as_str).collect();
     html! {

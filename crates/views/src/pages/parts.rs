@@ -1,4 +1,4 @@
-//! Parts that all pages are made of: text from the ledger, times, hashes, words about a state.
+//! Building blocks for all pages: text from the ledger, times, hashes and status badges.
 
 use maud::{Markup, PreEscaped, html};
 
@@ -14,7 +14,7 @@ use althing::rules::preview::Preview;
 use althing::values::display_text;
 use althing::{Digest, ProposalStatus, Timestamp};
 
-/// A line of text from the ledger: no character of it moves another one, or is invisible.
+/// A line of text from the ledger, escaped and isolated so that no character is invisible or reorders other text.
 pub fn said(text: &str) -> Markup {
     html! { bdi { (escaped(text)) } }
 }
@@ -30,7 +30,7 @@ pub fn prose(text: &str) -> Markup {
     }
 }
 
-/// A hash, whole.
+/// A hash, in full.
 pub fn hash(digest: &Digest) -> Markup {
     html! { code.hash { (digest) } }
 }
@@ -52,7 +52,7 @@ pub fn utc(at: Timestamp) -> Markup {
     html! { time.utc datetime=(at) { (words::moment(at)) } }
 }
 
-/// A page's title, and what stands beside it, such as a badge or buttons.
+/// A page's title, with a badge, buttons or other markup next to it.
 pub fn title(text: &str, beside: &Markup) -> Markup {
     html! { div.title { h2 #title { (said(text)) } (beside) } }
 }
@@ -67,7 +67,7 @@ pub fn state(tone: &str, icon: Icon, heading: &str, text: &Markup) -> Markup {
     html! { p class={ "state " (tone) } { (icon) span { strong { (heading) } " " (text) } } }
 }
 
-/// A row of a `div.cards.alerts`. The `buttons` stand beside its text.
+/// A row of a `div.cards.alerts`. The `buttons` are shown next to its text.
 pub fn alert(text: &Markup, buttons: &Markup) -> Markup {
     html! { div.row { span.symbol.bad { (Icon::Warning) } div { (text) } (buttons) } }
 }
@@ -82,22 +82,22 @@ pub fn marked(tone: &str, icon: Icon, word: &str) -> Markup {
     html! { span class={ "badge " (tone) } { (icon) (word) } }
 }
 
-/// A member by its name, leading to what is known of it.
+/// A member's name, linked to their details.
 pub(super) fn node(node: &NodeName, links: LinkStyle) -> Markup {
     html! { a href=(links.node(node.id)) { (said(&node.name)) } }
 }
 
-/// An entry by its number.
+/// An entry's number, linked to the entry.
 pub(super) fn entry(seq: u64, links: LinkStyle) -> Markup {
     html! { a href=(links.entry(seq)) { "entry " (seq) } }
 }
 
-/// A word about how something stands; the colour says nothing that the word does not.
+/// A status badge. Its colour only repeats what the word says.
 pub fn badge(class: &str, word: &str) -> Markup {
     html! { span class={ "badge " (class) } { (word) } }
 }
 
-/// The place of a proposal in its life.
+/// The badge for a proposal's status.
 pub fn status(status: ProposalStatus) -> Markup {
     let class = match status {
         ProposalStatus::Passed => "good",
@@ -108,7 +108,7 @@ pub fn status(status: ProposalStatus) -> Markup {
     badge(class, status.name())
 }
 
-/// The answer that a grant leads to.
+/// The badge for the result of checking a grant.
 pub(super) fn grant_status(status: CheckReason) -> Markup {
     named_grant_status(status, status.name())
 }
@@ -122,7 +122,7 @@ pub(super) fn named_grant_status(status: CheckReason, name: &str) -> Markup {
     badge(class, &name.replace('-', " "))
 }
 
-/// Forms that people may want to fill in now. A single file has none.
+/// Links to proposal forms. An exported file has none, because the forms need a server.
 pub fn proposable(forms: &[(&str, ProposalForm)], links: LinkStyle) -> Markup {
     html! {
         @if links == LinkStyle::Paths && !forms.is_empty() {
@@ -131,7 +131,7 @@ pub fn proposable(forms: &[(&str, ProposalForm)], links: LinkStyle) -> Markup {
     }
 }
 
-/// Everything that an action changes, from today to then.
+/// An action's warnings, and a table of the values that it changes, before and after.
 pub fn changes(preview: &Preview) -> Markup {
     html! {
         @for warning in &preview.warnings { p.notice.open { (warning) } }
@@ -157,8 +157,8 @@ pub(super) fn change_table(preview: &Preview) -> Markup {
     }
 }
 
-/// A line of a ledger, so that a script finds its very bytes again: whatever can't be seen, or moves
-/// what can, stands as its number in an element of its own.
+/// A stored ledger line, rendered so that a script can recover its exact bytes. Each character that is invisible or
+/// reorders text is written as a Unicode escape in its own element.
 pub(super) fn raw(text: &str) -> Markup {
     let mut out = String::with_capacity(text.len() + text.len() / 16);
     for c in text.chars() {

@@ -1,4 +1,4 @@
-//! The page of an error: what went wrong, and the ways back.
+//! The error page: what went wrong, and links to go back or try again.
 
 use maud::{Markup, html};
 
@@ -78,7 +78,7 @@ pub fn problem(status: u16, code: &str, detail: &str, hint: Option<&str>) -> Mar
     ProblemPage::new(status, code, detail, hint).card()
 }
 
-/// Error messages begin in lower case, and most have no full stop.
+/// Turns an error message into a sentence. Messages begin in lower case, and most have no full stop.
 fn sentence(message: &str) -> Markup {
     html! { (parts::prose(&capitalized(message))) @if !message.ends_with(['.', '?', '!']) { "." } }
 }

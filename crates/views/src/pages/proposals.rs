@@ -1,4 +1,4 @@
-//! Proposals: the list, and each with what it does, its votes and its end.
+//! The list of proposals, and each proposal's effect, votes and outcome.
 
 use maud::{Markup, html};
 
@@ -13,7 +13,7 @@ use crate::proposals::{ProposalSummary, ProposalView};
 
 use althing::ProposalStatus;
 
-/// With more proposals than this, those that are over are folded.
+/// With more proposals than this, those that have ended are collapsed.
 const UNFOLDED: usize = 12;
 
 /// All proposals.
@@ -35,7 +35,7 @@ pub fn page(proposals: &[ProposalView], links: LinkStyle) -> Markup {
     }
 }
 
-/// The list of a server: some of the proposals, the newest first, and where others are.
+/// One page of a server's list of proposals, newest first, with a status filter and links to other pages.
 #[must_use]
 pub fn cut(
     cut: &ListPage<'_, ProposalSummary>,
@@ -43,6 +43,7 @@ pub fn cut(
     links: LinkStyle,
 ) -> Markup {
     let page = links.place(NavItem::Proposals);
+
     html! {
         p.propose { a href="/propose" { "Propose something" } }
         form.filters method="get" action=(page) aria-label="Filters" {
@@ -55,6 +56,7 @@ pub fn cut(
             span.do { button type="submit" { "Show" } " "
                 @if wanted.is_some() { a href=(page) { "Everything" } } }
         }
+
         @match (cut.shown.is_empty(), wanted) {
             (true, None) => p { "Nothing has been proposed yet." },
             (true, Some(status)) => p { "No proposal is " (status) "." },

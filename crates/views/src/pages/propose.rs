@@ -59,18 +59,18 @@ pub fn kinds() -> Markup {
     }
 }
 
-/// A form that somebody fills in, and what is known of it by now.
+/// A proposal form that is being filled in, with the result of checking its draft.
 #[derive(Debug)]
 pub struct ProposalDesk<'a> {
     form: &'a ProposalForm,
     /// The form as it is signed.
     dated: ProposalForm,
     inputs: Markup,
-    /// The draft, or what is wrong with it; none where nothing was filled in.
+    /// The draft, or what is wrong with it. `None` until the form has its title and any limit that it needs.
     draft: Option<Result<CheckedDraft, String>>,
 }
 
-/// A draft that the rules take.
+/// A draft that the rules accept.
 #[derive(Debug)]
 struct CheckedDraft {
     preview: Preview,
@@ -84,7 +84,7 @@ struct CheckedDraft {
 }
 
 impl<'a> ProposalDesk<'a> {
-    /// The form, and its draft held against the rules.
+    /// Builds the form, and checks its draft against the rules.
     #[must_use]
     pub fn of(
         state: &SettledState<'_>,
@@ -104,7 +104,7 @@ impl<'a> ProposalDesk<'a> {
         })
     }
 
-    /// As [`of`](Self::of), at an installation: `plan` gives the draft's plan, or the reason why it is refused.
+    /// Like [`of`](Self::of), but checked by an installation: `plan` returns the draft's plan, or why it is refused.
     #[doc(hidden)]
     #[must_use]
     pub fn planned(
@@ -141,28 +141,31 @@ impl<'a> ProposalDesk<'a> {
                 .drafts_at(state, state.at)
                 .map_err(|problem| problem.to_string())?;
             let (first, others) = drafts.split_first().ok_or("there is nothing to propose")?;
+
             let mut checked = check(first)?;
             for other in others {
                 checked.signing.propose(other);
                 checked.votes += 1;
             }
+
             checked.preview.warnings.extend(form.remarks());
             Ok(checked)
         };
+
         Self {
             form,
             inputs: inputs::form(state, names, form),
-            // A template that was just opened has yet to get its title, or its limit.
+            // Don't check a template that was just opened, and still lacks its title or its limit.
             draft: (!form.value("title").is_empty() && !form.awaits_limit(state)).then(draft),
             dated,
         }
     }
 }
 
-/// Asks the rules and the guards whether `proposer`, or else anybody, can propose a draft.
+/// Checks that the rules and guards let `proposer` propose a draft. With `None`, any one member is enough.
 ///
 /// # Errors
-/// The reason why not, for people.
+/// The reason for the refusal, worded for the user.
 #[doc(hidden)]
 pub fn check(
     state: &SettledState<'_>,
@@ -178,6 +181,7 @@ pub fn check(
         }
     }
     found?;
+
     UseIndex::of(state).check_up_to_date(draft, state.at)?;
     Hazard::check_draft(state, &draft.action, &draft.parameters)
         .map_err(|refusal| format!("{refusal}: {}.", refusal.hint))
@@ -199,7 +203,7 @@ pub fn describe(
     })
 }
 
-/// `warnings` gets the names as they would be with the draft.
+/// Describes a draft. The `warnings` callback is given names that include the name that the draft proposes.
 fn describe_with(
     state: &SettledState<'_>,
     known: &Names<'_>,
@@ -243,6 +247,7 @@ impl CheckedDraft {
             it.content.action == draft.action
                 && system_name(&it.content.parameters) == system_name(&draft.parameters)
         });
+
         Self {
             preview,
             votes: 1,
@@ -283,7 +288,7 @@ fn proposal_by(
     judged.map(drop).map_err(|refusal| refusal.to_string())
 }
 
-/// The page.
+/// The page: the form, with the draft's preview or the problem with it.
 #[must_use]
 pub fn page(desk: &ProposalDesk<'_>) -> Markup {
     html! {
@@ -309,6 +314,7 @@ fn checked(desk: &ProposalDesk<'_>, draft: &CheckedDraft) -> Markup {
         @for (name, value) in form.pairs() { input type="hidden" name=(name) value=(value); }
         @if !draft.signing.is_for_secretary() { p { label { input type="checkbox" name="approve" checked; " Also vote for it" } } }
     };
+
     html! {
         section.ballot aria-labelledby="preview" {
             p.label { "If it passes" }
@@ -322,11 +328,13 @@ fn checked(desk: &ProposalDesk<'_>, draft: &CheckedDraft) -> Markup {
             }
             (parts::changes(&draft.preview))
             (draft.case)
+
             @if let Some(same) = draft.same {
                 p.notice.open { "The same thing has been proposed already: " a href=(LinkStyle::Paths.proposal(same)) { "go to that vote" } "." }
             }
             p.label { "It needs" }
             ul.plain { @for need in &draft.needs { li { (need) } } }
+
             @if draft.signing.is_for_secretary() {
                 (Signing::hand_over("/drafts/proposal", &html! { input type="hidden" name="kind" value=(form.kind); (fields) }))
             } @else {

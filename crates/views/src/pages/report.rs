@@ -33,7 +33,7 @@ use althing::{Action, ProposalId, ProposalStatus, Subject, Timestamp};
 #[derive(Debug, Clone, Copy)]
 pub struct Period {
     pub first: Timestamp,
-    /// The last instant that belongs to it.
+    /// The last instant of the period, inclusive.
     pub last: Timestamp,
 }
 
@@ -76,9 +76,9 @@ pub struct Report<'a> {
     pub integrity: Option<Integrity>,
     /// What the members have confirmed of each stop in the period.
     pub outcomes: BTreeMap<ProposalId, GroupOutcome>,
-    /// The uses that have ended in the period, where nothing is known to enforce that.
+    /// The uses that ended in the period, where no software is known to enforce the ending.
     pub unenforced: Vec<StoppedUse>,
-    /// The same for the stops of any period that are still in force.
+    /// The unenforced stops that are still in force, from any period.
     pub unenforced_now: Vec<StoppedUse>,
 }
 
@@ -124,10 +124,12 @@ impl Report<'_> {
         let mut decided: Vec<Decided<'_>> =
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
         decided.order_by(|(at, _)| *at);
+
         let mut systems = by_use(self.authorizer, &self.names, self.uses.as_ref(), last, None);
         mark_running(&mut systems, &self.unenforced_now, last);
         sort(state, &mut systems, "name", false);
         let settled = SettledState::of(self.authorizer);
+
         html! {
             div.report {
                 p { "Made on " (parts::utc(self.authorizer.now())) ". All times are UTC." }
@@ -135,30 +137,38 @@ impl Report<'_> {
                 @for problem in self.integrity.iter().flat_map(|it| it.failure.iter().chain(&it.warnings)) {
                     p.notice.bad { strong { "Warning: " } (escaped(problem)) "." }
                 }
+
                 h3 { "Summary" }
                 (self.summary(&systems, &decided))
+
                 h3 { "Members" }
                 (self.members(&decided))
+
                 h3 { "Inventory on " (parts::day(last)) }
                 (table(state, &self.names, &systems))
+
                 h3 { "Decisions" }
                 @if decided.is_empty() { p { "None in this period." } } @else {
                     p.quiet { (NOT_ENFORCED) }
                     div.cards.decided { @for (_, proposal) in &decided { article { (Card::of(&settled, &self.names, proposal).complete()) } } }
                 }
+
                 h3 { "Stops and other endings" }
                 (listed("Stops and other endings", &["System", "Proposed", "Decided", "Time to decide", "Time to stop", "Calls denied"], &self.stops(&decided)))
                 @if self.names.may_have_software() && !self.outcomes.is_empty() {
                     p.quiet { "Time to stop runs from the decision's entry in the history until the last enforcement point had ended. It comes from the members' signed confirmations, whose signatures were verified for this report. They show what each member signed, not that it is true." }
                     p.quiet { "A confirmation is limited in the same way as a receipt. " (COVERAGE) }
                 }
+
                 h3 { "Use" }
                 @match &self.uses {
                     Some(uses) => (usage(uses, &self.names, self.period)),
                     None if self.integrity.is_some() => p.notice.bad { "Use is not included, because the records fail verification." },
                     None => p.notice.open { "Use is not included: your login can't read this server's records." },
                 }
+
                 @if let Some(integrity) = &self.integrity { (super::completeness::section(integrity)) }
+
                 h3 { "Verifying this report" }
                 (self.head())
             }
@@ -174,14 +184,17 @@ impl Report<'_> {
             Action::EmergencyFreeze { .. } => Some("frozen"),
             action => action.revokes().map(|_| "revoked"),
         });
+
         let statuses = systems.iter().map(|system| system.status.name());
         let outcomes = decided
             .iter()
             .map(|(_, proposal)| Outcome::of(proposal).name());
+
         let failed = decided
             .iter()
             .filter(|(_, vote)| has_failed(self.authorizer.state(), vote));
         let failed = Vec::from_iter(failed.map(|(_, vote)| self.names.vote(vote)));
+
         let unconfirmed = self.outcomes.iter().filter(|(stop, outcome)| {
             lacks_confirmation(
                 outcome,
@@ -189,6 +202,7 @@ impl Report<'_> {
             )
         });
         let is_shared = systems.iter().any(|row| row.is_one_of_several);
+
         html! {
             dl.facts #summary {
                 dt { (if is_shared { "Uses" } else { "Systems" }) } dd { (counted(statuses)) }
@@ -209,12 +223,13 @@ impl Report<'_> {
         let members = members.filter(|(_, member)| {
             member.joined_at <= last && member.left_at.is_none_or(|left| left >= first)
         });
+
         let rows = html! {
             @for (node, member) in members {
                 @let seats = Vec::from_iter(decided.iter().filter_map(|(_, proposal)| proposal.electorate.get(&node)));
                 tr {
                     th scope="row" { (said(&self.names.person(node))) }
-                    // Weights change, so this is the one that they last voted with.
+                    // Weights change, so show the member's weight in the last decision that they could vote on.
                     td { (seats.last().map_or(member.weight, |seat| seat.weight)) }
                     td { (parts::day(member.joined_at)) }
                     td { @if let Some(left) = member.left_at.filter(|left| *left <= last) { (parts::day(left)) } }
@@ -222,6 +237,7 @@ impl Report<'_> {
                 }
             }
         };
+
         listed(
             "Members",
             &["Member", "Votes", "Joined", "Left", "Voted on"],
@@ -282,6 +298,7 @@ impl Report<'_> {
                 ),
                 _ => continue,
             };
+
             let undoes = |later: &Action| match (later, later.grants()) {
                 (Action::LiftFreeze { target: lifted }, _) => {
                     action.revokes().is_none() && *lifted == target
@@ -295,13 +312,14 @@ impl Report<'_> {
                 later.status == ProposalStatus::Passed && undoes(&later.content.action)
             });
             let end = undone.map_or(end, |(undone, _)| end.min(*undone));
+
             let denied = self.denied(|subject| target.covers(subject), at, end);
             rows.push(html! {
                 tr {
                     th scope="row" {
                         @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.vote(proposal))) }
                         small { (cause) }
-                        // Receipts and logs name the system by this.
+                        // Receipts and logs refer to the system by this identifier.
                         details.terms { summary { "Identifier" } small { (target) } }
                     }
                     td { (parts::time(proposal.opened_at)) }
@@ -312,9 +330,11 @@ impl Report<'_> {
                 }
             });
         }
+
         let others = self.unenforced.iter();
         let mut others = Vec::from_iter(others.filter(|one| !one.cause.is_stop()));
         others.order_by(|one| one.decided_at);
+
         html! {
             @for row in rows { (row) }
             @for one in others { (self.other_ending(one)) }
@@ -324,7 +344,7 @@ impl Report<'_> {
     /// The row of a use that has ended without a freeze or revocation, and that someone has to switch off.
     fn other_ending(&self, one: &StoppedUse) -> Markup {
         let found = &one.stopped;
-        // The vote on an approval that ran out did not decide its end.
+        // An expired approval has no proposal time, because no vote decided to end it.
         let vote = self.authorizer.state().proposals.get(one.decision);
         let proposed_at = match vote {
             Some(vote) if found.grants.is_empty() => Some(vote.opened_at),
@@ -346,7 +366,7 @@ impl Report<'_> {
         }
     }
 
-    /// What machines have confirmed of a stop, and which of its uses none of them is known to enforce.
+    /// The members' confirmations of a stop, and the stopped uses that no software is known to enforce.
     fn enforcement(&self, stop: &ProposalState) -> Markup {
         let by_hand = Vec::from_iter(self.unenforced.iter().filter(|one| one.decision == stop.id));
         let confirmed = self.outcomes.get(&stop.id).and_then(|outcome| {
@@ -409,6 +429,7 @@ fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
         *all += reasons.values().sum::<u64>();
         *denied += denied_of(reasons).values().sum::<u64>();
     }
+
     let days = std::iter::successors(by_day.keys().next().copied(), |day| {
         Some(day.saturating_add(Seconds::DAY))
     });
@@ -422,16 +443,19 @@ fn usage(uses: &UseCounts, names: &Names<'_>, period: Period) -> Markup {
         }
     });
     let days: Vec<_> = days.collect();
+
     let (all, denied) = by_day
         .values()
         .fold((0, 0), |sum, day| (sum.0 + day.0, sum.1 + day.1));
     let summary = format!("Recorded uses: {all}. Not allowed: {denied}.");
+
     let rows = html! {
         @for (name, used) in &uses.names {
             @let reasons = sum(used.days.values());
             tr { th scope="row" { (said(&names.system(&name.name))) } td { (reasons.values().sum::<u64>()) } td { (by_reason(&denied_of(&reasons), "approval")) } }
         }
     };
+
     html! {
         p { strong { (summary) } " These come from this installation's records; other members keep their own." }
         @if all > 0 {

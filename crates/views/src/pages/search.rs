@@ -1,4 +1,4 @@
-//! Everything that was found, with the matching words marked.
+//! The search results, with the matching words highlighted.
 
 use maud::{Markup, html};
 
@@ -10,13 +10,13 @@ use crate::text::{escaped, plural};
 use crate::wording::effect::Effect;
 use crate::wording::words::capitalized;
 
-/// The page.
+/// The page of results for the query `text`.
 #[must_use]
 pub fn page(text: &str, found: &[FoundItem]) -> Markup {
     results(text, &Vec::from_iter(found.iter().cloned().map(Hit::from)))
 }
 
-/// As [`page`], with the passages that each result was found by.
+/// Like [`page`], but with the passages that matched.
 #[doc(hidden)]
 #[must_use]
 pub fn results(text: &str, hits: &[Hit]) -> Markup {

@@ -1,4 +1,4 @@
-//! The frame of a page of a server: head, navigation, and the way to the same as JSON.
+//! The layout around every served page: the head, the navigation, and the link to the page's data as JSON.
 
 use maud::{DOCTYPE, Markup, html};
 
@@ -8,36 +8,36 @@ use super::parts;
 use crate::text::escaped;
 use althing::Timestamp;
 
-/// The ledger, in the head of every page.
+/// The ledger's details for a page's header and footer.
 #[derive(Debug, Clone, Copy)]
 pub struct LedgerHeading<'a> {
-    /// Its name.
+    /// The group's name.
     pub name: &'a str,
-    /// Number of entries that it has.
+    /// The number of entries.
     pub entries: u64,
-    /// The time of what the page shows.
+    /// The time that the page's content is for.
     pub at: Timestamp,
 }
 
 /// The frame of a page.
 #[derive(Debug, Clone)]
 pub struct PageShell<'a> {
-    /// The ledger, where anything is to be told of it.
+    /// The ledger's details. With `None`, the page shows neither them nor the navigation.
     pub ledger: Option<LedgerHeading<'a>>,
     /// The page's title.
     pub title: &'a str,
-    /// The page that it is, or belongs to.
+    /// The navigation item that the page belongs to.
     pub place: Option<NavItem>,
-    /// The place of the same as JSON.
+    /// The URL of this page's data as JSON.
     pub twin: Option<String>,
-    /// True if the reader can leave: has logged in.
+    /// Whether the reader has logged in, and so is offered "Log out".
     pub can_leave: bool,
     /// The paths of style, script and icon.
     pub assets: [&'a str; 3],
 }
 
-/// The content security policy of a served page: the server's own files, and where it `fetches` what it
-/// verifies, the server's own answers.
+/// The content security policy of a served page. It allows only the server's own files. If the page `fetches` data to
+/// verify, it also allows requests to the server.
 #[must_use]
 pub const fn content_security_policy(fetches: bool) -> &'static str {
     macro_rules! policy {
@@ -57,7 +57,7 @@ pub const fn content_security_policy(fetches: bool) -> &'static str {
     }
 }
 
-/// A page of a server.
+/// Renders a complete served page, with the shell's title above `body`.
 #[must_use]
 pub fn served(shell: &PageShell<'_>, body: &Markup) -> String {
     served_to(&Reader::default(), shell, &titled(shell, body))
@@ -75,7 +75,7 @@ pub fn titled(shell: &PageShell<'_>, body: &Markup) -> Markup {
     }
 }
 
-/// What the frame tells one reader.
+/// The parts of the frame that depend on the reader.
 #[doc(hidden)]
 #[derive(Default)]
 pub struct Reader {
@@ -125,6 +125,7 @@ fn footer(shell: &PageShell<'_>) -> Markup {
     let Some(ledger) = &shell.ledger else {
         return html! { footer { p { (served_by) } } };
     };
+
     html! {
         footer {
             p {
@@ -161,7 +162,7 @@ fn head(name: &str, shell: &PageShell<'_>) -> Markup {
 }
 
 fn header(name: &str, shell: &PageShell<'_>, reader: &Reader) -> Markup {
-    /// The longest name that shares a phone's line with the reader's name.
+    /// The longest board name that fits on one line with the reader's name on a phone.
     const SHORT_NAME: usize = 17;
 
     html! {

@@ -16,7 +16,7 @@ use althing::{Digest, LedgerId, NodeId, Subject};
 pub struct ServerSigner {
     /// The member.
     pub node: NodeId,
-    /// True if the reader has logged in as somebody who may have it sign.
+    /// Whether the reader is logged in with permission to have the server sign.
     pub is_reader: bool,
 }
 
@@ -30,11 +30,11 @@ pub struct Signing {
     members: BTreeMap<Digest, NodeId>,
     /// Proposals without their proposer and time.
     proposals: Vec<Value>,
-    /// The path that has the proposals instead, if they are too long for a page.
+    /// The path to fetch the proposals from, if they are too long to include in the page.
     pub proposals_from: Option<String>,
     /// A subject to block on this server as well.
     pub block: Option<Subject>,
-    /// The entries that the page knows.
+    /// The number of ledger entries when the page was rendered.
     #[serde(skip)]
     entries: u64,
     #[serde(skip)]
@@ -61,7 +61,7 @@ impl Signing {
         }
     }
 
-    /// For a reader who has no vote, and so can't sign.
+    /// Marks the reader as the secretary, who has no vote and so can't sign.
     #[must_use]
     pub const fn for_secretary(mut self, is_secretary: bool) -> Self {
         self.is_for_secretary = is_secretary;
@@ -199,7 +199,8 @@ fn signed_file() -> Markup {
     }
 }
 
-/// A draft in the fragment stays a fragment, which the login page passes on.
+/// The login link that returns to `to`. A fragment, which may hold a draft, stays a fragment, and the login page passes
+/// it on.
 fn login_link(to: &str) -> String {
     let (path, fragment) = to.split_at(to.find('#').unwrap_or(to.len()));
     links::query("/login", [("to", path)]) + fragment

@@ -1,4 +1,4 @@
-//! One system's timeline, as its page and the calendar tell it.
+//! One system's timeline, worded for its page and for the calendar.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +30,7 @@ use althing::values::order::OrderBy as _;
 use althing::{Action, GrantId, GrantKind, Subject, Timestamp};
 
 const REASON_CHARS: usize = 300;
-/// The events in each list. The search finds the earlier decisions.
+/// The maximum number of events in each list. Earlier decisions can be found by searching.
 const MOST: usize = 25;
 
 /// An event in a few words, which stay true after it has happened.
@@ -53,7 +53,7 @@ pub fn caption(timeline: &Timeline<'_>, names: &Names<'_>, event: &Event<'_>) ->
     }
 }
 
-/// Whether a vote would approve this use. One that was never approved goes by its name.
+/// Whether a vote would approve this use. A use that was never approved is matched by name.
 pub(crate) fn is_proposal_for(names: &Names<'_>, vote: &ProposalState, own: &Use) -> bool {
     match names.use_of_vote(vote) {
         Some(found) => found.id == own.id,
@@ -73,12 +73,13 @@ fn concerns(timeline: &Timeline<'_>, names: &Names<'_>, own: &Use, event: &Event
         return live.iter().any(|grant| names.is_grant_of(own, grant.id));
     }
     if system_of(action).is_some_and(|subject| *subject != own.subject) {
-        // It is about an agent that delegates to this one.
+        // The event is about an agent that delegates to this system.
         return true;
     }
     if action.grants().is_some() {
         return is_proposal_for(names, vote, own);
     }
+
     match names.use_of_vote(vote) {
         Some(found) => found.id == own.id,
         None => {
@@ -96,11 +97,11 @@ pub struct Story<'a> {
     subject: &'a Subject,
     events: Vec<Event<'a>>,
     only: Option<Use>,
-    /// Includes the grants of one use, also those that open votes will issue. `None` for a whole system.
+    /// The ids of the use's proposals, and so of its grants, including future grants. `None` for a whole system.
     own_grants: Option<BTreeSet<GrantId>>,
-    /// The group's decisions alone, which the history consists of.
+    /// The standings from the group's decisions alone, which the history shows.
     decided: Standings<'a>,
-    /// What holds at this installation, past and future.
+    /// The standings at this installation, past and future, including its own denials.
     here: Standings<'a>,
 }
 
@@ -118,6 +119,7 @@ impl<'a> Story<'a> {
             events.retain(|event| concerns(timeline, names, only, event));
             own_grants = Some(events.iter().map(|event| event.proposal.id).collect());
         }
+
         Self {
             state,
             names,
@@ -143,7 +145,7 @@ impl<'a> Story<'a> {
         live
     }
 
-    /// Its freezes and failed reviews.
+    /// The system's alarms, such as freezes and failed reviews.
     pub fn alarms(&self) -> Vec<Notice> {
         let mut alarms = self
             .timeline
@@ -158,7 +160,7 @@ impl<'a> Story<'a> {
         alarms
     }
 
-    /// What held just before an event and what holds after it, if they differ.
+    /// The standings just before and after an event, if they differ.
     fn transition(&self, standings: &Standings<'_>, event: &Event<'_>) -> Option<[DayStanding; 2]> {
         let can_change = match event.kind {
             EventKind::VoteEnds(outcome) => outcome == Outcome::Passed,
@@ -174,13 +176,13 @@ impl<'a> Story<'a> {
         (before != after).then_some([before, after])
     }
 
-    /// What a past event changed for the whole group.
+    /// The group-wide standing after a past event, if the event changed it.
     fn change(&self, event: &Event<'_>) -> Option<DayStanding> {
         self.transition(&self.decided, event)
             .map(|[_, after]| after)
     }
 
-    /// What holds here after an event that starts or stops the system. An approval during a freeze does neither.
+    /// The local standing after an event that starts or stops the system. An approval during a freeze does neither.
     fn start_or_stop(&self, event: &Event<'_>) -> Option<DayStanding> {
         let [before, after] = self.transition(&self.here, event)?;
         [before, after]
@@ -206,7 +208,7 @@ impl<'a> Story<'a> {
         })
     }
 
-    /// When it will next start or stop.
+    /// Says when the system will next start or stop.
     pub fn next_change(&self) -> Markup {
         let mut grants = KINDS
             .map(|kind| self.here.grant_ids(kind, self.subject))
@@ -215,6 +217,7 @@ impl<'a> Story<'a> {
         let next = self
             .here
             .next_change(&grants, self.state.at.max(self.state.now));
+
         html! {
             @if let Some(change) = next {
                 p.intro {
@@ -240,7 +243,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// When it was allowed and frozen, below its use by day if this installation has recorded any.
+    /// The chart of when the system was allowed or frozen, with its daily use if this installation has recorded any.
     pub fn figure(
         &self,
         kind: GrantKind,
@@ -280,7 +283,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// What has happened, the latest event first, below a `figure`. A `link` stands beside the heading.
+    /// The past events, latest first, below a `figure`. The `link` is shown next to the heading.
     pub fn history(&self, heading: &str, link: &Markup, figure: &Markup) -> Markup {
         let mut events = Vec::from_iter(self.events.iter().filter(|event| event.is_past));
         // A lost vote comes before whatever else happened at the instant of its defeat.
@@ -314,6 +317,7 @@ impl<'a> Story<'a> {
             EventKind::GrantExpires | EventKind::FreezeEnds => (Icon::Clock, "End"),
             EventKind::ReviewDue => (Icon::Calendar, "Review"),
         };
+
         let result = match self.start_or_stop(event) {
             Some(DayStanding::Authorized) if event.is_past => Some("it could run from then"),
             Some(DayStanding::Authorized) => Some("it may run from then"),
@@ -321,6 +325,7 @@ impl<'a> Story<'a> {
             Some(_) => Some("it must stop"),
             None => None,
         };
+
         html! {
             li {
                 span.verb { (icon) (word) }
@@ -343,13 +348,14 @@ impl<'a> Story<'a> {
             // The page names the system already.
             shown.label.tag = None;
         }
+
         let title = words::title_of(self.names, &vote.content);
         let brief = VoteBrief::of(vote);
         let objection = brief
             .objections()
             .map(|comment| comment.reason.as_str())
             .find(|reason| !reason.trim().is_empty());
-        // An approval's description is its whole case, which its own page shows.
+        // Show only objections to an approval. Its description is long, and is on the proposal's own page.
         let reason = match vote.content.action.grants() {
             Some(_) => objection,
             None => prevailing_reason(&brief).or(objection),
@@ -365,6 +371,7 @@ impl<'a> Story<'a> {
         let Count {
             approve, reject, ..
         } = Count::of(self.state, vote);
+
         html! {
             li {
                 (effect::verb(shown.verb, Outcome::of(vote)))

@@ -51,6 +51,7 @@ pub fn sort(state: &State, systems: &mut [System<'_>], column: &str, is_descendi
             "used" => system.last_use.map(date).unwrap_or_default(),
             _ => system.name().to_lowercase(),
         };
+
         let severity = RISKS
             .iter()
             .position(|risk| column == "risk" && text.starts_with(risk));
@@ -60,6 +61,7 @@ pub fn sort(state: &State, systems: &mut [System<'_>], column: &str, is_descendi
             text,
         )
     });
+
     if is_descending {
         systems.reverse();
     }
@@ -80,7 +82,7 @@ fn look(status: Status) -> (&'static str, Icon) {
     }
 }
 
-/// A status or a flag as a page says it.
+/// The label that pages show for a status or a flag.
 pub(crate) fn status_words(name: &str) -> String {
     if name == Status::Pending.name() {
         return "Being voted on".to_owned();
@@ -101,6 +103,7 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
         Some(ReviewProblem::Overdue) if system.status == Status::Approved => ("open", Icon::Clock),
         _ => look(system.status),
     };
+
     let mut text = match system.status {
         // A vote that can't pass stays open until its deadline, but is not what the reader has to act on.
         Status::Pending if system.may_be_running => "Not approved".to_owned(),
@@ -112,6 +115,7 @@ pub(crate) fn statuses(system: &System<'_>) -> Markup {
     if let (Status::Unregistered, Some(day)) = (system.status, system.last_use) {
         text += &format!(", used {}", words::day(day));
     }
+
     parts::marked(tone, icon, &text)
 }
 
@@ -142,7 +146,8 @@ fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
                 (effect::name(&label, None))
                 small {
                     (system_kind(system.kind))
-                    // The id leads to the voters, also where the decision is older than the report's period.
+                    // The id lets an auditor look up the voters, even if the decision is older than the report's
+                    // period.
                     @if let Some(decision) = system.decision { ", decision " (decision.id.short()) }
                 }
             }

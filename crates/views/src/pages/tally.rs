@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use crate::proposals::ProposalSummary;
 
-/// Up to this many votes, each has a segment of its own.
+/// Up to this many votes, each vote gets its own segment of the bar.
 const SEGMENTS: u64 = 9;
 
 /// The width of the bar, and of the gap between two segments, in thousandths.

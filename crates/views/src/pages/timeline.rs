@@ -1,4 +1,4 @@
-//! All entries, with filters that need no script: whole, or as a server shows them, page by page.
+//! The ledger's entries, with filters that need no script. An exported file has all of them, and a server paginates.
 
 use maud::{Markup, html};
 
@@ -12,7 +12,7 @@ use crate::timeline::{DamagedLine, HistoryEntry, TimelineRow};
 use althing::Timestamp;
 use althing::rules::event::OPERATIONS;
 
-/// Kinds of entries that can be hidden: the name in ids and classes, and what it is called.
+/// The groups of entries that the reader can hide: each group's name in HTML ids and classes, and its label.
 pub const GROUPS: [(&str, &str); 6] = [
     ("proposals", "Proposals and decisions"),
     ("ballots", "Votes"),
@@ -38,7 +38,7 @@ pub fn group(operation: &str) -> &'static str {
     }
 }
 
-/// What an entry of an operation is called.
+/// The label for an entry with this operation.
 fn label(operation: &str) -> &str {
     match operation {
         "ledger_created" => "Founding",
@@ -66,7 +66,7 @@ fn label(operation: &str) -> &str {
     }
 }
 
-/// The page.
+/// The whole timeline on one page.
 #[must_use]
 pub fn page(history: &[TimelineRow], links: LinkStyle) -> Markup {
     html! {
@@ -87,7 +87,7 @@ pub fn page(history: &[TimelineRow], links: LinkStyle) -> Markup {
     }
 }
 
-/// A part of the timeline, as a server shows it.
+/// One page of the timeline, as a server shows it.
 #[derive(Debug)]
 pub struct TimelinePart<'a> {
     /// The rows, the newest first.
@@ -96,15 +96,15 @@ pub struct TimelinePart<'a> {
     pub filter: &'a EntryFilter,
     /// The members' names, as suggestions.
     pub nodes: &'a [String],
-    /// The place of newer entries, if there are any.
+    /// The URL of the page of newer entries, if there are any.
     pub newer: Option<String>,
-    /// The place of older entries, if there are any.
+    /// The URL of the page of older entries, if there are any.
     pub older: Option<String>,
-    /// The first and the last entry that were looked at.
+    /// The numbers of the first and last entries that were searched.
     pub looked_at: Option<(u64, u64)>,
 }
 
-/// The page of a server.
+/// Renders one page of the timeline, with its filter form.
 #[must_use]
 pub fn part(part: &TimelinePart<'_>, links: LinkStyle) -> Markup {
     part_with(part, &str::to_owned, links)
@@ -153,6 +153,7 @@ fn form(part: &TimelinePart<'_>, shown_name: &dyn Fn(&str) -> String, links: Lin
         .actor
         .iter()
         .filter(|actor| !part.nodes.contains(actor));
+
     html! {
         form.filters method="get" action=(links.place(NavItem::Timeline)) aria-label="Filters" autocapitalize="none" {
             label { "Kind of entry " select name="operation" {
@@ -178,7 +179,7 @@ fn form(part: &TimelinePart<'_>, shown_name: &dyn Fn(&str) -> String, links: Lin
     }
 }
 
-/// A row with its line.
+/// One row of the timeline, including its technical details.
 fn full(row: &TimelineRow, links: LinkStyle) -> Markup {
     match row {
         TimelineRow::Damaged(damaged) => self::damaged(damaged),
@@ -192,7 +193,7 @@ fn full(row: &TimelineRow, links: LinkStyle) -> Markup {
     }
 }
 
-/// A line that does not hold, at its place.
+/// The row for a line that fails verification.
 fn damaged(damaged: &DamagedLine) -> Markup {
     html! {
         li.entry.bad data-seq=(damaged.seq) {
@@ -215,7 +216,7 @@ fn words(entry: &HistoryEntry, links: LinkStyle) -> Markup {
     }
 }
 
-/// An event in a few words, leading to what it speaks of.
+/// An event in a few words, with links to the members and proposals that it mentions.
 fn summary(summary: &EventSummary, links: LinkStyle) -> Markup {
     html! {
         @for part in &summary.0 {
@@ -228,7 +229,7 @@ fn summary(summary: &EventSummary, links: LinkStyle) -> Markup {
     }
 }
 
-/// What only an auditor needs, folded.
+/// The collapsed details that only an auditor needs: the hashes and the stored line.
 fn bytes(entry: &HistoryEntry, links: LinkStyle) -> Markup {
     html! {
         details.bytes {

@@ -1,4 +1,4 @@
-//! Everything that waits for somebody: `althing status` as a page.
+//! Everything that needs someone's attention: `althing status` as a page.
 
 use maud::{Markup, html};
 
@@ -10,7 +10,7 @@ use crate::text::{distance, escaped};
 use crate::wording::{refusals, words};
 use althing::{State, Timestamp};
 
-/// The number of things of one sort that are shown; all of them have pages of their own.
+/// The maximum number of items in a section. A link leads to the page that lists them all.
 const MOST: usize = 20;
 
 /// The page.
@@ -76,7 +76,7 @@ fn item(item: &StatusItem, now: Timestamp, links: LinkStyle) -> Markup {
     }
 }
 
-/// The page that has all things of a sort.
+/// The URL of the page that lists all items of this kind.
 fn all(item: &StatusItem, links: LinkStyle) -> String {
     links.place(match &item.subject {
         StatusSubject::Proposal(_) => NavItem::Proposals,

@@ -13,19 +13,19 @@ use crate::wording::words;
 use althing::records::{DailyUses, UseCounts, UsedName};
 use althing::{GrantKind, Subject, Timestamp};
 
-/// The place of all uses as comma-separated values.
+/// The path of the CSV download of all uses.
 pub const TABLE: &str = "/uses.csv";
 
-/// Rows of the table by name. All others are in the file.
+/// The maximum number of rows in the table by name. The CSV file has the rest.
 const MOST: usize = 30;
 
 /// The width of a day in a chart.
 const DAY: usize = 10;
 
-/// The height of all bars.
+/// The combined height of the tallest allowed bar and the tallest denied bar.
 const BARS: u64 = 100;
 
-/// The uses of one model or agent by day, over a strip of when it was allowed; nothing where there were none.
+/// A chart of one model's or agent's daily use, above a strip that shows when it was allowed. Empty if it was not used.
 #[must_use]
 pub fn subject(
     state: &SettledState<'_>,
@@ -40,9 +40,11 @@ pub fn subject(
         },
         name: subject.to_string(),
     };
+
     let Some(found) = uses.names.get(&name) else {
         return html! {};
     };
+
     let (words, days) = (summary(kind, found), chart_of(state, &name, found));
     html! {
         figure.uses {
@@ -64,7 +66,7 @@ pub(crate) fn denied(at: Timestamp, uses: &[UnauthorizedUse]) -> Markup {
     html! { @if total > 0 { figure.uses { (chart(&chart_of_denied(at, uses), &words)) } } }
 }
 
-/// All models and agents that were used, those first that were not allowed.
+/// A table of the models and agents that were used, starting with those that were denied most often.
 #[must_use]
 pub fn names(uses: &UseCounts, links: LinkStyle) -> Markup {
     let counted = uses.names.iter().map(|(name, uses)| {
@@ -74,6 +76,7 @@ pub fn names(uses: &UseCounts, links: LinkStyle) -> Markup {
     });
     let mut counted: Vec<_> = counted.collect();
     counted.sort_by(|one, other| other.cmp(one));
+
     html! {
         @if !counted.is_empty() {
             h3 { "Used here in the last 90 days" }
@@ -96,7 +99,7 @@ pub fn names(uses: &UseCounts, links: LinkStyle) -> Markup {
     }
 }
 
-/// The unjudged calls and the retracted imports; nothing where there are none.
+/// The unjudged calls and the retracted imports. Empty if there are none.
 pub(crate) fn set_aside(uses: &UseCounts) -> Markup {
     let sentences = crate::uses::set_aside(uses);
     html! { @if !sentences.is_empty() {
@@ -119,7 +122,7 @@ pub(crate) fn summary(kind: GrantKind, uses: &DailyUses) -> String {
     }
 }
 
-/// Bars for days: what was allowed above the line, everything else below it.
+/// A bar chart by day, with allowed use above the line and denied use below it.
 pub(crate) fn chart(days: &[ChartDay], words: &str) -> Markup {
     let has_strip = days.iter().any(|it| it.standing.is_some());
     let most = |count: fn(&ChartDay) -> u64| days.iter().map(count).max().unwrap_or(0);
@@ -128,12 +131,14 @@ pub(crate) fn chart(days: &[ChartDay], words: &str) -> Markup {
         0 => 0,
         _ => (count.saturating_mul(BARS) / (up + down)).max(2),
     };
-    // Where nothing was allowed, and nobody asks, there is only one sort of bars.
+
+    // With no allowed use and no strip, there is only one kind of bar, so denied use is drawn above the line.
     let is_split = has_strip || up > 0;
     let line = if is_split { height(up) } else { height(down) };
     let strip = height(up) + height(down) + 6;
     let bottom = strip + if has_strip { 10 } else { 0 };
     let ends = (days.first(), days.last());
+
     html! {
         svg.chart viewBox=(format!("0 0 {} {bottom}", days.len() * DAY)) preserveAspectRatio="none" role="img" aria-label=(words) {
             @for (index, day) in days.iter().enumerate() {

@@ -8,14 +8,14 @@ use crate::checkpoint::CheckpointView;
 use crate::nodes::NodeName;
 use althing::{Digest, LedgerId};
 
-/// The place of the lines that are verified.
+/// Where the browser gets the lines to verify.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LineSource {
     /// In the timeline of the page.
     Page,
     /// Only in the ledger's files.
     Files,
-    /// The server gives them, or the ledger's files are chosen.
+    /// From the server, or from ledger files that the reader chooses.
     Server,
 }
 
@@ -29,22 +29,22 @@ impl LineSource {
     }
 }
 
-/// Content of the page.
+/// The data for the verification page.
 #[derive(Debug, Clone, Copy)]
 pub struct VerifyPage<'a> {
     /// The ledger.
     pub ledger: LedgerId,
-    /// The member that writes it.
+    /// The host, which writes the ledger.
     pub host: &'a NodeName,
     /// The number of entries.
     pub entries: u64,
-    /// The hash of the last one.
+    /// The hash of the last entry.
     pub head: Digest,
-    /// The root over all of them.
+    /// The Merkle root of all entries.
     pub root: Digest,
-    /// The checkpoint that the ledger was held against.
+    /// The checkpoint that the ledger was verified against.
     pub checkpoint: Option<&'a CheckpointView>,
-    /// The place of the lines.
+    /// Where the browser gets the lines to verify.
     pub lines: LineSource,
 }
 
@@ -66,6 +66,7 @@ pub fn page(verify: &VerifyPage<'_>, links: LinkStyle) -> Markup {
             div #verify-result role="status" {}
             @if is_served { ol.timeline #verify-place {} }
         }
+
         @if let Some(checkpoint) = verify.checkpoint { div.card.wide { (note(checkpoint, links)) } }
         @if is_served { (super::board::copy::offer()) }
         div.cards.folded.wide {
@@ -98,7 +99,7 @@ fn by_hand(is_served: bool) -> Markup {
     }
 }
 
-/// Copies the ledger of a server, and verifies it.
+/// The shell commands that download a server's ledger and verify it.
 pub const COPY: &str = "mkdir -p COPY/ledger
 curl -fsS URL/v1/segments | jq -r '.segments[].name' | while read -r name; do
     curl -fsS \"URL/v1/segments/$name\" -o \"COPY/ledger/$name\"
@@ -142,7 +143,7 @@ fn note(checkpoint: &CheckpointView, links: LinkStyle) -> Markup {
     }
 }
 
-/// The weight behind a checkpoint.
+/// Says how much of the voting weight has signed a checkpoint.
 fn signed(checkpoint: &CheckpointView) -> Markup {
     html! {
         "Over " (checkpoint.size) " entries, signed by " (checkpoint.signed_weight) " of "

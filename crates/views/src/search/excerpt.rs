@@ -1,4 +1,4 @@
-//! Where a search's words stand in a text, and the part of a long text around them.
+//! Finds a search's words in a text, and cuts an excerpt around them.
 
 use std::ops::Range;
 
@@ -9,7 +9,7 @@ use super::fold_into;
 /// The characters that an excerpt keeps on each side of a match.
 const CONTEXT_CHARS: usize = 60;
 
-/// The bytes of `text` that match any of the [folded](super::folded) `words`, in order and without overlaps.
+/// The byte ranges of `text` that match any of the [folded](super::folded) `words`, in order and without overlaps.
 pub(crate) fn matches(text: &str, words: &str) -> Vec<Range<usize>> {
     // Folding changes lengths, so each folded byte keeps the range of the character that it came from.
     let mut folded = String::new();

@@ -37,7 +37,7 @@ impl Choice {
     }
 }
 
-/// The use that a name and an owner stand for.
+/// The result of looking up a use by its name and owner.
 #[derive(Debug, Clone)]
 pub struct Identity {
     /// `None` if it would be a new use.
@@ -47,7 +47,7 @@ pub struct Identity {
 }
 
 impl Identity {
-    /// Adds the result to a proposal's parameters, which already have its facts.
+    /// Records the chosen use and its name in a proposal's parameters, which must already contain the facts.
     pub fn sign(&self, parameters: &mut Map<String, Value>) {
         let choice = match &self.existing {
             Some(found) => Choice::Existing(found.id),
@@ -63,7 +63,7 @@ impl Identity {
     }
 }
 
-/// Looks up one use. For many, keep a [`UseIndex`].
+/// Looks up one use. To look up many, reuse a [`UseIndex`].
 pub fn identify(
     state: &State,
     kind: GrantKind,
@@ -74,7 +74,7 @@ pub fn identify(
     UseIndex::of(state).identify(kind, subject, name, owner)
 }
 
-/// An owner who is not stated conflicts with nobody.
+/// Whether two owners may be the same. An empty owner matches any other.
 pub(super) fn may_be_same_owner(one: &str, other: &str) -> bool {
     one.is_empty() || other.is_empty() || is_same_name(one, other)
 }
@@ -103,6 +103,7 @@ impl UseIndex<'_> {
             name.is_empty()
                 || found.facts.name.is_empty() && (found.is_described() || names_the_subject)
         };
+
         let existing = uses
             .owned(plain, owner)
             .or_else(|| uses.owned(&qualified, owner))
@@ -123,8 +124,8 @@ impl UseIndex<'_> {
         }
     }
 
-    /// Signs the use that a draft's name and owner stand for, unless it states neither or replaces an approval. This is
-    /// one step of [`start_from_use`](Self::start_from_use).
+    /// Looks up the use for a draft's name and owner, and records it in the draft. Does nothing if the draft has
+    /// neither, or replaces an approval. This is one step of [`start_from_use`](Self::start_from_use).
     pub fn assign(&self, draft: &mut ProposalDraft) {
         let Some((kind, terms)) = draft.action.grants() else {
             return;
@@ -133,6 +134,7 @@ impl UseIndex<'_> {
         if !terms.replaces.is_empty() || name.is_empty() && owner.is_empty() {
             return;
         }
+
         self.identify(kind, &terms.subject, &name, &owner)
             .sign(&mut draft.parameters);
     }
@@ -165,10 +167,10 @@ impl Uses {
         is_same_name(&self.all.get(index)?.facts.owner, owner).then_some(index)
     }
 
-    /// The position of the use that a proposal has chosen; `None` if it starts another.
+    /// The index of the use that a proposal has chosen, or `None` if the proposal starts a new use.
     ///
-    /// Other votes may have passed since it was signed. They can have given the chosen use to another owner, or
-    /// started the use that it calls new.
+    /// Other votes may have passed since the proposal was signed. They may have given the chosen use to another owner,
+    /// or already created the use that the proposal calls new.
     pub(super) fn chosen(
         &self,
         choice: Choice,

@@ -13,7 +13,7 @@ use super::{Use, UseIndex, is_same_name};
 use crate::model::facts::SystemFacts;
 
 impl Use {
-    /// Its grants that have not ended, the oldest first.
+    /// The use's grants that have not ended, oldest first.
     pub fn approvals(&self, state: &State, now: Timestamp) -> Vec<GrantId> {
         let standings = Standings::of(state);
         let is_live = |id: &GrantId| {
@@ -23,7 +23,7 @@ impl Use {
         self.grants.iter().copied().filter(is_live).collect()
     }
 
-    /// An agent's own approval never replaces what was delegated to it, nor the other way round.
+    /// The use's live grants of one kind. An agent's own approval never replaces a delegation to it, or vice versa.
     pub fn approvals_of_kind(
         &self,
         state: &State,
@@ -35,14 +35,15 @@ impl Use {
         found
     }
 
-    /// Whether it has a name or an owner. Grants without either may have nothing in common but their subject.
+    /// Whether the use has a name or an owner. Grants with neither may have nothing in common but their subject.
     pub fn is_described(&self) -> bool {
         !self.facts.name.is_empty() || !self.facts.owner.is_empty()
     }
 }
 
 impl UseIndex<'_> {
-    /// Signs which use a draft is for, and makes it replace that use's approvals unless it names one itself.
+    /// Records which use a draft is for. Unless the draft already names approvals to replace, it is made to replace
+    /// that use's approvals.
     pub fn start_from_use(&self, draft: &mut ProposalDraft, now: Timestamp) {
         let Some((kind, terms)) = draft.action.grants() else {
             return;
@@ -74,7 +75,7 @@ impl UseIndex<'_> {
         }
     }
 
-    /// The facts that a draft's use has if it passes.
+    /// The facts that a draft's use will have if the draft passes.
     pub fn facts_after(&self, draft: &ProposalDraft) -> SystemFacts {
         let found = self.use_of(&draft.action, &draft.parameters, None);
         let mut facts = found.map(|found| found.facts).unwrap_or_default();
@@ -82,7 +83,7 @@ impl UseIndex<'_> {
         facts
     }
 
-    /// The facts with which a use that has never been approved was last proposed.
+    /// The facts from the latest earlier proposal for a use that has never been approved.
     fn proposed_before(
         &self,
         kind: GrantKind,
@@ -109,17 +110,17 @@ impl UseIndex<'_> {
                     ProposalStatus::Passed | ProposalStatus::Withdrawn
                 )
             })
-            // Without a name, a draft beside an open vote may well be for something else.
+            // A draft without a name may well be for a different use than a vote that is still open.
             .filter(|vote| vote.ended.is_some() || !stated.name.is_empty())
             .map(|vote| SystemFacts::of(&vote.content.parameters))
             .filter(is_same_use)
             .last()
     }
 
-    /// Refuses a draft if its use has got an approval that the draft does not know of, and so would not replace.
+    /// Refuses a draft if its use has gained an approval since the draft was prepared, which it would not replace.
     ///
     /// # Errors
-    /// The reason, for people.
+    /// A message for the user that asks them to prepare the draft again.
     pub fn check_up_to_date(&self, draft: &ProposalDraft, now: Timestamp) -> Result<(), String> {
         let (Some((kind, terms)), Some(choice)) =
             (draft.action.grants(), Choice::of(&draft.parameters))
@@ -139,13 +140,14 @@ impl UseIndex<'_> {
         if replaces_one || knows_the_use && approvals.is_empty() {
             return Ok(());
         }
+
         Err(format!(
             "{} has got a new approval since this was prepared; prepare it again",
             found.name()
         ))
     }
 
-    /// The revocations that end a use, and no other.
+    /// The revocations that end one use without affecting any other.
     ///
     /// One revocation names either one grant or the whole subject. So if the subject has another use, even one that is
     /// only proposed, each approval takes a revocation of its own.
@@ -168,6 +170,7 @@ impl UseIndex<'_> {
         if !is_shared && kinds.iter().all(|(_, other)| *other == kind) {
             return vec![revocation(kind, &of.subject, None)];
         }
+
         let each = kinds.into_iter();
         each.map(|(id, kind)| revocation(kind, &of.subject, Some(id)))
             .collect()

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use althing::{NodeId, State};
 
-/// Whether the others could not replace this member's key. `None` is someone who joins with one vote.
+/// Whether the other members could not replace this member's key. Pass `None` for a new member with one vote.
 pub fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
     let others = Vec::from_iter(
         state
@@ -23,7 +23,7 @@ pub fn is_irreplaceable(state: &State, member: Option<NodeId>) -> bool {
             <= own
 }
 
-/// A first key: a passkey, or a file. A secretary's key only logs in.
+/// Lets someone create their first key, as a passkey or a key file. A secretary's key is only for logging in.
 pub fn key_choice(is_voter: bool) -> Markup {
     html! {
         p {
@@ -88,7 +88,7 @@ pub fn key_change(state: &State, node: NodeId, (id, label): (&str, &str), text: 
     }
 }
 
-/// Hidden until the script finds that the member logged in with such a passkey.
+/// A warning about an old kind of passkey. It is hidden until the script finds that the member logged in with one.
 pub fn old_passkey_notice(is_member: bool) -> Markup {
     html! {
         @if is_member {

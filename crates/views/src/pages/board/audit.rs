@@ -11,6 +11,7 @@ use althing::State;
 pub fn page(state: &State, history: &Markup) -> Markup {
     let cases = state.evidence.len();
     let evidence = LinkStyle::Paths.place(NavItem::Evidence);
+
     html! {
         (parts::title("Audit", &html! {}))
         ul.cards {
@@ -42,6 +43,7 @@ pub fn page(state: &State, history: &Markup) -> Markup {
                 (Icon::Chevron)
             }
         }
+
         h3.label { (NavItem::Timeline.title()) }
         (history)
     }

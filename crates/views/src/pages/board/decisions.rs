@@ -32,12 +32,12 @@ pub struct Decisions<'a> {
     pub names: &'a Names<'a>,
     /// The member that the reader votes as.
     pub reader: Option<NodeId>,
-    /// The status of every proposal, also of those that are not shown.
+    /// The status of every proposal, including those that are not shown.
     pub statuses: &'a [ProposalStatus],
     pub wanted: Option<ProposalStatus>,
 }
 
-/// Puts the votes that close soonest first, followed by those that ended last.
+/// Sorts open votes first, by deadline, followed by ended votes, most recent first.
 pub fn sort(proposals: &mut [&ProposalState]) {
     proposals.order_by(|proposal| match &proposal.ended {
         None => (false, proposal.deadline.as_micros()),
@@ -57,9 +57,11 @@ impl Decisions<'_> {
     pub fn page(&self, list: &ListPage<'_, &ProposalState>) -> Markup {
         let propose =
             html! { p.propose { a.button href="/propose" { (Icon::Plus) "Propose something" } } };
+
         html! {
             (parts::title("Decisions", &propose))
             (self.tabs())
+
             @if list.shown.is_empty() {
                 p.card {
                     @match self.wanted { None => "Nothing has been proposed yet.", Some(status) => { "No proposal is " (status) "." } }
@@ -76,6 +78,7 @@ impl Decisions<'_> {
                 } }
                 p.soft { (list.shown.len()) " of " (plural(self.count(self.wanted), "decision")) }
             }
+
             (list.steps("Other decisions"))
         }
     }

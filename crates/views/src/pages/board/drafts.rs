@@ -16,7 +16,7 @@ use althing::Timestamp;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::outgrown::offered_key;
 
-/// The proposals of one draft that are shown with their whole case. More would exceed the page budget.
+/// The most proposals that a draft can have and still be shown in full. More would exceed the page budget.
 const IN_FULL: usize = 5;
 
 pub struct Draft<'a> {
@@ -34,7 +34,7 @@ pub struct Ready {
     pub cluster_warning: Option<String>,
 }
 
-/// The row of *Today* that stands for drafts that can't be read.
+/// The row that *Today* shows if the drafts can't be read.
 pub fn unreadable(problem: &str) -> Markup {
     html! { li { p.notice.bad { "The drafts can't be read: " (escaped(problem)) } } }
 }
@@ -75,6 +75,7 @@ pub fn page(
                 "the decision and any stop go to " strong { (parts::said(address)) } ", if this server sends mail."
             }
         }
+
         div.wide {
             @if !refused.is_empty() {
                 details.more open[refused.len() <= IN_FULL] {

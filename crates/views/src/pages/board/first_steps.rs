@@ -10,7 +10,7 @@ use crate::wording::names::Names;
 use crate::wording::{rules, words};
 use althing::State;
 
-/// How far the board has come, and what the reader can do about it.
+/// The board's progress through the first steps, and which of them the reader may take.
 pub struct Progress {
     pub has_secretary: bool,
     pub may_appoint: bool,
@@ -25,7 +25,7 @@ struct Step {
     heading: &'static str,
     text: String,
     is_done: bool,
-    /// The icon, the link and the label of its button, if the reader can take it.
+    /// The icon, link and label of the step's button, if the reader may take the step.
     button: Option<(Icon, &'static str, &'static str)>,
 }
 
@@ -59,6 +59,7 @@ fn steps(state: &State, names: &Names<'_>, progress: &Progress) -> Vec<Step> {
             )),
         },
     ];
+
     if let Some(has_address) = progress.has_address {
         steps.push(Step {
             heading: "Get mail about new votes",
@@ -67,10 +68,11 @@ fn steps(state: &State, names: &Names<'_>, progress: &Progress) -> Vec<Step> {
             button: Some((Icon::Mail, "/nodes#mail", "Enter your address")),
         });
     }
+
     steps
 }
 
-/// The page, with its own title. The `notices` follow that.
+/// The page, with its own title. The `notices` are shown below the introduction.
 pub fn page(state: &State, names: &Names<'_>, progress: &Progress, notices: &Markup) -> Markup {
     let steps = steps(state, names, progress);
     let done = steps.iter().filter(|step| step.is_done).count();

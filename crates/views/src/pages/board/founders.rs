@@ -38,7 +38,8 @@ pub fn page(group: &Founding<'_>, seat: &Founder<'_>, secret: &str) -> Markup {
                 p.lead { "You are invited to found this group, as " strong { (parts::said(shown(seat))) } "." }
                 (account::key_choice(true))
             } @else {
-                // Showing the code to anyone with the link would have the real founder vouch for the first visitor.
+                // Don't show the code to just anyone with the link. If a stranger accepted first, the real founder
+                // would read out the code and so vouch for the stranger's key.
                 div.not-mine {
                     p.notice.open { "This invitation has already been used. If that was not you, tell the other founders not to sign." }
                     p { button #founder-passkey type="button" { "Continue with my passkey" } }
@@ -63,6 +64,7 @@ fn progress(group: &Founding<'_>, own: &Founder<'_>) -> Markup {
         details.more { summary { "Use a key file instead of a passkey" } label.field { "Your key file" input.current-key type="file"; } }
         p { button #sign-founding type="button" data-statement=[statement.map(|statement| statement.text)] { "Sign and found the group" } }
     };
+
     html! {
         h3 data-waiting=[(!is_signing).then(|| steps.sum::<usize>())] { "The founders" }
         ul.plain {
@@ -77,10 +79,12 @@ fn progress(group: &Founding<'_>, own: &Founder<'_>) -> Markup {
                 }
             }
         }
+
         p {
             "Each has one vote, and nobody else has any. "
             @if let Some(host) = group.seats.first() { "This server keeps the group's history on behalf of " (parts::said(shown(host))) ", but it can't vote." }
         }
+
         @match &statement {
             None => p role="status" { "You can sign when everyone is ready. This page continues by itself, and you can come back to this link later." },
             Some(statement) => {

@@ -41,6 +41,7 @@ pub fn page(
             ", who can't leave the group until another member has taken over."
         }
         @if let Some(round) = round { (support(state, names, round, visitor)) }
+
         @match visitor.member {
             None if visitor.is_secretary => p { "Only members take part in a handover." },
             None => p { a href="/login?to=/hosting" { "Log in" } " with your passkey or key file to take part." },

@@ -14,7 +14,7 @@ use althing::Subject;
 pub const NO_COLUMN: &str = "-";
 
 const LISTED: usize = 50;
-/// More would exceed the page budget.
+/// The maximum number of differences that are listed. More would exceed the page budget.
 const MOST_DIFFERENCES: usize = 200;
 
 /// How the spreadsheet is read, and what the reader has entered so far.
@@ -36,7 +36,7 @@ pub struct FieldChoice {
     pub name: &'static str,
     pub label: &'static str,
     pub column: Option<usize>,
-    /// Several columns fit, so the reader has to choose.
+    /// Whether several columns match the field, so that the reader has to choose.
     pub is_unclear: bool,
 }
 
@@ -50,7 +50,7 @@ pub struct Preview<'a> {
 
 /// A row that leads to a proposal.
 pub struct PreviewRow<'a> {
-    /// Names the row, with exactly these terms, when it is signed.
+    /// Identifies the row and its exact terms in the signing form.
     pub token: String,
     pub subject: &'a Subject,
     pub change: &'static str,
@@ -110,8 +110,9 @@ pub fn columns(choice: &Answers<'_>, unknown_statuses: &BTreeSet<String>) -> Mar
         .iter()
         .map(|value| (value, true))
         .chain(unknown.map(|value| (value, false)));
-    // A browser would change a heading's line breaks, and matching ignores them.
+    // Collapse whitespace, because a browser would change a heading's line breaks. Matching ignores them.
     let one_line = |heading: &str| Vec::from_iter(heading.split_whitespace()).join(" ");
+
     html! {
         @if !choice.other_sheets.is_empty() {
             form.filters.wide method="get" action="/inventory/import" aria-label="Sheet" {
@@ -122,10 +123,12 @@ pub fn columns(choice: &Answers<'_>, unknown_statuses: &BTreeSet<String>) -> Mar
                 span.do { button.second type="submit" { "Read this sheet" } }
             }
         }
+
         form.card #columns method="get" action="/inventory/import" aria-label="Columns" {
             h3.label { "Your columns" }
             input type="hidden" name="file" value=(choice.file);
             input type="hidden" name="sheet" value=(choice.sheet);
+
             div.mapping {
                 @for field in &choice.fields {
                     label.field { (field.label) select name=(field.name) required[field.is_unclear] {
@@ -141,6 +144,7 @@ pub fn columns(choice: &Answers<'_>, unknown_statuses: &BTreeSet<String>) -> Mar
             @for (status, is_checked) in statuses {
                 p { label { input type="checkbox" name="in-use" value=(status) checked[is_checked]; " “" (parts::said(&shortened(status, 60))) "” means in use" } }
             }
+
             h3.label #terms { "New systems" }
             label.field {
                 "Where may they run?"
@@ -202,7 +206,7 @@ pub fn only_addresses(path: &str, count: usize) -> Markup {
     }
 }
 
-/// The rows, while they can't be signed yet.
+/// The rows without checkboxes, for a preview that can't be signed yet.
 pub fn rows(preview: &Preview<'_>) -> Markup {
     list(
         preview,

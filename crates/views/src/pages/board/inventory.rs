@@ -14,18 +14,18 @@ use crate::text::{escaped, plural};
 use crate::wording::names::Names;
 use althing::State;
 
-/// The most values that a filter offers.
+/// The maximum number of values that a filter offers.
 const OPTIONS: usize = 50;
 
 const PATH: &str = "/authorizations";
 
-/// Empty values select everything.
+/// The reader's filters and sort order. An empty filter matches everything.
 pub struct Selection {
     pub words: String,
     pub kind: String,
     pub status: String,
     pub risk: String,
-    /// A column, after a minus sign for descending order.
+    /// The column to sort by, prefixed with a minus sign for descending order.
     pub sort: String,
 }
 
@@ -42,7 +42,7 @@ impl Selection {
         links::query(PATH, self.filter().chain([("sort", sort), ("from", from)]))
     }
 
-    /// The same rows as a download.
+    /// The URL that downloads the selected rows as CSV.
     pub fn csv_link(&self) -> String {
         let format = [("lapsed", "true"), ("by", "use"), ("sort", &self.sort)];
         links::query("/inventory.csv", format.into_iter().chain(self.filter()))
@@ -65,13 +65,14 @@ impl Selection {
             let text = facts.fold(system.id.to_owned(), |text, (_, fact)| text + " " + fact);
             crate::search::has_all(&text, &crate::search::folded(&self.words))
         };
+
         is(&self.kind, system_kind(system.kind).name())
             && statuses(system).any(|status| is(&self.status, status))
             && is(&self.risk, risk(system))
             && (self.words.trim().is_empty() || has_words())
     }
 
-    /// The counts that lead to the usual filters, and the form with all of them.
+    /// The tiles that count common statuses and link to their filters, followed by the filter form.
     pub fn filters(&self, all: &[System<'_>]) -> Markup {
         let select = |name: &str, label: &str, chosen: &str, values: BTreeSet<&str>| {
             html! {
@@ -86,8 +87,10 @@ impl Selection {
                 }
             }
         };
+
         html! {
             (self.counts(all))
+
             form.filters method="get" action=(PATH) aria-label="Filters" autocapitalize="none" {
                 label.box {
                     (Icon::Search)
@@ -111,6 +114,7 @@ impl Selection {
             ("open", Status::Unregistered.name()),
             ("over", Status::Pending.name()),
         ];
+
         let tile = |tone: &str, status: &str, count: usize, label: &str| {
             html! {
                 a class=(tone) href=(links::query(PATH, [("status", status)])) aria-current=[(self.status == status).then_some("true")] {
@@ -118,6 +122,7 @@ impl Selection {
                 }
             }
         };
+
         html! {
             nav.cards.counts aria-label="Status" {
                 (tile("over", "", all.len(), "All uses"))
@@ -129,7 +134,7 @@ impl Selection {
         }
     }
 
-    /// Whether the rows stand in [groups](Group), because the reader has chosen no order.
+    /// Whether the rows are shown in [groups](Group), which they are unless the reader has chosen a sort order.
     pub fn is_grouped(&self) -> bool {
         self.sort.is_empty()
     }
@@ -149,6 +154,7 @@ impl Selection {
         } else {
             "ascending"
         };
+
         html! {
             @for (column, heading) in COLUMNS {
                 @let is_sorted = column == Some(sorted) && !self.is_grouped();
@@ -189,10 +195,12 @@ impl Inventory<'_> {
                 a.button href="/requests" { span { "Requests" span.extra { " from teams" } } }
             }
         };
+
         html! {
             (parts::title("Inventory", &buttons))
             (self.filters)
             @if !list.shown.is_empty() { (self.table(list.shown)) }
+
             p.foot {
                 small role="status" {
                     @if self.matching.len() < self.all { (self.matching.len()) " of " } (plural(self.all, "use")) ". "

@@ -1,4 +1,4 @@
-//! The inventory's table: one line for each use, with those first that need attention.
+//! The inventory's table: one row for each use, starting with those that need attention.
 
 use maud::{Markup, html};
 
@@ -15,7 +15,7 @@ use crate::wording::words::{self, capitalized, shortened};
 use althing::authorization::Standings;
 use althing::{State, Subject, Timestamp};
 
-/// The value of `sort`, if a column has one, and its heading.
+/// Each column's `sort` value, if it is sortable, and its heading.
 pub(super) const COLUMNS: [(Option<&str>, &str); 7] = [
     (Some("name"), "Use"),
     (Some("status"), "Status"),
@@ -26,10 +26,10 @@ pub(super) const COLUMNS: [(Option<&str>, &str); 7] = [
     (Some("review"), "Review"),
 ];
 
-/// The characters of a cell. The use's page has the rest.
+/// The maximum number of characters in a cell. The use's page has the full text.
 const CELL_CHARS: usize = 60;
 
-/// The parts of the table, unless the reader has chosen an order.
+/// The sections of the table, unless the reader has chosen a sort order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Group {
     Attention,
@@ -62,7 +62,7 @@ impl Group {
 
 pub(super) fn row(state: &State, names: &Names<'_>, system: &System<'_>) -> Markup {
     let label = Label::of_use(names, system.kind, system.id, system.name());
-    // A name from an imported log may be no subject, and then has no page.
+    // A name from an imported log may not be a valid subject, in which case it has no page.
     let link = system.id.parse::<Subject>().ok().map(|_| link(system));
 
     html! {
@@ -106,6 +106,7 @@ fn limits(state: &State, system: &System<'_>) -> String {
         [grant] => words::conditions_of(&grant.terms.scope),
         ref several => return format!("{} approvals", several.len()),
     };
+
     match (
         limits.is_empty(),
         has_conditions(&system.approved.conditions),
@@ -117,12 +118,13 @@ fn limits(state: &State, system: &System<'_>) -> String {
     }
 }
 
-/// When its last approval ends, or has ended.
+/// When the use's last approval ends or ended.
 fn end(state: &State, system: &System<'_>) -> String {
     let ends = Vec::from_iter(system.live(state).map(|grant| end_of(state, grant)));
     if ends.contains(&None) {
         return "No end date".to_owned();
     }
+
     let past = || {
         let standing = Standings::of(state).grant(system.decision?.id, Timestamp::MAX)?;
         ending(&standing)?.since

@@ -50,7 +50,8 @@ pub fn awaiting_admission(
 
     html! {
         div.card.slim.account #awaiting-admission data-waiting="admission" data-name=(invitee.name) data-fingerprint=(key) {
-            // Without the fingerprint, nobody can propose the admission.
+            // Hiding the fingerprint forces the invitee to save a recovery key: nobody can propose the admission
+            // without it.
             @if is_irreplaceable { (account::recovery_gate(&reading)) } @else { (reading) }
             div role="alert" {}
         }

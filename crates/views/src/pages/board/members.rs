@@ -44,6 +44,7 @@ pub fn page(
     } else {
         "Settings"
     };
+
     html! {
         div.roster {
             (parts::title("Members", &html! {}))
@@ -52,10 +53,12 @@ pub fn page(
                 div.desk { (forms(state, visitor, mail_form)) }
             }
             (pages::nodes::page(members, LinkStyle::Paths))
+
             @if !secretaries.is_empty() {
                 h3.label { "Without a vote" }
                 ul.cards { @for invitation in secretaries { (secretary(invitation, visitor.may_appoint)) } }
             }
+
             @if !invited.is_empty() {
                 h3.label #invited { "Invited" }
                 ul.cards {
@@ -68,7 +71,7 @@ pub fn page(
     }
 }
 
-/// The forms for the group, beside those for the reader's own mail and keys.
+/// The forms that manage the group, next to those for the reader's own mail address and keys.
 fn forms(state: &State, visitor: &Visitor, mail_form: &Markup) -> Markup {
     let reader = visitor
         .member
@@ -146,6 +149,7 @@ fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Mark
             Action::ReplaceKey { keys } => Some(&**keys) == invitation.keys,
             _ => false,
         });
+
     html! {
         li.row {
             span.symbol { (Icon::Mail) }
@@ -168,7 +172,7 @@ fn pending(state: &State, invitation: &Invitation<'_>, may_manage: bool) -> Mark
     }
 }
 
-/// The fingerprint is typed and not shown, so that nobody can skip the comparison.
+/// The inviter has to type the fingerprint instead of seeing it, so that they can't skip the comparison.
 fn fingerprint_form(invitation: &Invitation<'_>, typed: &str) -> Markup {
     html! {
         form.slim method="post" action="/invitations/confirm" autocapitalize="none" autocorrect="off" {

@@ -1,4 +1,4 @@
-//! The part of a plan that is the reader's own. What holds for every voter is on the vote's card.
+//! The parts of a plan that apply only to the reader. Those that apply to every voter are on the vote's card.
 
 use maud::{Markup, html};
 
@@ -8,7 +8,7 @@ use crate::pages::parts;
 use crate::text::escaped;
 use crate::wording::plan::WordedPlan;
 
-/// The folded row with the approvals that gain or lose if it passes.
+/// The collapsed row that lists the approvals that gain or lose if the proposal passes.
 pub fn changes(plan: &WordedPlan) -> Markup {
     let lines = html! { @for change in &plan.changes { p { (escaped(change)) } } };
     html! { @if !plan.changes.is_empty() { (parts::folded("What changes if it passes", &lines)) } }

@@ -15,7 +15,7 @@ use crate::wording::words::{capitalized, shortened};
 const DEFEATED: &str =
     "Too many members have rejected this request. You can change it below, and send it again now.";
 
-/// How far a request has come.
+/// The status of a team's request.
 pub enum Progress<'a> {
     Blank,
     Submitted,
@@ -60,7 +60,7 @@ pub struct ListedRequest<'a> {
     pub team: &'a str,
     pub address: &'a str,
     pub progress: Progress<'a>,
-    /// The page of its draft or its vote.
+    /// The path of the request's draft or vote.
     pub path: Option<String>,
     pub has_link: bool,
 }
@@ -103,14 +103,14 @@ fn row(request: &ListedRequest<'_>) -> Markup {
     }
 }
 
-/// The team's page. It has the form for as long as the request can be corrected, and then what was sent.
+/// The team's page. It shows the form while the request can be corrected, and afterwards what was sent.
 pub fn page(
     progress: &Progress<'_>,
     form: &RequestForm,
     can_be_corrected: bool,
     problem: Option<&str>,
 ) -> Markup {
-    // Only a defeated vote can be corrected while it is open.
+    // While its vote is open, a request can be corrected only if the vote can't pass.
     let is_defeated = can_be_corrected
         && matches!(progress, Progress::Signed(ownership) if ownership.how_to_answer().is_some());
     let ((tone, icon, heading), sentence) = if is_defeated {
@@ -119,6 +119,7 @@ pub fn page(
     } else {
         (progress.state(), progress.sentence())
     };
+
     html! {
         div.slim {
             @if let Some(problem) = problem { p.notice.bad role="alert" { "This was not sent. " (parts::prose(problem)) } }
@@ -129,7 +130,9 @@ pub fn page(
                 }
                 p.soft { "Keep this link: it shows what becomes of your request." }
             }
+
             @if let Progress::Signed(ownership) = progress { (comments(ownership, can_be_corrected)) }
+
             div.label { h3 { @if matches!(progress, Progress::Blank) { "Your request" } @else { "What you sent" } } }
             @if can_be_corrected { (fields(form)) } @else { (sent(form)) }
         }
@@ -167,9 +170,11 @@ fn sent(form: &RequestForm) -> Markup {
 
 fn fields(form: &RequestForm) -> Markup {
     let proposal = form.as_proposal();
+
     html! {
         form.card.slim.request method="post" {
             p { "To renew or change an approved use, give the same name, model and owner. Whatever you leave empty then stays as it is." }
+
             @for field in &FIELDS {
                 @let value = form.value(field.name);
                 label.field {
@@ -182,6 +187,7 @@ fn fields(form: &RequestForm) -> Markup {
                     small { (field.hint) }
                 }
             }
+
             p { label { input type="checkbox" name=(IS_AGENT) checked[!form.value(IS_AGENT).is_empty()]; " It is an agent, which takes actions by itself" } }
             details.more open[!proposal.rows(FILE, 0).is_empty()] {
                 summary { "Documents" }

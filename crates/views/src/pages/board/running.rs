@@ -1,4 +1,5 @@
-//! Whether what a vote stops is running, and the proof that it has stopped. Decided is not done.
+//! Whether the system that a vote stops is still running, and the proof that it has stopped. Passing a stop does not by
+//! itself mean that the system has stopped.
 
 use maud::{Markup, html};
 
@@ -13,7 +14,7 @@ use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Out
 use althing::values::order::OrderBy as _;
 use althing::{LedgerId, ProposalId};
 
-/// The most processes that are listed.
+/// The maximum number of processes that are listed.
 const SHOWN: usize = 20;
 
 /// A process that runs under this server.
@@ -52,7 +53,7 @@ pub fn running(all: &[Process]) -> Markup {
     html! { div.cards #running { (state) } }
 }
 
-/// The folded row that lists the processes.
+/// The collapsed row that lists the processes.
 pub fn process_details(all: &[Process]) -> Markup {
     let list = html! {
         @for process in all.iter().take(SHOWN) { code { (escaped(&process.details)) } }
@@ -68,17 +69,18 @@ pub struct Stop<'a> {
     pub is_freeze: bool,
     /// Whether the reader's vote was the deciding one.
     pub is_readers_doing: bool,
-    /// Whether it is so recent that confirmations are still arriving.
+    /// Whether the stop is so recent that confirmations are still arriving.
     pub is_stopping: bool,
-    /// Whether it applies to a use that nothing is known to enforce.
+    /// Whether the stop applies to a use that no software is known to enforce.
     pub is_unenforced: bool,
     pub is_allowed_now: bool,
-    /// Whether what is allowed now is another use than the stopped one.
+    /// Whether only uses other than the stopped use are allowed now.
     pub leaves_only_other_uses: bool,
 }
 
 impl Stop<'_> {
-    /// Confirmations say nothing about a vendor's product. The page then shows only who has to switch it off.
+    /// Whether to show the confirmations. They say nothing about an unenforced use, such as a vendor's product, so
+    /// unless a process was running, the page shows only who has to switch it off.
     fn has_panel(&self) -> bool {
         !self.is_unenforced || met_running_work(self.members)
     }
@@ -88,6 +90,7 @@ impl Stop<'_> {
             let silent = members::confirmations_beside(self.names, self.members, true);
             return html! { @if let Some(silent) = silent { p.notice.open { (escaped(&capitalized(&silent))) "." } } };
         }
+
         html! {
             div.cards #running {
                 (self.state())
@@ -99,7 +102,7 @@ impl Stop<'_> {
         }
     }
 
-    /// The folded row with the sentence that a receipt has.
+    /// The collapsed row that summarizes the confirmations in the same words as a receipt.
     pub fn details(&self) -> Markup {
         let sentence = members::confirmations(self.names, self.members);
         html! { @if self.has_panel() { (parts::folded("Each member’s confirmation", &html! { p { (escaped(&capitalized(&sentence))) "." } })) } }
@@ -109,13 +112,14 @@ impl Stop<'_> {
         !lacks_confirmation(self.members, false) && !self.is_unenforced
     }
 
-    /// The worst that is known comes first. Only a stop that every member has confirmed is green.
+    /// The stop's overall state, taken from the worst known outcome. It is green only if every member has confirmed it.
     fn state(&self) -> Markup {
         let all = &self.members.0;
         let among = |count: usize| match sole_server(self.members) {
             Some(_) => members::BOARD_SERVER.to_owned(),
             None => format!("{count} of {}", plural(all.len(), "member")),
         };
+
         let count = |outcome| self.members.with(outcome).count();
         let unfinished = self.members.with(Outcome::StillRunning);
         let running = unfinished.filter(|it| !it.has_only_lost_contact()).count();
@@ -249,7 +253,7 @@ pub fn proof(stop: ProposalId, has_receipts: bool, is_stopping: bool) -> Markup 
     }
 }
 
-/// The folded row with the command that checks a proof.
+/// The collapsed row with the command that checks a proof.
 pub fn proof_details(ledger: LedgerId) -> Markup {
     parts::folded(
         "How to check the proof",

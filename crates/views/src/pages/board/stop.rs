@@ -94,6 +94,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
         signing,
     } = form;
     let can_block = signing.block.is_some();
+
     let fields = html! {
         div data-stop=(subject) {
             label.field { "What happened? (optional, can never be erased)" textarea name="rationale" rows="2" maxlength="4000" {} }
@@ -111,6 +112,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
             @if KINDS.iter().any(|kind| names.uses(*kind, subject).are_several()) {
                 p.notice.open { "A freeze can't single out one use. To end only one, " a href=(link("/authorizations", subject)) { "propose to revoke that use" } "." }
             }
+
             p {
                 @if signing.is_for_secretary() {
                     "Call the members" @if open.is_some() { " who have not voted" } ", and ask them to choose Stop next to this system."
@@ -119,6 +121,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
                     @if can_block { " Because you operate this server, it is also blocked here at once." }
                 }
             }
+
             (plan)
             @for rule in warnings::of_terms(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
             (signing.form(&link("/stop", subject), &fields, "stop it"))

@@ -1,4 +1,4 @@
-//! What became of a stop: who has to switch it off.
+//! Stops that no software enforces, and who has to switch the system off.
 
 use maud::{Markup, html};
 
@@ -11,7 +11,8 @@ use crate::wording::names::Names;
 use crate::wording::{endings, owners};
 use althing::values::order::OrderBy as _;
 
-/// A freeze of everything can leave a thousand uses to switch off. The next appear as these are recorded.
+/// The maximum number of notices. A freeze of everything can leave a thousand uses to switch off, so the rest appear as
+/// these are recorded as off.
 const SHOWN: usize = 10;
 pub const MAX_NOTE_CHARS: usize = 500;
 
@@ -39,7 +40,7 @@ pub fn notices(names: &Names<'_>, stops: &[StoppedUse], may_record: bool) -> Mar
     }
 }
 
-/// One use's ending. It needs a `name` unless the page is that of the use.
+/// The notice for one stopped use. Pass its `name` unless the notice is on the use's own page.
 pub(super) fn notice(
     names: &Names<'_>,
     stop: &StoppedUse,
@@ -49,6 +50,7 @@ pub(super) fn notice(
     if !stop.needs_attention() {
         return html! { p.notice { (escaped(&owners::unenforced(names, stop))) } };
     }
+
     let owner = shortened(&stop.stopped.facts.owner, 120);
     let text = html! {
         @if let Some(name) = name { b { (parts::said(name)) } br; }
@@ -60,6 +62,7 @@ pub(super) fn notice(
         @else { "Ask its owner, " b { (parts::said(&owner)) } ", to switch it off." }
         @if stop.is_owner_untold { (owners::OWNER_UNTOLD) }
     };
+
     html! {
         div.cards.alerts {
             (parts::state("bad", Icon::Warning, "May still be running", &text))

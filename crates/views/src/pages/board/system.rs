@@ -26,7 +26,7 @@ use althing::{Context, GrantKind, Subject, Timestamp};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
 
-/// The most stops, and the most enforcement points, that the page lists.
+/// The maximum number of stops, and of enforcement points, that the page lists.
 const SHOWN: usize = 20;
 
 pub struct SystemPage<'a> {
@@ -76,8 +76,8 @@ impl<'a> SystemPage<'a> {
         })
     }
 
-    /// Whether the page is about one of several uses, and that one has no approval. Stopping the system, or letting it
-    /// run again, then affects only the others.
+    /// Whether the page is about one of several uses, and that use has no approval. Stopping or resuming the system
+    /// then affects only the other uses.
     pub(super) fn is_bystander(&self) -> bool {
         self.is_shared() && self.row().is_some_and(|row| row.grants.is_empty())
     }
@@ -117,12 +117,14 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
             div.propose { a.button.stop href=(stop::link("/stop", subject)) { @if page.is_shared() { "Stop every use" } @else { "Stop" } } }
         }
     };
+
     html! {
         p.crumbs {
             a href="/authorizations" { "Inventory" } " / "
             a href=(LINKS.uses(kind, subject.as_str())) { (parts::said(short_name(subject.as_str()))) }
         }
         div #standing { (parts::title(page.title(), &badges)) (story.next_change()) }
+
         div.columns.system {
             div {
                 (warnings(state, names, page, &story))
@@ -146,7 +148,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) 
     }
 }
 
-/// Whether it is running, and everything else that must not be missed.
+/// The warnings at the top of the page, starting with whether a stopped system is still running.
 fn warnings(
     state: &SettledState<'_>,
     names: &Names<'_>,
@@ -157,6 +159,7 @@ fn warnings(
         .uses
         .and_then(|uses| StopReport::of(state, uses, page.subject));
     let alarms = story.alarms();
+
     html! {
         (page.still_running)
         @if page.row().is_some() {
@@ -164,10 +167,12 @@ fn warnings(
         } @else {
             (switch_off::notices(names, page.unenforced, page.is_preparer))
         }
+
         @for notice in &alarms { (agenda::alarm(state, names, notice)) }
         @if let Some(report) = report.filter(|report| report.is_current(page.authorizer) && !page.is_bystander()) {
             p.notice #stopped { "On this server: " (report.worded(words::moment)) "." }
         }
+
         @if !page.is_bystander() {
             (page.stops)
             @if page.is_blocked { (stop::block_notice()) }
@@ -177,18 +182,20 @@ fn warnings(
     }
 }
 
-/// The way to an approval, for a use that has none.
+/// For a use without an approval, the link to its open vote or to the form that proposes it.
 fn next_proposal(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<'_>) -> Markup {
     let row = page.row();
     if row.is_none() && page.is_shared() {
         return Markup::default();
     }
+
     let mut open = state.proposals.open().filter(|vote| {
         vote.content
             .action
             .grants()
             .is_some_and(|(_, terms)| terms.subject == *page.subject)
     });
+
     let is_own = |vote: &&ProposalState| match page.chosen {
         Some(own) => is_proposal_for(names, vote, own),
         None => names.use_of_vote(vote).is_none(),
@@ -196,6 +203,7 @@ fn next_proposal(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPage<
     if let Some(vote) = open.find(is_own) {
         return html! { a.link href=(LINKS.proposal(vote.id)) { "Go to the open vote" } };
     }
+
     if row.is_some_and(|row| !row.grants.is_empty()) {
         return Markup::default();
     }
@@ -264,9 +272,9 @@ pub struct RecentStop<'a> {
     pub cause: CheckReason,
     pub decided_at: Timestamp,
     pub members: &'a GroupOutcome,
-    /// Whether it applies to a use that nothing is known to enforce.
+    /// Whether the stop applies to a use that no software is known to enforce.
     pub is_unenforced: bool,
     pub is_allowed_now: bool,
-    /// Whether what is allowed now is another use than the stopped one.
+    /// Whether only uses other than the stopped use are allowed now.
     pub leaves_only_other_uses: bool,
 }

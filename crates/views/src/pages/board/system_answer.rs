@@ -1,4 +1,5 @@
-//! What software is told about a whole system. It knows no uses, so a use's page folds this away.
+//! The answer that software gets about a whole system. Authorization checks can't tell uses apart, so a use's page
+//! shows this section collapsed.
 
 use maud::{Markup, html};
 
@@ -58,7 +59,7 @@ pub(super) fn folded(state: &SettledState<'_>, names: &Names<'_>, page: &SystemP
     }
 }
 
-/// Without a context such a grant denies, which would read as if the system could not run at all.
+/// Whether a grant denies a question that has no context. That denial would suggest that the system can't run at all.
 fn needs_context(state: &State, grant: GrantId) -> bool {
     state
         .grants
@@ -83,7 +84,7 @@ fn answer(page: &SystemPage<'_>, names: &Names<'_>, question: Question<'_>) -> M
     }
 }
 
-/// A yes is green only if it holds for the use that the page is about. It may be another use's, or another day's.
+/// A yes is green only if the page's own use is approved now. Otherwise it may apply to another use or another day.
 fn yes_or_no(page: &SystemPage<'_>, is_allowed: bool) -> Markup {
     match (is_allowed, page.status()) {
         (true, Status::Approved) => parts::badge("good", "yes"),
@@ -92,7 +93,7 @@ fn yes_or_no(page: &SystemPage<'_>, is_allowed: bool) -> Markup {
     }
 }
 
-/// What holds at the start of a past or future day. Open votes end with the ballots that they have now.
+/// The answer at the start of a past or future day. Open votes are assumed to end with their current ballots.
 fn answer_for_day(
     state: &SettledState<'_>,
     page: &SystemPage<'_>,
@@ -120,6 +121,7 @@ fn answer_for_day(
         CheckReason::OutOfScope => "approved only within other limits",
         CheckReason::ParentNotLive => "acting for an agent that is stopped",
     };
+
     html! {
         p #answer data-reason=(reason) {
             (yes_or_no(page, reason == CheckReason::Granted)) " At the start of " (words::day(day)) " (UTC), it "

@@ -1,4 +1,4 @@
-//! The side of a use's page: its facts, its approvals, and the other uses of the same system.
+//! The sidebar of a use's page: its facts, its approvals, and the other uses of the same system.
 
 use maud::{Markup, html};
 
@@ -18,7 +18,7 @@ use crate::wording::words;
 use althing::values::order::OrderBy as _;
 use althing::{Grant, GrantId, GrantKind};
 
-/// The inventory has the rest.
+/// The maximum number of other uses that are listed. The inventory has the rest.
 const SHOWN: usize = 10;
 /// The longest address that mail servers accept.
 const MAX_ADDRESS_CHARS: usize = 254;
@@ -62,10 +62,12 @@ pub(super) fn address(page: &SystemPage<'_>) -> Markup {
     let (Some(chosen), Some(addresses)) = (page.chosen, page.addresses) else {
         return Markup::default();
     };
+
     let summary = match words::listed(addresses.iter().cloned()) {
         Some(addresses) => format!("Mail goes to {addresses}"),
         None => "Add the owner's mail address".to_owned(),
     };
+
     let form = html! {
         form method="post" action="/authorizations/address" {
             input type="hidden" name="grant" value=(chosen.id);
@@ -77,6 +79,7 @@ pub(super) fn address(page: &SystemPage<'_>) -> Markup {
             p { button.button type="submit" { "Save the address" } }
         }
     };
+
     html! { div.cards #address { (parts::folded(&summary, &form)) } }
 }
 
@@ -85,11 +88,13 @@ pub(super) fn approvals(state: &SettledState<'_>, names: &Names<'_>, row: &Syste
     if row.grants.is_empty() {
         return Markup::default();
     }
+
     let are_several = row.grants.len() > 1;
     let grants = row
         .grants
         .iter()
         .filter_map(|(id, status)| Some((*id, state.grants.get(*id)?, *status)));
+
     html! {
         div.label { h3 { @if are_several { "Its approvals" } @else { "Its approval" } } }
         ul.cards #where {
@@ -148,6 +153,7 @@ pub(super) fn others(state: &SettledState<'_>, names: &Names<'_>, page: &SystemP
         (Some(_), _) => "Other uses of this system",
     };
     let subject = short_name(page.subject.as_str());
+
     html! {
         div.label { h3 { (heading) } }
         div.cards #uses {
@@ -186,7 +192,7 @@ fn other_use(state: &SettledState<'_>, row: &System<'_>) -> Markup {
     }
 }
 
-/// The other uses whose approvals allow some of what this one has, or last had.
+/// The names of the other uses whose approvals overlap with this use's current or latest approvals.
 fn overlapping(
     state: &SettledState<'_>,
     own: &System<'_>,
@@ -198,11 +204,13 @@ fn overlapping(
             .chain([latest])
             .map(|grant| &grant.terms.scope),
     );
+
     let overlaps = |grant: &Grant| {
         scopes
             .iter()
             .any(|scope| scope.overlaps(&grant.terms.scope))
     };
+
     let found = others
         .iter()
         .filter(|other| other.live(state).any(overlaps));
@@ -217,11 +225,13 @@ pub(super) fn stops(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPa
     if page.is_bystander() {
         return Markup::default();
     }
+
     let own = match page.row().map(|row| &row.grants[..]) {
         Some([(id, _), ..]) if page.is_shared() => revocation_of_use(names, *id, state.at),
         _ => None,
     };
     let what = if page.is_shared() { "every use" } else { "it" };
+
     html! {
         p.foot {
             // A use that can itself be stopped has the button beside its title.

@@ -23,7 +23,7 @@ use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantKind};
 
-/// Who had the server sign for its member.
+/// Says who asked the server to sign on behalf of its member, and when.
 pub fn server_signature(person: &str, action: &str, member: &str, at: Timestamp) -> Markup {
     html! {
         p.quiet {
@@ -45,6 +45,7 @@ pub fn after_failure(
         Some(_) if card.consequences.is_empty() => None,
         Some(_) => review::revocation_after(state, names, proposal, state.at),
     };
+
     html! {
         @if let Some(form) = revocation { p.propose { a.stop href=(form.link()) { "Propose to revoke it" } } }
         @if let Some(form) = ProposalForm::after_failure(state, proposal) {
@@ -53,7 +54,7 @@ pub fn after_failure(
     }
 }
 
-/// The revocation of an approved system, if too many have rejected an open vote on approving it again.
+/// The form to revoke an approved system, if an open vote to approve it again has too many rejections to pass.
 fn revocation_after_defeat(
     state: &SettledState<'_>,
     names: &Names<'_>,
@@ -93,14 +94,14 @@ pub fn propose_again(mut signing: Signing, proposal: &ProposalState) -> Markup {
     }
 }
 
-/// What this installation knows about a vote, and the ledger does not.
+/// Facts about a vote that this installation knows, but that are not in the ledger.
 pub struct LocalFacts {
     pub unrecorded: Option<String>,
     pub cluster_warning: Option<String>,
     pub is_blocked: bool,
 }
 
-/// What to know before voting, beyond what a card says in a list.
+/// The warnings that a ballot shows in addition to those on the vote's card in a list.
 pub fn warnings(
     state: &SettledState<'_>,
     names: &Names<'_>,
@@ -147,7 +148,7 @@ pub fn warnings(
     found
 }
 
-/// One of several ballots.
+/// One ballot on the page for voting on several proposals at once.
 pub fn review_card(card: &Card) -> Markup {
     let view = &card.view;
 

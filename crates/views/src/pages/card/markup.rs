@@ -17,10 +17,10 @@ use crate::wording::words::{self, shortened};
 use althing::Decision;
 use althing::values::time::Seconds;
 
-/// The objections that stand above the choices. The proposal's page lists all of them below.
+/// The maximum number of objections above the choices. The proposal's page lists all of them further down.
 const OBJECTIONS: usize = 4;
 
-/// A longer description stands below the choices, so that they stay on a phone's first screen.
+/// A description with more characters goes below the choices, so that they stay on a phone's first screen.
 const SHORT_DESCRIPTION: usize = 160;
 
 impl Card {
@@ -44,6 +44,7 @@ impl Card {
     pub fn row(&self, more: &Markup) -> Markup {
         let summary = &self.view.summary;
         let tally = Tally::of(summary);
+
         html! {
             article.decision {
                 (self.verb())
@@ -59,6 +60,7 @@ impl Card {
                     Some(end) => p.when { (parts::outcome(self.outcome())) small { (parts::day(end)) } },
                     None => p.when.soon[self.is_closing()] { strong { (self.closes()) } small { (parts::utc(summary.deadline)) } },
                 }
+
                 (self.fact_lines())
                 @for effect in self.effects() { p.notice.open.consequence { (escaped(effect)) } }
                 (self.obstacle())
@@ -93,7 +95,7 @@ impl Card {
         }
     }
 
-    /// The effect, once: the verb, the name as `heading`, and the term with every limit.
+    /// The card's header, which states the effect: the verb, the name as `heading`, and the term with every limit.
     pub(crate) fn head(&self, heading: &Markup) -> Markup {
         let summary = &self.view.summary;
         let outcome = self.outcome();
@@ -132,7 +134,7 @@ impl Card {
         }
     }
 
-    /// Everything that a signature rests on, where the proposal is not the whole page.
+    /// Everything that a member needs to read before signing, for pages that show more than this proposal.
     pub fn to_sign(&self) -> Markup {
         let label = &self.outline.label;
         let heading =
@@ -150,12 +152,13 @@ impl Card {
         }
     }
 
-    /// The warnings, `changes` and the objections. With [`Emphasis::Box`], the first warning is the ballot's one
-    /// coloured box, or else the objections are.
+    /// The warnings, `changes` and the objections. With [`Emphasis::Box`], the ballot's only coloured box holds the
+    /// first warning, or the objections if there is no warning.
     pub(crate) fn cautions(&self, emphasis: Emphasis, changes: &Markup) -> Markup {
         let warnings = ranked(self.all_warnings(), emphasis);
         let objections = self.objections();
         let are_boxed = emphasis == Emphasis::Box && warnings.0.is_empty();
+
         html! {
             (warnings)
             @if !changes.0.is_empty() { div.card { (changes) } }
@@ -175,11 +178,13 @@ impl Card {
             (Decision::Reject, "Against"),
             (Decision::Abstain, "Abstained"),
         ];
+
         html! {
             div.spread {
                 h4 { (self.verb()) " " (effect::name(&self.outline.label, None)) }
                 p { (parts::outcome(outcome)) @if let Some(end) = summary.ended_at { " on " (parts::utc(end)) } }
             }
+
             p {
                 @if !matches!(outcome, Outcome::Open | Outcome::Passed) { (self.verdict()) }
                 (effect::sentence(&self.outline))
@@ -190,6 +195,7 @@ impl Card {
             }
             (self.fact_lines())
             @if let Some(conditions) = self.conditions() { p { (parts::prose(&conditions)) } }
+
             p {
                 "Proposed by " (said(&summary.proposer.name)) ": " q { (said(&self.heading)) } ". " (self.count()) "."
                 @for (decision, label) in sides {
@@ -197,11 +203,13 @@ impl Card {
                     @if !names.is_empty() { " " (label) ": " (said(&names)) "." }
                 }
             }
+
             @if !self.view.description.is_empty() { div.prose { (markdown(&self.view.description)) } }
             @for reason in &self.reasons { (reason.markup(usize::MAX)) }
             @for citation in Citation::all(&self.view.parameters) {
                 p.soft { "Cited file: " (said(citation.name.as_str())) " " (said(&citation.link)) " SHA-256 " (parts::hash(&citation.sha256)) }
             }
+
             details.terms {
                 summary { "Signed terms" }
                 p.soft { "Decision " (summary.proposal_id.short()) ": " (summary.preview.sentence) }
@@ -228,7 +236,7 @@ impl Card {
         html! { @for change in &self.changes { p.soft { (change.label) ": " (value(&change.old)) " → " (value(&change.new)) } } }
     }
 
-    /// What it means for other uses, and what stops if it passes or runs on if it has failed.
+    /// The proposal's effects on other uses, and what stops if it passes or keeps running if it has failed.
     fn effects(&self) -> impl Iterator<Item = &String> {
         self.outline
             .notes
@@ -237,7 +245,7 @@ impl Card {
             .chain(&self.consequences)
     }
 
-    /// What stands in its way, or why it is still open although it has enough votes.
+    /// What is holding up the vote, or why it is still open although it has enough approvals.
     fn obstacle(&self) -> Markup {
         html! {
             @if let Some(status) = &self.status {
@@ -255,7 +263,8 @@ impl Card {
             && !text.contains("://")
     }
 
-    /// Why it is proposed: the title, and the start of the description. Without one, a voter's reason follows.
+    /// Why this is proposed: the title and the start of the description, or an approver's reason if there is no
+    /// description.
     pub(crate) fn reason(&self) -> Markup {
         let proposer = &self.view.summary.proposer;
         let description = self.view.description.trim();
@@ -269,7 +278,7 @@ impl Card {
             .reasons
             .iter()
             .filter(|reason| reason.decision == Decision::Approve);
-        // Whoever joins a stop may be the first to say what happened.
+        // A member who approves someone else's stop may be the first to say what happened.
         let is_stop = self.view.action.is_stop();
         let approval = approvals
             .clone()
@@ -315,13 +324,14 @@ impl Card {
         } else {
             "more objection"
         };
+
         html! {
             @for reason in shown { (reason.markup(BRIEF_CHARS)) }
             @if !more.is_empty() { p { a href=(self.link) { (plural(more.len(), noun)) } } }
         }
     }
 
-    /// The count over its bar.
+    /// The vote count, above its bar.
     pub(crate) fn standing(&self) -> Markup {
         let tally = Tally::of(&self.view.summary);
         html! {

@@ -1,4 +1,4 @@
-//! The warnings of a ballot, ranked. It shows the one that matters most, and folds the rest.
+//! A ballot's warnings, ranked. The most important warning is shown, and the rest are collapsed.
 
 use std::collections::BTreeSet;
 
@@ -12,25 +12,25 @@ use althing::values::order::OrderBy as _;
 /// What a warning is about. The order of the variants is their rank, and the first matters most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Concern {
-    /// It can't pass, or the reader can't approve it.
+    /// The proposal can't pass, or the reader can't approve it.
     Refusal,
-    /// What the reader may take for done is not, as with a freeze that still needs votes.
+    /// Something that the reader may assume is in effect is not, such as a freeze that still needs votes.
     NotInEffect,
     /// An approving vote signs something else as well.
     ExtraSignature,
-    /// It applies to more than the use in its heading, or allows more than what it replaces.
+    /// The proposal applies to more than the use in its heading, or allows more than the approval that it replaces.
     Reach,
-    /// What stops or runs on because of it, and what the group has decided about the system before.
+    /// What stops or keeps running as a result, and what the group has decided about the system before.
     Consequence,
-    /// A likely mistake in its terms, or a veto that it gives someone.
+    /// A likely mistake in the terms, or a veto that they give someone.
     Mistake,
-    /// Another vote may undo it, or be undone by it.
+    /// Another vote may undo this proposal, or be undone by it.
     OtherVote,
-    /// Software can't tell its use from another.
+    /// Software can't tell the proposed use from another use.
     Overlap,
     /// The system is frozen or blocked already.
     AlreadyStopped,
-    /// A rule or a risk that comes with every proposal like it.
+    /// A rule or a risk that applies to every proposal of this kind.
     Background,
 }
 
@@ -61,7 +61,7 @@ impl Concern {
 pub struct Warning {
     concern: Concern,
     text: String,
-    /// Another vote that it is about.
+    /// The other vote that the warning is about, if any.
     vote: Option<ProposalId>,
 }
 
@@ -88,7 +88,7 @@ pub(crate) enum Emphasis {
     Plain,
 }
 
-/// The warning that matters most, and a fold with the others.
+/// The most important warning, followed by the others in a collapsed list.
 pub(crate) fn ranked(mut warnings: Vec<Warning>, emphasis: Emphasis) -> Markup {
     warnings.order_by(|warning| warning.concern);
     let mut seen = BTreeSet::new();
