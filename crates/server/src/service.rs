@@ -38,29 +38,29 @@ use althing_views::SettledState;
 use althing_views::status::StatusView;
 use althing_views::wording::vocabulary::Vocabulary;
 
-/// Requests that read a part of the files or compute, at a time.
+/// The maximum number of concurrent requests that read part of the files or do CPU-bound work.
 const READS: usize = 8;
 
-/// Requests that go through the whole ledger, at a time: for the past, proofs and receipts.
+/// The maximum number of concurrent requests that scan the whole ledger: historical queries, proofs and receipts.
 const LONG_READS: usize = 2;
 
-/// Streams of events and of files, at a time.
+/// The maximum number of concurrent event streams and file streams.
 const STREAMS: usize = 256;
 
-/// Bytes of all bodies that are received, and of all long answers that are sent, at a time: 64 MiB.
+/// The maximum total size of the request bodies and long responses in flight: 64 MiB.
 const BYTES: usize = 64 << 20;
 
-/// Time that a request waits for what other processes wrote.
+/// How long a request waits to read the entries that other processes have written.
 const NEWS: Duration = Duration::from_secs(2);
 
-/// Time that the writer is given to say whether it could write.
+/// The timeout for probing the writer, and for catching up with the database.
 const PROBE: Duration = Duration::from_secs(1);
 
-/// The parts that the answers of one service are made of.
+/// The state that all handlers and background tasks of one server share.
 pub(crate) struct Service {
     pub(crate) dir: PathBuf,
     pub(crate) ledger: Ledger,
-    /// The ledger's lines. No more of them count than its view says.
+    /// The ledger's files. Only the entries up to the head of the ledger's view count.
     pub(crate) files: LedgerFiles,
     pub(crate) news: Arc<LedgerNews>,
     pub(crate) access: AccessMode,
@@ -76,9 +76,9 @@ pub(crate) struct Service {
     pub(crate) url: PublicUrl,
     /// `None` without TLS.
     pub(crate) certificate: Option<watch::Receiver<crate::http::tls::ServedCertificate>>,
-    /// True once the service ends.
+    /// Becomes true when the service shuts down.
     pub(crate) ending: watch::Sender<bool>,
-    /// The latest authorizer, for those who wait for a denial.
+    /// The latest authorizer, for requests that wait for a denial.
     pub(crate) answers: watch::Sender<Option<Authorizer>>,
     pub(crate) waiting_leases: Semaphore,
     pub(crate) gates: crate::api::leases::Gates,
@@ -97,7 +97,7 @@ pub(crate) struct Service {
     bytes: FairShares,
 }
 
-/// News from the ledger, for streams, metrics and the log.
+/// Notifications of ledger changes, for streams, metrics and the log.
 #[derive(Debug)]
 pub(crate) struct LedgerNews {
     /// The number of the last entry.
@@ -108,7 +108,7 @@ pub(crate) struct LedgerNews {
 }
 
 impl LedgerNews {
-    /// The news, and the settings with which a node reports them.
+    /// Creates the channels, and the settings that make a node publish to them.
     pub(crate) fn new(config: &ServerConfig) -> (Arc<Self>, Serving) {
         let news = Arc::new(Self {
             head: watch::Sender::new(0),
@@ -157,6 +157,7 @@ impl Service {
         news.head
             .send_modify(|head| *head = ledger.last_view().map_or(0, |view| view.head.seq));
         let records = Records::open(&ledger).map_err(io::Error::other)?;
+
         Ok(Self {
             node,
             machine: config.machine,
@@ -166,7 +167,7 @@ impl Service {
             ledger,
             files,
             news,
-            // Behind a proxy everyone seems to be on this machine.
+            // Behind a proxy, every client appears to be local, so tokens are required.
             access: if server_options.proxy_login.is_some() {
                 AccessMode::Tokens
             } else {
@@ -203,10 +204,10 @@ impl Service {
         })
     }
 
-    /// The ledger with everything that was acknowledged before this call, by whatever process.
+    /// A view of the ledger that includes every write that any process acknowledged before this call.
     ///
     /// # Errors
-    /// A [`HttpError`] where that can't be had: an old answer is never given instead.
+    /// A [`HttpError`] if no such view is available. A stale view is never returned instead.
     pub(crate) async fn view(&self) -> Result<Arc<LedgerView>, HttpError> {
         self.catch_up_with_database().await;
         if self.ledger.is_current()
@@ -214,6 +215,7 @@ impl Service {
         {
             return Ok(view);
         }
+
         let ledger = self.ledger.clone();
         let read = timeout(NEWS, blocking(move || ledger.view())).await;
         let read = read.unwrap_or_else(|_| Ok(Err(LedgerError::Behind.into())));
@@ -227,11 +229,11 @@ impl Service {
             return;
         }
         let ledger = self.ledger.clone();
-        // After a failure the cache still counts for two seconds, and then every answer fails.
+        // Ignore a failure: the cache stays valid for two seconds, and after that every request fails.
         let _ = timeout(PROBE, blocking(move || ledger.read_database())).await;
     }
 
-    /// Asks the writer whether it could write.
+    /// Submits an empty batch to check that the writer responds.
     async fn probe_writer(&self) -> Result<(), HttpError> {
         let (answer, answered) = oneshot::channel();
         let probed = self
@@ -244,14 +246,14 @@ impl Service {
             .map_err(|_| (&LedgerError::Abandoned).into())
     }
 
-    /// Checks that the ledger could be written to just now.
+    /// Checks that the server is healthy and, on the host, that the ledger is writable.
     ///
     /// # Errors
-    /// A [`HttpError`] that a write would have, too.
+    /// A [`HttpError`] that says why the server is not ready.
     pub(crate) async fn ready(self: &Arc<Self>) -> Result<Readiness, HttpError> {
         let health = self.authorizer().await?.health();
         if let Some(problem) = health.problem().filter(|_| !health.is_ready()) {
-            // Anyone may ask, so the details stay on the routes that take a token.
+            // This route is public, so the details are left to the routes that require a token.
             let message = format!(
                 "this server is not ready: its health state is {}",
                 health.state()
@@ -263,7 +265,7 @@ impl Service {
         if self.node.is_host() {
             match timeout(PROBE, self.probe_writer()).await {
                 Ok(asked) => asked?,
-                // A writer that is long at something else is as well as it last was.
+                // The writer is busy with something else, so rely on its last reported state.
                 Err(_) => is_writer_busy = true,
             }
         }
@@ -287,13 +289,14 @@ impl Service {
         self.tokens.expiring(system_time())
     }
 
-    /// The authorizer for one request. Only reading new entries leaves the calling thread.
+    /// The authorizer for one request. It uses a blocking thread only if it has to read entries.
     pub(crate) async fn authorizer(&self) -> Result<Authorizer, HttpError> {
         self.catch_up_with_database().await;
         Ok(self.current_authorizer().await?)
     }
 
-    /// As [`authorizer`](Self::authorizer), for checks. While the ledger can't be read, blocks and pending stops still deny.
+    /// Like [`authorizer`](Self::authorizer), but for checks. While the ledger can't be read, blocks and pending stops
+    /// still deny.
     pub(crate) async fn authorizer_or_last(&self) -> Result<Authorizer, HttpError> {
         let current = self.current_authorizer().await;
         Ok(current.or_else(|cause| self.ledger.last_authorizer(cause))?)
@@ -310,12 +313,12 @@ impl Service {
         }
     }
 
-    /// The group now.
+    /// The group's current state.
     pub(crate) async fn now(&self) -> Result<Moment, HttpError> {
         Ok(Moment::of(self.authorizer().await?))
     }
 
-    /// Everything that the member used lately. It waits for the disk.
+    /// The member's recent use of models and agents, from its records. This blocks on disk I/O.
     pub(crate) fn uses(&self) -> io::Result<Arc<UseCounts>> {
         self.record_cache.updated(&self.dir, system_time())
     }
@@ -335,7 +338,7 @@ impl Service {
         }
     }
 
-    /// A reader of this server's status. This reads files.
+    /// The parameters for computing this server's status for one reader. This reads files.
     pub(crate) fn inquiry<'a>(
         &'a self,
         access: Access,
@@ -352,7 +355,7 @@ impl Service {
         }
     }
 
-    /// The member that the service signs for, if it does and is one.
+    /// The member that the service signs for; `None` if it has no signing key, or the key belongs to no member.
     pub(crate) fn signs_for(&self, state: &State) -> Option<NodeId> {
         // The member may have rotated the key since the server started.
         let key = self.signer_key.as_ref()?;
@@ -372,7 +375,7 @@ impl Service {
     }
 }
 
-/// A request that may be answered: the service, and the client that shares it with others.
+/// An authorized request: the service, and the client that is calling it.
 #[derive(Clone)]
 pub(crate) struct Asker {
     pub(crate) service: Arc<Service>,
@@ -388,14 +391,14 @@ impl FromRequestParts<Arc<Service>> for Asker {
     ) -> Result<Self, HttpError> {
         let client = parts.extensions.get::<Client>().cloned();
         let service = Arc::clone(service);
-        // Fails closed where somebody forgets to ask who it is.
+        // Fail closed if a route lacks the middleware that identifies the client.
         let client = client.ok_or_else(|| HttpError::internal("access.unasked", "nobody asked"));
         client.map(|client| Self { service, client })
     }
 }
 
 impl Asker {
-    /// Reads a bounded part of the files or computes, on a thread of its own, when it is the client's turn.
+    /// Runs bounded file reads or CPU-bound work on a blocking thread, once the client's fair share has a free slot.
     pub(crate) async fn read<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, HttpError> + Send + 'static,
@@ -404,7 +407,7 @@ impl Asker {
         blocking(holding(place, work)).await?
     }
 
-    /// As [`read`](Self::read), where it goes through the whole ledger.
+    /// Like [`read`](Self::read), but for work that scans the whole ledger.
     pub(crate) async fn read_through<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, HttpError> + Send + 'static,
@@ -413,8 +416,8 @@ impl Asker {
         blocking(holding(place, work)).await?
     }
 
-    /// Everything that waits for a member or for everybody, and that ended behind an entry; for the member's own people also
-    /// what it used. It waits for the disk.
+    /// The status: what awaits `node` (or any member), and what has ended since entry `after`. Clients that may see the
+    /// member's records also get its recent use. This blocks on disk I/O.
     pub(crate) fn status(
         &self,
         state: &SettledState<'_>,
@@ -428,12 +431,13 @@ impl Asker {
         }
     }
 
-    /// Everything that the member used lately, where that is the client's to know. It waits for the disk.
+    /// The member's recent use; `None` if the client may not see the member's records. This blocks on disk I/O.
     pub(crate) fn uses(&self) -> Option<io::Result<Arc<UseCounts>>> {
         self.client.is_own.then(|| self.service.uses())
     }
 
-    /// The enforcement points, which name machines and so are not for other members to see. It waits for the disk.
+    /// The open leases of the enforcement points. They name machines, so other members get an empty list. This blocks
+    /// on disk I/O.
     pub(crate) fn leases(&self) -> Result<Vec<OpenLease>, HttpError> {
         let leases = self
             .client
@@ -450,7 +454,7 @@ impl Asker {
         }
     }
 
-    /// The replica behind this request, if the client is a member or has a token.
+    /// The replica that sent this request, if the client is a member or has a token.
     pub(crate) fn replica(&self) -> Option<ReplicaId> {
         Some(match self.token().ok()? {
             Some(token) => ReplicaId::Token {
@@ -461,12 +465,12 @@ impl Asker {
         })
     }
 
-    /// A place for a stream.
+    /// Reserves a slot for a stream.
     pub(crate) async fn stream(&self) -> Result<ShareGuard, HttpError> {
         self.turn(&self.service.streams, 1).await
     }
 
-    /// Room for so many bytes, as long as they are received or sent.
+    /// Reserves `bytes` of the transfer budget. Hold the guard while the bytes are received or sent.
     pub(crate) async fn room(&self, bytes: usize) -> Result<ShareGuard, HttpError> {
         self.turn(&self.service.bytes, bytes).await
     }
@@ -482,7 +486,7 @@ impl Asker {
     }
 }
 
-/// Keeps the client's place until `work` is done, even if the client has gone.
+/// Holds the client's slot until `work` is done, even if the client has disconnected.
 fn holding<T>(place: ShareGuard, work: impl FnOnce() -> T) -> impl FnOnce() -> T {
     move || {
         let _place = place;
@@ -490,7 +494,7 @@ fn holding<T>(place: ShareGuard, work: impl FnOnce() -> T) -> impl FnOnce() -> T
     }
 }
 
-/// What a server that is ready has found.
+/// The result of a successful readiness check.
 pub(crate) struct Readiness {
     pub(crate) view: Arc<LedgerView>,
     /// True if the writer did not respond within [`PROBE`].

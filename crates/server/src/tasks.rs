@@ -1,6 +1,6 @@
 //! Background work: anchors, mail, webhooks, and watching health and resources.
 //!
-//! Tasks read the shared service, and run apart from requests, so that a slow receiver delays no answer.
+//! Tasks share the service's state but run separately from requests, so that a slow receiver delays no response.
 
 pub(crate) mod anchors;
 pub(crate) mod health;

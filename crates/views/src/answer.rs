@@ -64,6 +64,7 @@ impl AnswerView {
                 subject, context, ..
             },
         ) = (answer.kind(), question);
+
         let state =
             SettledState::at_hand(&authorizer.view().state, authorizer.state(), answer.at());
         let mut view =

@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use althing::{Entry, NodeId, ProposalId, ProposalKind, Timestamp};
 
-/// An entry of that log. Its export is an array of these.
+/// An entry in that audit log. The exported log is an array of these.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct AuditEntry {
-    /// Its time.
+    /// The time of the event.
     pub timestamp: Timestamp,
     /// One of the log's eight operations.
     pub operation: &'static str,

@@ -57,7 +57,7 @@ impl GrantView {
         renewal::own_term(&self.terms, self.granted_at, self.expires_at)
     }
 
-    /// The status for people. The rules call every ended grant revoked, also one that another grant replaced.
+    /// The status as shown to people. The rules call every ended grant revoked, even if another grant replaced it.
     #[doc(hidden)]
     #[must_use]
     pub fn status_name(&self, is_grant: impl Fn(&GrantId) -> bool) -> &'static str {
@@ -190,6 +190,7 @@ pub fn table(state: &SettledState<'_>) -> String {
         "decision",
         "sentence",
     ]);
+
     for listed in GrantList::of(state).authorizations {
         let (grant, id) = (&listed.grant, listed.grant.id);
         let at = |time: Option<Timestamp>| time.map_or_else(String::new, |it| it.to_string());
@@ -204,6 +205,7 @@ pub fn table(state: &SettledState<'_>) -> String {
             &grant.sentence,
         ]);
     }
+
     text
 }
 
@@ -273,7 +275,8 @@ pub struct CheckView {
 }
 
 impl CheckView {
-    /// What the state alone says. For an answer to act on, use [`AnswerView`](crate::answer::AnswerView).
+    /// The verdict from the ledger's state alone. For an answer to act on, use
+    /// [`AnswerView`](crate::answer::AnswerView).
     #[must_use]
     pub fn of(
         state: &SettledState<'_>,

@@ -64,7 +64,7 @@ impl EvidenceSummary {
     }
 }
 
-/// Returns whether a vote about the member was decided that was opened behind the evidence, or the member has left.
+/// Returns whether the member has left, or a vote about the member was opened after the evidence and has been decided.
 fn is_judged(state: &SettledState<'_>, found: &FoundEvidence) -> bool {
     let node = Some(found.node.to_string());
     let is_verdict = |proposal: &ProposalState| {
@@ -75,6 +75,7 @@ fn is_judged(state: &SettledState<'_>, found: &FoundEvidence) -> bool {
             .and_then(|ended| ended.decision.as_ref());
         decision.is_some() && action.matter() == Matter::Order && action.subject() == node
     };
+
     let newest_first = state.proposals.iter().rev();
     let mut later = newest_first.take_while(|it| it.entry > found.entry);
     state.members.present(found.node).is_none() || later.any(is_verdict)

@@ -1,4 +1,4 @@
-//! Everything that waits for somebody, for feed readers (Atom, RFC 4287) and calendars (iCalendar, RFC 5545).
+//! Pending items for feed readers (Atom, RFC 4287) and calendars (iCalendar, RFC 5545).
 
 use maud::{PreEscaped, html};
 
@@ -68,12 +68,14 @@ pub fn calendar_of(timeline: &Timeline<'_>, names: &Names<'_>) -> String {
         "PRODID:-//Althing//Althing//EN".to_owned(),
         format!("X-WR-CALNAME:{}", value(state.name.as_str())),
     ];
+
     for event in timeline.events().iter().filter(|event| !event.is_past) {
         let is_vote = matches!(event.kind, EventKind::VoteEnds(_));
-        // What follows from an open vote is too uncertain for a calendar.
+        // Of an open vote, list only the deadline. Its other dates depend on the outcome.
         if event.proposal.ended.is_none() && !is_vote {
             continue;
         }
+
         let sort = match event.kind {
             EventKind::VoteEnds(_) => "until",
             EventKind::GrantStarts => "starts",
@@ -96,6 +98,7 @@ pub fn calendar_of(timeline: &Timeline<'_>, names: &Names<'_>) -> String {
             "END:VEVENT".to_owned(),
         ]);
     }
+
     lines.push("END:VCALENDAR".to_owned());
     lines.iter().map(|line| folded(line)).collect()
 }
@@ -122,13 +125,13 @@ fn instant(at: Timestamp) -> String {
     time(at).replace(['-', ':'], "").replace(' ', "T") + "Z"
 }
 
-/// Text as a value (RFC 5545, section 3.3.11).
+/// Escapes text for a property value (RFC 5545, section 3.3.11).
 fn value(text: &str) -> String {
     let text = escaped(text).replace('\\', "\\\\");
     text.replace(';', "\\;").replace(',', "\\,")
 }
 
-/// A line in pieces of at most 75 bytes (RFC 5545, section 3.1).
+/// Folds a line into pieces of at most 75 bytes (RFC 5545, section 3.1).
 fn folded(line: &str) -> String {
     let (mut text, mut length) = (String::with_capacity(line.len() + 2), 0);
     for c in line.chars() {

@@ -19,7 +19,7 @@ pub struct EntryFilter {
     pub until: Option<Timestamp>,
 }
 
-/// The longest name, id or start of one that is looked for.
+/// The maximum length of a filter parameter's value.
 const MAX_WANTED_BYTES: usize = 512;
 
 /// Why a filter parameter is invalid.

@@ -202,7 +202,8 @@ impl ProposalForm {
             let problem = "to limit it, keep the limits that it has, and add a condition in words, a limit such as ward=icu, or an earlier end";
             return Err(self.problem("scope", problem));
         }
-        // The rules know no display names and refuse an empty change, so the member's name is restated.
+        // The rules reject an empty change and ignore display names. To change only the display name, restate the
+        // member's current name.
         if let Action::ChangeNode(change) = &mut draft.action
             && change.is_empty()
             && !self.value("display_name").is_empty()
@@ -212,6 +213,7 @@ impl ProposalForm {
                 .get(change.node)
                 .map(|member| member.name.clone());
         }
+
         let (field, subject) = match (&draft.action, draft.action.revokes()) {
             (
                 Action::EmergencyFreeze {
@@ -220,12 +222,14 @@ impl ProposalForm {
                 },
                 _,
             ) => ("target", subject),
-            // A revocation by full name only gets a warning: it costs nothing, and may be meant.
+            // Revoking an unknown subject by its full name only gets a warning, because it is harmless and may be
+            // intended.
             (_, Some((_, terms))) if terms.subject.as_str() != self.value("subject") => {
                 ("subject", &terms.subject)
             }
             _ => return Ok(draft),
         };
+
         let mut proposed = state
             .proposals
             .iter()
@@ -233,6 +237,7 @@ impl ProposalForm {
         if proposed.any(|(_, terms)| terms.subject == *subject) {
             return Ok(draft);
         }
+
         let near = althing::names::suggestion(state, subject);
         let advice = near.map_or("Choose it under Inventory.".to_owned(), |near| {
             format!("Did you mean {near}?")
@@ -243,7 +248,7 @@ impl ProposalForm {
         ))
     }
 
-    /// What the preview has to say about text that is not signed where it was typed.
+    /// Remarks for the preview about input that is not signed as typed, or that could not be erased later.
     pub(crate) fn remarks(&self) -> Vec<String> {
         let mut remarks = Vec::from_iter(self.limits_in_words().map(|line| {
             format!(
@@ -389,7 +394,7 @@ impl ProposalForm {
         value.transpose().map_err(|error| self.problem(name, error))
     }
 
-    /// Values with space or commas between them; `None` where nothing is filled in.
+    /// Parses values that are separated by whitespace or commas; `None` if the field is empty.
     fn list<T: FromStr<Err: Display> + Ord>(
         &self,
         name: &str,
@@ -410,7 +415,7 @@ impl ProposalForm {
     }
 }
 
-/// Forms that are filled in already, for what people want most.
+/// Prefilled forms for the most common proposals.
 impl ProposalForm {
     /// A form that authorizes a subject without a grant.
     #[must_use]
@@ -432,6 +437,7 @@ impl ProposalForm {
             .filter(|_| grant.status == CheckReason::NotYetValid);
         let lasts = grant.term().filter(|_| start.is_none()).map(duration);
         let text = |time: Option<Timestamp>| time.map(|time| time.to_string()).unwrap_or_default();
+
         let values = [
             ("subject", terms.subject.to_string()),
             ("scope", lines(&terms.scope)),
@@ -456,7 +462,7 @@ impl ProposalForm {
         Self::with(Self::allow(grant.kind, &terms.subject).kind, values)
     }
 
-    /// As [`renew`](Self::renew), but it adds the grant's term to its end.
+    /// Like [`renew`](Self::renew), but the new term counts from the grant's expiry.
     pub(crate) fn renewal(state: &SettledState<'_>, id: GrantId, grant: &Grant) -> Self {
         let form = Self::renew(&GrantView::of(state, id, grant));
         match renewal::term(state, id) {
@@ -499,7 +505,7 @@ impl ProposalForm {
     /// A form that freezes a subject.
     #[must_use]
     pub fn freeze(subject: &Subject) -> Self {
-        // A title is no longer than a subject may be.
+        // Truncate the subject, because the longest subject would not fit in a title.
         let title = format!("Freeze {:.240}", subject.as_str());
         let values = [("target", subject.to_string()), ("title", title)];
         Self::with(ProposalKind::EmergencyFreeze, values)

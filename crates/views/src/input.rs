@@ -23,7 +23,8 @@ pub fn time(text: &str) -> Result<Timestamp, String> {
     time_in_order(text, None)
 }
 
-/// Whether a column's dates with slashes put the day first, if all that can be told apart agree.
+/// Whether the slash-separated dates in a column put the day first; `None` if the unambiguous dates disagree, or there
+/// are none.
 #[doc(hidden)]
 pub fn is_day_first<'a>(dates: impl Iterator<Item = &'a String>) -> Option<bool> {
     let mut orders = dates.filter_map(|date| {
@@ -82,6 +83,7 @@ pub fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, S
     if let Ok(time) = Timestamp::parse_typed(text) {
         return Ok(time);
     }
+
     let invalid = || {
         "expected a date such as 31 March 2027 or 2027-03-31, or a time such as 2027-03-31 09:30 UTC"
             .to_owned()
@@ -93,6 +95,7 @@ pub fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, S
     let date = without_month_name(date).unwrap_or_else(|| date.to_owned());
     let parts = date.split(['.', '/', '-']).map(|part| part.trim().parse());
     let parts: Vec<u32> = parts.collect::<Result<_, _>>().map_err(|_| invalid())?;
+
     let (year, month, day) = match parts[..] {
         [year @ 1000..=9999, month, day] => (year, month, day),
         [day, month, year @ 1000..=9999] if date.contains('.') || day > 12 || day == month => {
@@ -108,6 +111,7 @@ pub fn time_in_order(text: &str, day_first: Option<bool>) -> Result<Timestamp, S
         }
         _ => return Err(invalid()),
     };
+
     Timestamp::parse_rfc3339(&format!("{year}-{month:02}-{day:02}")).map_err(|_| invalid())
 }
 

@@ -1,11 +1,11 @@
-//! Where each page is. Notices, forms and mail link to pages without depending on them.
+//! The URLs of the pages, so that notices, forms and mail can link to pages without depending on their code.
 
 use althing::{GrantId, GrantKind, NodeId, ProposalId, Subject};
 
-/// The way a page leads to another place.
+/// How pages link to each other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LinkStyle {
-    /// Everything is one file.
+    /// All pages are sections of one file, and links are fragments.
     Anchors,
     /// Every page has a path of its own.
     Paths,
@@ -14,24 +14,24 @@ pub enum LinkStyle {
 /// The pages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum NavItem {
-    /// Everything that waits for somebody.
+    /// Everything that needs someone's attention.
     Today,
     /// All proposals.
     Proposals,
-    /// Grants, and why they hold.
+    /// Grants, and the decisions behind them.
     Authorizations,
     /// The members.
     Nodes,
     /// All entries.
     Timeline,
-    /// Members that contradicted themselves.
+    /// Evidence that members equivocated.
     Evidence,
-    /// Checking all of it in the browser.
+    /// Verification of the ledger in the browser.
     Verify,
 }
 
 impl NavItem {
-    /// All of them, in the order of a document.
+    /// All pages, in the order in which they appear in a single file.
     pub const ALL: [Self; 7] = [
         Self::Today,
         Self::Proposals,
@@ -42,7 +42,7 @@ impl NavItem {
         Self::Verify,
     ];
 
-    /// Returns whether it belongs to the audit, which is one place with several pages.
+    /// Returns whether this is one of the pages of the audit section.
     #[must_use]
     pub const fn is_audit(self) -> bool {
         matches!(self, Self::Timeline | Self::Evidence | Self::Verify)
@@ -81,7 +81,7 @@ impl LinkStyle {
         }
     }
 
-    /// Leads to a page.
+    /// The link to a page.
     #[must_use]
     pub fn place(self, place: NavItem) -> String {
         let path = match place {
@@ -91,27 +91,27 @@ impl LinkStyle {
         self.to(place.name(), format!("/{path}"))
     }
 
-    /// Leads to a proposal.
+    /// The link to a proposal.
     #[must_use]
     pub fn proposal(self, proposal: ProposalId) -> String {
         self.to(&proposal_anchor(proposal), format!("/proposals/{proposal}"))
     }
 
-    /// Leads to an entry. A served timeline begins with it.
+    /// The link to an entry. On a server, it opens the timeline at that entry.
     #[must_use]
     pub fn entry(self, seq: u64) -> String {
         let next = seq.saturating_add(1);
         self.to(&entry_anchor(seq), format!("/timeline?before={next}"))
     }
 
-    /// Leads to a member.
+    /// The link to a member.
     #[must_use]
     pub fn node(self, node: NodeId) -> String {
         let anchor = node_anchor(node);
         self.to(&anchor, format!("/nodes#{anchor}"))
     }
 
-    /// Leads to a grant.
+    /// The link to a grant.
     #[must_use]
     pub fn grant(self, grant: GrantId) -> String {
         self.to(
@@ -120,7 +120,8 @@ impl LinkStyle {
         )
     }
 
-    /// Leads to everything about a model or agent; where the group has no such subject, to all of them.
+    /// The link to the page of a model or agent. It falls back to the inventory in a single file, or if `name` is not a
+    /// valid subject.
     #[must_use]
     pub fn uses(self, kind: GrantKind, name: &str) -> String {
         let place = self.place(NavItem::Authorizations);
@@ -133,13 +134,14 @@ impl LinkStyle {
         }
     }
 
-    /// Leads to a use that was never approved. It has no grant to go by, and its system may have other uses.
+    /// The link to a use that was never approved. It has no grant id and its system may have other uses, so the link
+    /// includes its name.
     pub(crate) fn unapproved_use(kind: GrantKind, subject: &str, name: &str) -> String {
         let asked = [("subject", subject), ("kind", kind.name()), ("use", name)];
         query(&Self::Paths.place(NavItem::Authorizations), asked)
     }
 
-    /// Leads to the evidence that an entry keeps. A served page begins with it.
+    /// The link to the evidence in entry `seq`. On a server, it opens the list at that evidence.
     #[must_use]
     pub fn evidence(self, seq: u64) -> String {
         let next = seq.saturating_add(1);
@@ -188,7 +190,7 @@ pub fn query<N: AsRef<str>, V: AsRef<str>>(
     out
 }
 
-/// Percent-encodes whatever is not plain in a query.
+/// Percent-encodes a query value.
 fn encode(text: &str, out: &mut String) {
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~:".contains(&byte) {

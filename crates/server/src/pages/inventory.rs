@@ -1,4 +1,4 @@
-//! The inventory, filtered, sorted and cut into pages.
+//! The inventory page, with filtering, sorting and pagination.
 
 use super::content::{ROWS, part};
 use super::{Content, PageContent, PageSource, system};
@@ -31,8 +31,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     if parameters.has("grant") || parameters.has("subject") {
         return system::page(source, parameters);
     }
+
     let from = parameters.take::<usize>("from")?.unwrap_or(0);
     let selection = selection(parameters)?;
+
     let uses = source.asker.uses().and_then(Result::ok);
     let mut systems = by_use(
         source.authorizer,

@@ -59,7 +59,8 @@ pub(super) async fn page(
         {
             markup::awaiting_admission(&invitee, state, key, &fingerprint)
         }
-        // Showing the fingerprint here would have the real invitee vouch for the person who used the link first.
+        // Someone else may have used the link first. If the page showed that person's fingerprint, the real invitee
+        // might vouch for it.
         Some(_) => markup::already_used(&secret),
     };
     Ok(bare(&format!("Join {}", state.name), &body))
@@ -80,11 +81,13 @@ pub(super) async fn register(
     if invitation.keys.is_some() {
         return Err(InvitationError::Used.into());
     }
+
     block_in_place(|| Passkeys::at(&service.dir).register(invitation.sha256, credential))?;
     Ok(Json(json!({})))
 }
 
-/// This logs nobody in: a claim becomes public, so it does not prove who sent it.
+/// Stores the invitee's keys. It starts no session, because a key claim becomes public and so does not prove who sent
+/// it.
 pub(super) async fn accept(
     State(service): State<Arc<Service>>,
     Path(secret): Path<String>,

@@ -52,7 +52,8 @@ impl LoginCookies {
         self.sign(&id, system_time().saturating_add(Seconds::FIVE_MINUTES))
     }
 
-    /// Uses up a challenge. Call it last, so that strangers can't fill the memory.
+    /// Marks a challenge as used. Call this after every other check, so that unauthenticated clients can't fill the set
+    /// of used challenges.
     fn redeem(&self, challenge: &str) -> Result<(), HttpError> {
         let now = system_time();
         let (id, end) = self
@@ -66,9 +67,11 @@ impl LoginCookies {
     }
 }
 
-/// The ledger's id and the passkeys' salt are public: every checkpoint starts with the one, and the other guards nothing.
+/// Issues a login challenge. The response needs no login: every checkpoint starts with the ledger's id, and the passkey
+/// salt is not a secret.
 pub(super) async fn challenge(State(service): State<Arc<Service>>) -> Answer {
     let ledger = service.view().await?.state.ledger;
+
     let salt = match service.cookies.passkey_salt.get() {
         Some(salt) => salt,
         None => {
@@ -77,6 +80,7 @@ pub(super) async fn challenge(State(service): State<Arc<Service>>) -> Answer {
             service.cookies.passkey_salt.get_or_init(|| salt)
         }
     };
+
     let (challenge, now) = (service.cookies.challenge(), system_time());
     Ok(Json(
         json!({"ledger": ledger, "salt": salt, "challenge": challenge, "now": now}),
@@ -90,6 +94,7 @@ fn founders_salt(service: &Service) -> Result<Option<String>, HttpError> {
         .next()
         .transpose()?
         .unwrap_or_default();
+
     let entry = Line::decode(&raw)
         .ok()
         .and_then(|line| Entry::read(&line).ok());
@@ -99,11 +104,12 @@ fn founders_salt(service: &Service) -> Result<Option<String>, HttpError> {
             "the first entry can't be read",
         ));
     };
+
     Ok(Some(genesis.statement.content().nonce.to_string())
         .filter(|nonce| nonce.starts_with(SALT_PREFIX)))
 }
 
-/// Answers a passkey's assertion with the server's half of its key.
+/// Verifies a passkey's assertion, and returns the server's half of that passkey's key.
 pub(super) fn release(
     dir: &Path,
     url: &PublicUrl,
@@ -132,7 +138,7 @@ pub(super) fn member(asker: &Asker) -> Result<NodeId, HttpError> {
         .ok_or_else(|| HttpError::new(StatusCode::UNAUTHORIZED, "access.member", message))
 }
 
-/// Registers a passkey that a member is about to change to.
+/// Registers the passkey that a member is about to switch to.
 pub(super) async fn register(asker: Asker, body: RequestBody) -> Answer {
     let (node, view) = (member(&asker)?, asker.service.view().await?);
     let key = view
@@ -141,6 +147,7 @@ pub(super) async fn register(asker: Asker, body: RequestBody) -> Answer {
         .present(node)
         .and_then(|member| member.voting_key())
         .ok_or_else(stale)?;
+
     block_in_place(|| Passkeys::at(&asker.service.dir).register(key.fingerprint(), body.parse()?))?;
     Ok(Json(json!({})))
 }
@@ -152,7 +159,8 @@ pub(super) struct KeyLogin {
     signature: Signature,
 }
 
-/// Invitees can log in too. Their cookie opens nothing but their invitation until they are admitted.
+/// Logs in with a signed challenge. Invitees can log in too, but until they are admitted, their cookie gives access
+/// only to their invitation.
 pub(super) async fn enter(
     State(service): State<Arc<Service>>,
     Json(login): Json<KeyLogin>,
@@ -181,7 +189,9 @@ pub(super) async fn enter(
             "this key belongs to no current member",
         ));
     }
+
     service.cookies.redeem(&login.challenge)?;
+
     let was_invited = member.is_some_and(|node| {
         invitations
             .iter()

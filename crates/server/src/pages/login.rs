@@ -1,7 +1,8 @@
-//! Logging in with a token, and out.
+//! Logging in with a token, and logging out.
 //!
-//! The cookie is not the token: it names the token and an end, under a key that the service makes when it starts. It
-//! opens what the token does, as long as the token does, for a day at most; and writes only for the service's own pages.
+//! The cookie does not contain the token. It holds the token's id and an expiry, authenticated with a key that the
+//! service generates at startup. It has the token's permissions while the token is valid, for at most a day. Writes are
+//! accepted only from the service's own pages.
 
 use std::sync::{Arc, OnceLock};
 
@@ -25,10 +26,10 @@ use althing::values::time::Seconds;
 use althing::{Digest, Timestamp};
 use althing_views::pages;
 
-/// Time that a login lasts at most.
+/// The maximum lifetime of a login.
 const LASTS: Seconds = Seconds::DAY;
 
-/// The cookies that one service gives.
+/// Issues and verifies the login cookies of one service.
 pub(crate) struct LoginCookies {
     key: hmac::Key,
     is_secure: bool,
@@ -38,8 +39,8 @@ pub(crate) struct LoginCookies {
 }
 
 impl LoginCookies {
-    /// With `is_secure`, browsers send the cookie over TLS only, and take it from this very host only. Services below
-    /// different paths of one host have a cookie each.
+    /// With `is_secure`, browsers send the cookie only over TLS. The cookie's path is `prefix`, so services under
+    /// different paths of one host have separate cookies.
     pub(crate) fn new(is_secure: bool, prefix: &str) -> Result<Self, Unspecified> {
         let key = hmac::Key::generate(hmac::HMAC_SHA256, &SystemRandom::new())?;
         let path = format!("{prefix}/");
@@ -52,17 +53,17 @@ impl LoginCookies {
         })
     }
 
-    /// The header that logs the holder of a token in until `end`.
+    /// The `Set-Cookie` value that logs in the holder of `token` until `end`.
     fn give(&self, token: &ApiToken, end: Timestamp) -> String {
         self.header(&self.sign(&token.id, end))
     }
 
-    /// The header that logs in a session that has no token.
+    /// The `Set-Cookie` value for a session that has no token.
     pub(super) fn log_in(&self, id: &str) -> String {
         self.header(&self.sign(id, system_time().saturating_add(LASTS)))
     }
 
-    /// A text that names somebody until `end`, and that nobody else can make.
+    /// Returns `ID.EXPIRY.TAG`, where the HMAC tag prevents forgery.
     pub(crate) fn sign(&self, id: &str, end: Timestamp) -> String {
         let text = format!("{id}.{}", end.as_micros());
         let tag = hmac::sign(&self.key, text.as_bytes());
@@ -70,7 +71,8 @@ impl LoginCookies {
         format!("{text}.{}", tag.collect::<String>())
     }
 
-    /// Whom such a text names, and until when.
+    /// Verifies a value that `sign` made, and returns its id and expiry. Returns `None` if it is invalid or has
+    /// expired.
     pub(crate) fn open(&self, value: &str, now: Timestamp) -> Option<(String, Timestamp)> {
         let (text, tag) = value.rsplit_once('.')?;
         let (id, end) = text.split_once('.')?;
@@ -80,11 +82,12 @@ impl LoginCookies {
         (now < end).then(|| (id.to_owned(), end))
     }
 
-    /// The header that has a browser hold `value`, or forget what it holds where that is nothing.
+    /// The `Set-Cookie` value that stores `value`, or deletes the cookie if `value` is empty.
     fn header(&self, value: &str) -> String {
         let secure = if self.is_secure { "; Secure" } else { "" };
         let age = if value.is_empty() { "; Max-Age=0" } else { "" };
-        // Lax, so that a link from webmail finds the login. Writes are accepted only from our own pages.
+        // With `SameSite=Lax`, a user who follows a link from webmail is still logged in. Writes are accepted only from
+        // our own pages.
         format!(
             "{}={value}; Path={}; HttpOnly; SameSite=Lax{age}{secure}",
             self.name(),
@@ -92,7 +95,8 @@ impl LoginCookies {
         )
     }
 
-    /// Browsers hold those to what they are that say so in their names.
+    /// The cookie's name. Browsers accept a `__Secure-` cookie only over TLS. `__Host-` also ties it to this exact
+    /// host, but requires the path `/`.
     fn name(&self) -> &'static str {
         match (self.is_secure, self.path.as_str()) {
             (false, _) => "althing",
@@ -101,7 +105,7 @@ impl LoginCookies {
         }
     }
 
-    /// The id of the token with which somebody logged in, and when that ends; nothing where it has, or was made up.
+    /// The id and expiry in the request's login cookie; `None` if the cookie is missing, forged or expired.
     pub(crate) fn read(&self, headers: &HeaderMap, now: Timestamp) -> Option<(String, Timestamp)> {
         let cookies = headers.get_all(header::COOKIE).iter();
         let cookies = cookies.filter_map(|cookies| cookies.to_str().ok());
@@ -113,7 +117,7 @@ impl LoginCookies {
     }
 }
 
-/// A token, and where its holder wants to go.
+/// A token, and the path to redirect to after the login.
 #[derive(Deserialize)]
 pub(super) struct LoginForm {
     #[serde(default)]
@@ -135,7 +139,7 @@ pub(super) fn page(board: &Board, problem: Option<&str>, to: &str) -> Response {
     named(board, "Log in", &body)
 }
 
-/// Takes a token, and gives a cookie for it.
+/// Exchanges a token for a login cookie.
 pub(super) async fn enter(
     State(service): State<Arc<Service>>,
     Form(entered): Form<LoginForm>,
@@ -148,7 +152,7 @@ pub(super) async fn enter(
     Ok(([(header::SET_COOKIE, cookie)], see(path_of(&entered.to))).into_response())
 }
 
-/// Has the browser forget its cookie.
+/// Logs out by deleting the browser's cookie.
 pub(super) async fn leave(State(service): State<Arc<Service>>) -> Response {
     (
         [(header::SET_COOKIE, service.cookies.header(""))],
@@ -161,7 +165,8 @@ pub(super) fn see(path: &str) -> Response {
     (StatusCode::SEE_OTHER, [(header::LOCATION, path.to_owned())]).into_response()
 }
 
-/// A path of this server, whatever was sent: nobody is led elsewhere.
+/// Returns `to` if it is a local path other than a login or logout page, and `/` otherwise. This prevents open
+/// redirects.
 pub(super) fn path_of(to: &str) -> &str {
     let is_plain = to
         .bytes()

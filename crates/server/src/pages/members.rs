@@ -25,7 +25,8 @@ fn take_name(parameters: &mut Parameters) -> Result<Slug, HttpError> {
     Ok(parameters.require::<PersonName>("name")?.name)
 }
 
-/// Whether the member has no machine key elsewhere, which a change of keys in the browser would end.
+/// Whether the member runs no server of their own. Changing keys in the browser would invalidate that server's machine
+/// key.
 pub(super) fn has_no_server(source: &PageSource<'_>, node: NodeId) -> bool {
     let state = &source.state;
     state
@@ -95,18 +96,21 @@ fn shown(invitation: &Invitation) -> markup::Invitation<'_> {
 
 pub(super) fn invite(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     source.asker.require_inviter()?;
+
     let (replaces_key, is_secretary) = (parameters.flag("replace"), parameters.flag("secretary"));
     let invitations = invitations(source);
     let person = invitations.identify(&parameters.require("name")?, replaces_key)?;
     let end = source.state.at.saturating_add(Seconds::days(7));
     let earlier = invitations.open_vote(&person.name)?;
     let cancels_link = invitations.pending(&person.name).is_ok();
+
     let path = if is_secretary {
         source.asker.require_appointer()?;
         invitations.invite_secretary(&person, end)?
     } else {
         invitations.invite(&person, replaces_key, end)?
     };
+
     let name = person.shown();
     let link = source.asker.service.url.of(&path).unwrap_or(path);
     let body = markup::invitation_link(name, &link, end, cancels_link, earlier);
@@ -129,23 +133,26 @@ pub(super) fn dismiss(source: &PageSource<'_>, parameters: &mut Parameters) -> C
     page(source, parameters)
 }
 
-/// If the fingerprint matches, appoints a secretary, or leads to the proposal that admits a member.
+/// If the fingerprint matches, appoints the secretary or shows the proposal that admits the member.
 pub(super) fn confirm(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let invitations = invitations(source);
     let invitation = invitations.pending(&take_name(parameters)?)?;
     let typed = parameters.require::<String>("fingerprint")?;
+
     if let Err(error @ InvitationError::Fingerprint) = invitations.confirm(&invitation.name, &typed)
     {
         let body = markup::not_confirmed(&shown(&invitation), &typed, &error.to_string());
         let title = format!("Invitation for {}", invitation.shown_name());
         return Ok(PageContent::titled(title, NavItem::Nodes, body));
     }
+
     if invitation.secretary.is_none() {
         return Ok(proposing::desk(
             source,
             &invitations.admission(&invitation.name, &typed)?,
         ));
     }
+
     source.asker.require_appointer()?;
     invitations.appoint(&invitation.name, &typed)?;
     after(
@@ -154,14 +161,14 @@ pub(super) fn confirm(source: &PageSource<'_>, parameters: &mut Parameters) -> C
     )
 }
 
-/// The page, with what has just been done at its top.
+/// The members page, with the confirmation message `done` at the top.
 fn after(source: &PageSource<'_>, done: &str) -> Content {
     let page = page(source, &mut Parameters::default())?;
     let body = markup::after(done, &page.body);
     Ok(PageContent { body, ..page })
 }
 
-/// The reader, if this server can send them mail of their own.
+/// The reader's id, if they are a member or secretary and this server sends mail.
 fn subscriber(source: &PageSource<'_>) -> Option<NodeId> {
     let person = &source.asker.client.person;
     person
@@ -189,12 +196,12 @@ fn has_address(source: &PageSource<'_>) -> Option<bool> {
     Some(all.contains_key(&reader))
 }
 
-/// A pointer for a reader who gets no mail of their own yet.
+/// A prompt to enter a mail address, for a reader who could get mail but has not given one.
 pub(super) fn mail_offer(source: &PageSource<'_>) -> Markup {
     markup::mail_offer(has_address(source) == Some(false))
 }
 
-/// How far a new board has come.
+/// Which of the first setup steps a new board has completed, and which the reader may take.
 pub(super) fn progress(source: &PageSource<'_>) -> Progress {
     let invitations = invitations(source).list();
     Progress {
@@ -210,6 +217,7 @@ pub(super) fn subscribe(source: &PageSource<'_>, parameters: &mut Parameters) ->
     source.asker.require_preparer()?;
     let reader = subscriber(source)
         .ok_or_else(|| bad("address", "this server sends no mail for this login"))?;
+
     let typed = parameters.take::<String>("address")?.unwrap_or_default();
     let address = match typed.trim() {
         "" => None,
@@ -218,10 +226,12 @@ pub(super) fn subscribe(source: &PageSource<'_>, parameters: &mut Parameters) ->
                 .map_err(|problem| bad("address", problem))?,
         ),
     };
+
     let done = match address {
         Some(_) => "Your address is saved.",
         None => "You get no more mail of your own.",
     };
+
     Subscribers::at(&source.asker.service.dir).set_address(reader, address)?;
     after(source, done)
 }

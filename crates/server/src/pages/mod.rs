@@ -1,7 +1,7 @@
-//! The ledger for people with a browser.
+//! The HTML pages.
 //!
-//! Pages are no interface for programs, and so they are not part of the description: each leads to the route that gives
-//! programs the same.
+//! Pages are not an API, so they are left out of the OpenAPI description. A page links to the API route that returns
+//! its data as JSON, if there is one.
 
 mod content;
 mod copy;
@@ -55,7 +55,8 @@ use althing_views::pages::{
 
 pub(crate) use login::LoginCookies;
 
-/// The paths of style, script and icon. Browsers cache them for ever, so they change with the contents.
+/// The paths of the stylesheet, script and icon. Each contains a hash of the contents, so browsers can cache it
+/// indefinitely.
 fn assets() -> [&'static str; 3] {
     static PATHS: LazyLock<[String; 3]> = LazyLock::new(|| {
         [
@@ -68,7 +69,7 @@ fn assets() -> [&'static str; 3] {
     PATHS.each_ref().map(String::as_str)
 }
 
-/// Everything that a page is made of.
+/// The data that a page is rendered from.
 struct PageSource<'a> {
     asker: &'a Asker,
     files: &'a LedgerFiles,
@@ -90,7 +91,7 @@ impl<'a> Deref for PageSource<'a> {
 }
 
 impl PageSource<'_> {
-    /// How far a stop has come, if the ledger's own count of it is out of date.
+    /// The progress of a freeze or revocation, if it has statements that the ledger does not show yet.
     fn unrecorded(&self, proposal: ProposalId) -> Option<String> {
         let mut stops = self.pending_stops.iter();
         let stop = stops.find(|stop| stop.progress.proposal == proposal)?;
@@ -101,7 +102,7 @@ impl PageSource<'_> {
         self.member.is_none() && self.asker.client.person.secretary.is_some()
     }
 
-    /// The reader's way to sign.
+    /// How this reader can sign statements.
     fn signing(&self) -> Signing {
         Signing::new(&self.state, self.signer).for_secretary(self.is_secretary())
     }
@@ -112,11 +113,11 @@ impl PageSource<'_> {
     }
 }
 
-/// A page without what stands around it.
+/// A page's own content, without the shared navigation and footer.
 struct PageContent {
     title: String,
     item: NavItem,
-    /// The place where programs find the same.
+    /// The URL of this page's data as JSON.
     twin: Option<String>,
     body: Markup,
     /// Whether the body lays out its own title, such as with buttons beside it.
@@ -167,7 +168,8 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             show(asker, parameters, make)
         }))
     };
-    // A login, or a restored tab, asks for a form's result by GET.
+
+    // After a login, or when it restores a tab, a browser requests a form's POST route with GET. Redirect it to a page.
     let back = |path: &'static str| get(async move || login::see(path));
     let decision = |asker: Asker, Path(id): Path<String>, parameters: Parameters| {
         show(asker, parameters.with("id", id), voting::decision)
@@ -178,8 +180,10 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
     let withdrawal = |asker: Asker, Path(id): Path<String>, parameters: Parameters| {
         show(asker, parameters.with("id", id), voting::withdrawal)
     };
+
     let one_key = DefaultBodyLimit::max(16 << 10);
     let submit = |handler| gated(service, TokenScope::Submit, handler);
+
     let pages = Router::new()
         .route("/", page(today::page))
         .route("/timeline", page(content::timeline))
@@ -324,12 +328,13 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
 #[derive(Clone)]
 pub(crate) enum Board {
     Founded(Arc<Service>),
-    /// Only a founder's link tells the name of a board that does not exist yet.
+    /// The board does not exist yet. Its name is shown only to those who have a founder's link.
     BeingFounded,
 }
 
 impl Board {
-    /// It never waits for the ledger, because the error to be shown may be that the ledger can't be read.
+    /// The board's name. This never waits for the ledger, because the page may be reporting that the ledger can't be
+    /// read.
     fn name(&self) -> Option<String> {
         match self {
             Self::Founded(service) => Some(service.ledger.last_view()?.state.name.to_string()),
@@ -381,10 +386,12 @@ async fn show(
     make: MakePage,
 ) -> Result<Response, HttpError> {
     let authorizer = asker.service.authorizer().await?;
+
     let it = asker.clone();
     let html = asker.read(move || {
         let Asker { service, client } = &it;
         let (view, person) = (authorizer.view(), &client.person);
+
         // Someone who logged in with their own key votes as themselves, never as the server's member.
         let signer = service
             .signs_for(&view.state)
@@ -399,8 +406,10 @@ async fn show(
             member: person.member.or(signer.filter(|_| is_reader)),
             pending_stops: PendingStop::all(&service.node, &service.node.report()?),
         };
+
         let content = make(&source, &mut parameters)?;
         parameters.end()?;
+
         let shell = PageShell {
             ledger: Some(LedgerHeading {
                 name: view.state.name.as_str(),
@@ -423,6 +432,7 @@ async fn show(
             name,
             warning: authorizer.health().warning(),
         };
+
         let body = if content.has_own_title {
             content.body
         } else {
@@ -430,6 +440,7 @@ async fn show(
         };
         Ok(pages::served_to(&reader, &shell, &body))
     });
+
     Ok(html_of(html.await?))
 }
 
@@ -437,12 +448,12 @@ fn html_of(html: String) -> Response {
     ([(header::CONTENT_TYPE, "text/html; charset=utf-8")], html).into_response()
 }
 
-/// A page that tells nothing of the ledger.
+/// A public page, without the navigation or the ledger's heading.
 fn bare(title: &str, body: &Markup) -> Response {
     html_of(pages::served(&public_shell(title), body))
 }
 
-/// As [`bare`], below the board's name and for a body that has its own title.
+/// Like [`bare`], but headed by the board's name. The body supplies its own title.
 fn named(board: &Board, title: &str, body: &Markup) -> Response {
     let name = board.name();
     html_of(pages::served_to_anyone(
@@ -463,7 +474,7 @@ fn public_shell(title: &str) -> PageShell<'_> {
     }
 }
 
-/// Returns whether the client is a browser that somebody looks at.
+/// Returns whether the client accepts HTML, as a browser does when it navigates to a page.
 fn wants_html(headers: &HeaderMap) -> bool {
     let accepted = headers.get_all(header::ACCEPT).iter();
     let mut accepted = accepted.filter_map(|value| value.to_str().ok());

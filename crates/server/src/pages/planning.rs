@@ -27,7 +27,7 @@ use althing_views::pages::board::plan as markup;
 use althing_views::pages::card::Warning;
 use althing_views::wording::plan::WordedPlan;
 
-/// As many as a review page has.
+/// One intent for each proposal on a full review page.
 const MAX_INTENTS: usize = super::voting::REVIEWED;
 
 #[derive(Deserialize)]
@@ -97,7 +97,7 @@ struct BrowserDraft<'a> {
     draft: &'a StatementDraft,
     /// The hash of the proposal that a ballot is on.
     hash: Option<Digest>,
-    /// The date of the member's last ballot on it, in microseconds.
+    /// The timestamp of the member's last ballot on that proposal, in microseconds; 0 if there is none.
     after: u64,
 }
 
@@ -124,7 +124,8 @@ fn plans_for(asker: &Asker) -> Plans<'_> {
     }
 }
 
-/// The drafts for each intent, or its refusal. One that is refused does not hold up the others.
+/// Returns the drafts for each intent, or the reason why planning refused it. One refusal does not affect the other
+/// intents.
 pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
     let PlanRequest { member, intents } = body.parse()?;
     if intents.len() > MAX_INTENTS {
@@ -144,7 +145,7 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
         let intents = intents.into_iter().map(|intent| intent.read(&recorded, &uses, now));
         let plans = plans_for(&reader).prepare_each(member, &intents.collect::<Result<Vec<_>, _>>()?)?;
 
-        // Taken after planning, so that it has every vote which the plans name.
+        // Read the state after planning, so that it contains every vote that the plans refer to.
         let state = plans_for(&reader).known_votes(now)?;
         let names = Invitations::new(&service.dir, &state, now).names();
         let describe = |plan: Result<Plan, NodeError>| {
@@ -165,7 +166,7 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
     Ok(Json(found.await?))
 }
 
-/// A refusal, and the way out.
+/// The error's message, followed by its hint if it has one.
 pub(super) fn with_hint(error: &NodeError) -> String {
     match error.hint() {
         Some(hint) => format!("{error}: {hint}."),
@@ -179,11 +180,12 @@ impl PageSource<'_> {
         Some(plans_for(self.asker).prepare_one(self.member?, intent))
     }
 
-    /// The plan for the draft in a proposal form. For a reader without a vote, it is that of any member who can propose it.
+    /// The plan for the draft in a proposal form. If the reader is not a member, it is the plan of the first member who
+    /// can propose the draft.
     pub(super) fn plan_draft(&self, draft: &ProposalDraft) -> Result<Plan, String> {
         let proposal = Intent::propose(draft.clone());
         let attempts = match self.member {
-            // The form's approval is optional, so a refusal of that alone does not refuse the draft.
+            // Approving is optional in the form, so if the plan with an approval is refused, try the proposal alone.
             Some(member) => {
                 let approval = Intent::propose_and_approve(draft.clone(), Prose::default());
                 vec![(member, approval), (member, proposal)]
@@ -208,7 +210,7 @@ impl PageSource<'_> {
 
     /// What the reader's approval of an open vote would do, or why a guard refuses it.
     pub(super) fn if_approved(&self, vote: &ProposalState) -> IfApproved {
-        // A refusal that holds for every voter is on the card.
+        // The proposal's card already shows a refusal that applies to every voter.
         if vote.ended.is_some() || Hazard::check_approval(&self.state, vote).is_err() {
             return IfApproved::default();
         }
@@ -236,6 +238,6 @@ impl PageSource<'_> {
 #[derive(Default)]
 pub(super) struct IfApproved {
     pub(super) warnings: Vec<Warning>,
-    /// A folded row.
+    /// A collapsed row that lists the changes.
     pub(super) changes: Markup,
 }

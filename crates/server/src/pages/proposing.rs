@@ -38,7 +38,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     })
 }
 
-/// Links that fill in a form name a system by its identifier, which should not end up in the title.
+/// Replaces a system's identifier in the title with its display name. Links that prefill a form use the identifier.
 fn with_plain_title(source: &PageSource<'_>, form: ProposalForm) -> ProposalForm {
     let title = form.value("title");
     let subject = [form.value("subject"), form.value("target")]
@@ -59,6 +59,7 @@ fn change_facts(source: &PageSource<'_>, grant: GrantId) -> Content {
     let state = &source.state;
     let form = ProposalForm::change_facts(state, grant).filter(|_| state.grants.stands(grant));
     let form = form.ok_or_else(grant_has_ended)?;
+
     let name = shortened(&source.names.grant(grant), 50);
     Ok(desk(
         source,
@@ -78,6 +79,7 @@ fn review(source: &PageSource<'_>, id: GrantId, conclusion: Option<Conclusion>) 
             ..desk(source, &form)
         });
     }
+
     let reviewed = source
         .names
         .use_of_grant(id)
@@ -106,6 +108,7 @@ pub(super) async fn sign(
 ) -> Result<Response, HttpError> {
     let approves = parameters.flag("approve");
     let form = ProposalForm::from_pairs(parameters.require("kind")?, parameters.rest());
+
     let view = asker.service.view().await?;
     let drafts = form.drafts_at(&view.state, asker.service.ledger.now());
     let drafts = drafts.map_err(|problem| HttpError::bad_request("request.query", problem))?;
@@ -120,7 +123,7 @@ pub(super) async fn sign(
     }))
 }
 
-/// Has the server propose an outgrown vote again.
+/// Has the server repeat a proposal that can't pass because more members were admitted after it opened.
 pub(super) async fn sign_again(
     asker: Asker,
     Path(id): Path<String>,

@@ -46,6 +46,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             markup::page(&report),
         ));
     }
+
     let now = source.state.at;
     let body = markup::form(now);
     Ok(PageContent::titled(
@@ -64,6 +65,7 @@ pub(super) async fn download(
         let file = requested(&reader, &authorizer, &mut parameters)?.file();
         parameters.end().map(|()| file)
     });
+
     let disposition = [(
         header::CONTENT_DISPOSITION,
         "attachment; filename=\"report.html\"",

@@ -1,4 +1,5 @@
-//! Requests from teams. The board hands out links, and a link is the only credential of its own page.
+//! Teams' requests for approval. The board gives each team a link, which is the only credential for that request's
+//! page.
 
 use std::sync::Arc;
 
@@ -27,10 +28,11 @@ use althing_views::pages::{LinkStyle, NavItem, links};
 use althing_views::wording::names::Names;
 use althing_views::wording::owners::Ownership;
 
-/// Enough for every field at its limit in any script, once a browser has percent-encoded it.
+/// Enough for every field at its maximum length in any alphabet, after percent-encoding.
 const MAX_BODY: usize = 64 << 10;
 
-/// Strangers are served one at a time, so that no number of them can take the threads that a stop needs.
+/// Requests without a login are served one at a time, so that they can't use up the threads that a freeze or revocation
+/// needs.
 static STRANGERS: Mutex<()> = Mutex::const_new(());
 
 fn link(secret: &str) -> String {
@@ -123,7 +125,7 @@ async fn change(
     Ok(login::see("/requests"))
 }
 
-/// Does something for the holder of a link.
+/// Looks up the request that a link's `secret` belongs to, and runs `work` on it.
 async fn with_request<T>(
     service: &Service,
     secret: &str,

@@ -1,4 +1,5 @@
-//! For the page of a freeze or revocation: what is running, and once it has passed, what became of that.
+//! The parts of a freeze's or revocation's page that show what is running and, after the vote has passed, whether it
+//! has stopped.
 
 use super::{PageSource, switch_off};
 use crate::error::HttpError;
@@ -13,7 +14,7 @@ use althing_views::pages::{Markup, parts};
 /// How long after a decision its page reloads to show the confirmations.
 const WATCHED_SECONDS: u64 = 15;
 
-/// The parts of a stop's page. Any other vote has at most the question whether its use is off.
+/// The sections of a stop's page. Other votes get at most `running`, which asks whether the use has been switched off.
 #[derive(Default)]
 pub(super) struct StopParts {
     pub(super) running: Markup,
@@ -23,7 +24,7 @@ pub(super) struct StopParts {
 
 pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopParts, HttpError> {
     if !vote.content.action.is_stop() {
-        // A vote that did not pass has ended its use, if that was already running.
+        // If a use was already running when it was proposed, a failed vote means that it must be switched off.
         let has_failed = vote.ended.is_some() && vote.status != ProposalStatus::Passed;
         if !has_failed {
             return Ok(StopParts::default());
@@ -33,6 +34,7 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
             ..StopParts::default()
         });
     }
+
     let processes = processes(source, vote)?;
     let (Some(end), ProposalStatus::Passed) = (&vote.ended, vote.status) else {
         return Ok(StopParts {
@@ -107,7 +109,8 @@ fn last_approver(vote: &ProposalState) -> Option<NodeId> {
     approvals.max().map(|(_, member)| member)
 }
 
-/// A receipt needs a majority's machines to cosign, and a passkey member has none.
+/// Whether the reader can get a receipt. It needs cosignatures by the machine keys of a majority of the weight, and a
+/// member with only a passkey has no machine key.
 fn has_receipts(source: &PageSource<'_>) -> bool {
     let members = &source.state.members;
     let with_machines = members

@@ -55,7 +55,7 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
     markup::pending_notices(&source.names, &Vec::from_iter(stops))
 }
 
-/// How far the stops of a subject have come, recorded or not.
+/// Notices about the progress of a subject's stops, whether or not the ledger has recorded them.
 pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
     let state = &source.state;
     // The form refuses a subject that the group has never approved.
@@ -71,7 +71,7 @@ pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
     ])
 }
 
-/// The button freezes for three more days, even if the subject is frozen already.
+/// The Stop button's intent. It freezes the subject for three more days, even if it is already frozen.
 pub(super) fn intent(state: &State, subject: &Subject, reason: Prose) -> Result<Intent, HttpError> {
     Ok(Wish::JoinStop {
         draft: draft(state, subject)?,
@@ -88,11 +88,13 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             chooser(source),
         ));
     };
+
     // While the host is down, the open vote may be one that only the peers know.
     let node = &source.asker.service.node;
     let with_pending = node.signing_state(source.state.at)?;
     let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
     let draft = draft(state, &subject)?;
+
     let plan = source
         .plan(&intent(state, &subject, Prose::default())?)
         .and_then(Result::ok);
@@ -110,6 +112,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
             None => card.linking_to(link("/authorizations", &subject)),
         }
     });
+
     // The card already says what its own vote is waiting for.
     let mut news = source.pending_stops.iter().filter(|stop| {
         stop.progress.state != StopState::Collecting
@@ -117,6 +120,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     });
     let has_news = news.any(|stop| stop.covers(&subject));
     let action = open.map_or(&draft.action, |open| &open.content.action);
+
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
     let mut signing = Signing::new(state, source.signer).for_secretary(source.is_secretary());
     signing.block = can_block.then(|| subject.clone());
@@ -165,7 +169,8 @@ pub(super) fn is_blocked(source: &PageSource<'_>, subject: &Subject) -> bool {
         .any(|block| block.subject.as_ref() == Some(subject))
 }
 
-/// Has the server sign. The block comes first, because it works even if the host is down.
+/// Has the server sign the freeze. For an operator, it first blocks the subject locally, because a block works even if
+/// the host is down.
 pub(super) async fn sign(
     asker: Asker,
     Posted(mut parameters): Posted,
@@ -177,8 +182,10 @@ pub(super) async fn sign(
         rationale,
     }
     .with_plain_lines();
+
     let authorizer = asker.service.authorizer().await?;
     let intent = intent(authorizer.state(), &subject, vote.rationale.clone())?;
+
     let blocked = block_in_place(|| {
         asker.operator().ok().map(|operator| {
             blocks::change(
@@ -220,7 +227,7 @@ pub(super) async fn block(
     Posted(mut parameters): Posted,
 ) -> Result<Response, HttpError> {
     let subject: Subject = parameters.require("subject")?;
-    // Any text will do, because a block must not fail for its reason.
+    // Accept any text, because an invalid reason must not prevent a block.
     let typed: String = parameters.take("reason")?.unwrap_or_default();
     block_in_place(|| {
         blocks::change(
@@ -232,6 +239,7 @@ pub(super) async fn block(
         )
     })
     .map(drop)?;
+
     Ok(match wants_html(&headers) {
         true => login::see(&link("/authorizations", &subject)),
         false => Json(json!({})).into_response(),

@@ -1,4 +1,4 @@
-//! What became of a stop: a person's word that it is off, and the receipt.
+//! Follow-ups to a stop: a person's confirmation that a use is switched off, and the stop's receipt.
 
 use std::sync::Arc;
 
@@ -44,7 +44,7 @@ pub(super) fn notices(source: &PageSource<'_>, stops: &[StoppedUse]) -> Markup {
     )
 }
 
-/// Notes which owners this server could not mail.
+/// Marks the stopped uses whose owners this server could not mail.
 pub(super) fn mark_untold(source: &PageSource<'_>, stops: &mut [StoppedUse]) {
     let service = &source.asker.service;
     let drafts = Drafts::new(&service.dir, &source.state, source.state.at);
@@ -91,7 +91,7 @@ pub(super) async fn record(
             .member
             .map(|member| names.person(member))
             .or(client.person.name.clone());
-        // The page of an approval's vote may say nothing about its ending.
+        // Only the page of a freeze or revocation is sure to show the ending, so other endings link to the use.
         let page = if found.cause.is_stop() {
             LinkStyle::Paths.proposal(id)
         } else {
@@ -109,7 +109,7 @@ pub(super) async fn record(
     Ok(login::see(&asker.read(write).await?))
 }
 
-/// A receipt can add a state record to the ledger, so mere readers get none.
+/// Downloads a stop's receipt. Making it can add a state record to the ledger, so read access is not enough.
 pub(super) async fn receipt(
     asker: Asker,
     Path(id): Path<ProposalId>,

@@ -42,7 +42,7 @@ fn take_subject(
     }
 }
 
-/// The day that the question is about, unless it is today.
+/// The date in the `on` parameter; `None` if it is missing or is today.
 fn take_other_day(
     parameters: &mut Parameters,
     now: Timestamp,
@@ -61,6 +61,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let (context, given) = take_context(parameters)?;
     let use_name: Option<String> = parameters.take("use")?;
     let other_day = take_other_day(parameters, state.at)?;
+
     let uses = source.asker.uses().and_then(Result::ok);
     let found = systems(
         source.authorizer,
@@ -105,7 +106,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     unenforced.retain(|stop| chosen.as_ref().is_none_or(|own| stop.is_of(own)));
     switch_off::mark_untold(source, &mut unenforced);
 
-    // If the drafts can't be read, Today says so. This page must still show what is stopped.
+    // Ignore unreadable drafts, which the Today page reports. This page must still show what is stopped.
     let is_preparer = source.asker.require_preparer().is_ok();
     let drafts = Drafts::new(&source.asker.service.dir, state, state.at);
     let addresses = match &chosen {
@@ -150,7 +151,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     .with_own_title())
 }
 
-/// The use of this name. Links name one that was only proposed, and must still work once it is approved.
+/// Finds a use by name. Links identify a proposed use by its name, and must keep working after it is approved.
 fn named_use(
     source: &PageSource<'_>,
     rows: &[System<'_>],
@@ -222,7 +223,7 @@ pub(super) async fn set_address(
     Ok(login::see(&LinkStyle::Paths.grant(grant)))
 }
 
-/// Those of the stops that a member has failed to carry out.
+/// Notices for the stops that a member has failed to carry out.
 pub(super) fn still_running(source: &PageSource<'_>, stops: &[ConfirmedStop]) -> Markup {
     let failed = stops.iter().filter(|stop| stop.is_still_running());
     markup::still_running(
@@ -231,7 +232,7 @@ pub(super) fn still_running(source: &PageSource<'_>, stops: &[ConfirmedStop]) ->
     )
 }
 
-/// What the members have confirmed of the subject's recent stops, and where it runs under this server.
+/// The members' confirmations of the subject's recent stops, and this server's open leases for the subject.
 fn enforcement(
     source: &PageSource<'_>,
     subject: &Subject,

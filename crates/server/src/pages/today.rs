@@ -1,4 +1,4 @@
-//! *Today*: the status, with the board's own unfinished business.
+//! The *Today* page: the status, plus the board's pending work.
 
 use super::{Content, PageContent, PageSource, drafts, hosting, members, stop, switch_off, system};
 use crate::http::parameters::Parameters;
@@ -54,7 +54,8 @@ pub(super) fn page(source: &PageSource<'_>, _: &mut Parameters) -> Content {
 }
 
 fn alerts(source: &PageSource<'_>, status: &Status<'_>) -> Markup {
-    // The health is a banner on every page, and stops and blocks have lists with links.
+    // Leave out alerts that are shown elsewhere: health in a banner on every page, and stops and blocks in their own
+    // lists.
     let mut others = status.alerts();
     others.retain(|alert| {
         !alert.has_section()

@@ -25,7 +25,7 @@ struct Upload {
     bytes: Vec<u8>,
 }
 
-/// The newest last, and one for each client.
+/// The pending uploads, oldest first. Each client has at most one.
 static UPLOADS: Mutex<VecDeque<Upload>> = Mutex::new(VecDeque::new());
 
 #[derive(Deserialize)]
@@ -46,6 +46,7 @@ pub(super) async fn receive(asker: Asker, body: RequestBody) -> Answer {
     let bytes = BASE64
         .decode(content)
         .map_err(|error| bad("content", error))?;
+
     let mut uploads = UPLOADS.lock().unwrap_or_else(PoisonError::into_inner);
     let own = uploads
         .iter()
@@ -59,14 +60,16 @@ pub(super) async fn receive(asker: Asker, body: RequestBody) -> Answer {
             bytes: Vec::new(),
         },
     };
+
     if upload.bytes.len() + bytes.len() > Workbook::MAX_BYTES {
         return Err(HttpError::bad_request(
             "inventory.too-long",
             "the file is larger than 16 MiB: split it",
         ));
     }
+
     upload.bytes.extend(bytes);
-    // An id names one content, so that what is signed is what was previewed.
+    // The id changes with every piece, so the content that gets signed is the content that was previewed.
     upload.id = uuid::Uuid::new_v4().simple().to_string();
     let answer = json!({"file": upload.id});
     uploads.push_back(upload);
@@ -76,7 +79,7 @@ pub(super) async fn receive(asker: Asker, body: RequestBody) -> Answer {
     Ok(Json(answer))
 }
 
-/// Parses an upload. One is parsed at a time, so that the parser's bound on memory holds for the whole server.
+/// Parses an upload. Uploads are parsed one at a time, so that the parser's memory limit holds for the whole server.
 pub(super) fn read(id: &str) -> Result<Workbook, HttpError> {
     static PARSING: Mutex<()> = Mutex::new(());
     let _parsing = PARSING.lock().unwrap_or_else(PoisonError::into_inner);

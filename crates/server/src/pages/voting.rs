@@ -34,11 +34,11 @@ use althing_views::pages::decision::{self, Extras};
 use althing_views::pages::signing::Signing;
 use althing_views::pages::{LinkStyle, NavItem, parts};
 
-/// Entries that are searched for replaced ballots. The timeline has any beyond them.
+/// How many entries to search for replaced ballots. Any further ballots appear only in the timeline.
 const SEARCHED: u64 = 10_000;
-/// Proposals on one review page.
+/// The maximum number of proposals on one review page.
 pub(super) const REVIEWED: usize = 40;
-/// The bytes that they may take, which keeps the page under 100 KB.
+/// The maximum total size of a review page's cards, which keeps the page under 100 KB.
 const REVIEWED_BYTES: usize = 88_000;
 
 pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
@@ -50,6 +50,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
         .with_warnings(warnings(source, proposal))
         .with_warnings(if_approved.warnings)
         .read_by(source.member);
+
     let view = &card.view;
     let ballot = if outgrown::can_be_proposed_again(state, proposal)
         && !source.names.is_cancelled(&proposal.content.action)
@@ -96,7 +97,7 @@ fn server_signatures(
     })))
 }
 
-/// What to know before voting.
+/// The warnings that a member should see before voting on this proposal.
 fn warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Vec<Warning> {
     let action = &proposal.content.action;
     let cluster = ClusterRole::of(&source.asker.service.node);
@@ -115,8 +116,8 @@ fn warnings(source: &PageSource<'_>, proposal: &ProposalState) -> Vec<Warning> {
 fn warnings_in_list(source: &PageSource<'_>, proposal: &ProposalState) -> Vec<Warning> {
     let mut warnings = warnings(source, proposal);
 
-    // A list plans only the votes that can cross a revocation or have a wider rival, because a plan for each of them
-    // takes too long.
+    // Planning an approval for every card would be too slow. Plan only if the subject has a revocation proposal, or
+    // another open vote would allow more.
     let may_cross = proposal
         .content
         .action
@@ -143,6 +144,7 @@ fn ballots(source: &PageSource<'_>, proposal: &ProposalState) -> Result<Vec<Ball
     let Some(last) = votes.map(|vote| vote.entry).max() else {
         return Ok(Vec::new());
     };
+
     let hash = proposal.hash.to_string();
     let last = last.min(proposal.entry + SEARCHED);
     let mut ballots = ballots_among(source, proposal.entry, last, |line| {
@@ -160,7 +162,7 @@ pub(super) fn ballots_with_reasons(source: &PageSource<'_>) -> Result<Vec<Ballot
     })
 }
 
-/// The ballots in a range of entries. Decoding is slow, so `is_wanted` looks at each line first.
+/// The ballots in a range of entries. Decoding is slow, so `is_wanted` filters the raw lines first.
 fn ballots_among(
     source: &PageSource<'_>,
     first: u64,
@@ -187,6 +189,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
         parameters.take::<usize>("from")?.unwrap_or(0),
     );
     let member = source.require_member()?;
+
     let mut notices_for_reader = Timeline::for_notices(state).notices(&source.names);
     notices_for_reader.retain(|notice| notice.topic == Topic::Vote && notice.concerns(member));
     let waiting = Vec::from_iter(
@@ -194,6 +197,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
             .iter()
             .filter_map(|notice| state.proposals.get(notice.proposal_id)),
     );
+
     let (mut cards, mut bytes, mut has_bulk) = (Vec::new(), 0, false);
     for proposal in waiting.iter().skip(from).take(REVIEWED) {
         let card = Card::of(state, &source.names, proposal)
@@ -208,6 +212,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
         has_bulk |= card.allows_bulk_approval();
         cards.push(markup);
     }
+
     let next = from.saturating_add(cards.len());
     let signing = Signing::new(state, source.signer);
     let body = markup::review(&signing, &cards, has_bulk, next, waiting.len());
@@ -218,7 +223,7 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     ))
 }
 
-/// The rejections of open proposals that were recorded after an entry, by the proposals' hashes.
+/// The rejections of open proposals that were recorded after entry `after`, keyed by proposal hash.
 pub(super) async fn objections(asker: Asker, mut parameters: Parameters) -> Answer {
     let after: u64 = parameters.require("after")?;
     let (authorizer, dir) = (asker.service.authorizer().await?, asker.service.dir.clone());
@@ -235,7 +240,7 @@ pub(super) async fn objections(asker: Asker, mut parameters: Parameters) -> Answ
     Ok(Json(found.await?))
 }
 
-/// A vote whose reason says so if the member chose to send it to the owner.
+/// If `to_owner` is set, marks an abstention's reason as a question for the use's owner.
 pub(super) fn addressed(mut vote: VoteRequest, to_owner: bool) -> Result<VoteRequest, HttpError> {
     if to_owner {
         vote.rationale = addressed_to_owner(vote.decision, vote.rationale)
@@ -275,7 +280,7 @@ pub(super) async fn sign_one(
     Ok(login::see(&format!("/proposals/{id}")))
 }
 
-/// Has the server sign the votes of the review page. One that is refused does not hold up the others.
+/// Has the server sign the votes from the review page. If one vote is refused, the others are still cast.
 pub(super) async fn sign_several(
     asker: Asker,
     Posted(mut parameters): Posted,
@@ -297,6 +302,7 @@ pub(super) async fn sign_several(
         };
         votes.push(ballot.on(id)?);
     }
+
     let mut outcome = Ok(());
     for vote in votes {
         let cast = sign(&asker, vote).await;

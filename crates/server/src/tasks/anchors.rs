@@ -15,21 +15,21 @@ use althing::values::time::Seconds;
 use althing_hosting::MachineKey;
 use althing_hosting::internal::EnforcementPoints;
 
-/// How often the server looks whether an anchor is due, unless the interval is shorter.
+/// How often the server checks whether an anchor is due, unless the anchor interval is shorter.
 const POLL: Duration = Duration::from_secs(600);
 const AFTER_FAILURE: Duration = Duration::from_secs(3_600);
 
-/// A host that has just started or was restored signs nothing by itself.
+/// The error codes of a host that refuses to sign because it has just started or was restored. These are retried soon.
 const NOT_YET: [&str; 2] = ["host.starting", "restore.waiting"];
 
-/// A shutdown outlasts the three seconds for which a host that has just started writes nothing, but no longer wait.
+/// Enough attempts at shutdown to outlast the three seconds in which a newly started host writes nothing.
 const SHUTDOWN_ATTEMPTS: u32 = 8;
 
-/// The statements of a member's daily budget (CON-16) that frequent anchors leave for proposals. Without this, a service
-/// that keeps restarting could use up all of them.
+/// How many statements of a member's daily budget (CON-16) frequent anchors must leave for proposals. Without this
+/// reserve, a service that keeps restarting could use up the whole budget.
 const RESERVE: u32 = 50;
 
-/// What is known when the server considers an anchor of new records.
+/// The inputs for deciding whether to anchor the new records.
 #[derive(Clone, Copy)]
 struct Facts {
     now: Timestamp,
@@ -45,7 +45,8 @@ fn is_due(facts: Facts) -> bool {
         let last = facts.last_anchor;
         last.is_none_or(|last| last.saturating_add(period) <= facts.now)
     };
-    // An operator who asks for rare anchors wants to reveal few counts, however often the server restarts.
+    // Each anchor reveals a record count. An operator who sets a long interval wants few of those, so restarts must not
+    // add any.
     let is_closing = facts.is_shutdown && facts.interval <= Seconds::DAY;
     let is_wanted =
         has_passed(facts.interval) || is_closing || facts.last_confirmation >= facts.last_anchor;

@@ -14,7 +14,7 @@ use althing::authorization::{Authorizer, Fault, Unavailable};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long an outage lasts before it is mailed, so that a restart wakes nobody.
+/// How long a possibly transient outage must last before it is reported, so that a restart alerts nobody.
 const GRACE: Duration = Duration::from_secs(60);
 
 const OK: &str = "ok";
@@ -29,7 +29,7 @@ impl From<Unavailable> for HttpError {
 /// Whether the ledger has the group's latest decisions, as far as this installation knows. Notices wait until it does,
 /// because "it stays approved" is false if a revocation is missing.
 pub(crate) fn is_current(authorizer: &Authorizer) -> bool {
-    // In these states the ledger has all that the host has recorded.
+    // In these states, the ledger has every entry that the host has recorded.
     [
         OK,
         "isolated",
@@ -40,8 +40,8 @@ pub(crate) fn is_current(authorizer: &Authorizer) -> bool {
     .contains(&authorizer.health().state())
 }
 
-/// Logs and mails each change of health. What was sent is kept in memory, because a full disk is one of the things
-/// to report.
+/// Logs and mails each change of health. The last announced state is kept in memory, because the problem to report may
+/// be a full disk.
 pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
     let mut alerts = Alerts::default();
     repeat(move || {
@@ -49,6 +49,7 @@ pub(crate) async fn alert(service: Arc<Service>, mail: Option<MailSettings>) {
         if !alerts.is_due(state, Instant::now()) {
             return;
         }
+
         tracing::warn!(state, text, "the installation's health changed");
         let group = service
             .ledger
@@ -95,12 +96,14 @@ fn describe(ledger: &Ledger) -> (&'static str, String) {
             );
         }
     };
+
     let mut text = health
         .warning()
         .unwrap_or_else(|| "The server is healthy again.".to_owned());
     if let Some(problem) = health.problem() {
         text += &format!("\nWhat to do: {}.", problem.hint());
     }
+
     (
         health
             .override_until()

@@ -1,7 +1,7 @@
 //! Mail about the timeline's new notices and about the server itself.
 //!
-//! One task sends all of it, in rounds. Each message goes to one address, and is noted as sent for that address alone,
-//! so a retry mails nobody else again.
+//! One task sends all mail, in rounds. Each message goes to a single address, and delivery is tracked per address, so a
+//! retry sends no duplicates to other recipients.
 
 mod letter;
 mod login;
@@ -68,19 +68,19 @@ impl FromStr for MailAddress {
     }
 }
 
-/// Time in which several things become one message.
+/// How long to wait before a round, so that changes in quick succession go into one message.
 const GATHERS: Duration = Duration::from_secs(2);
 
-/// Time after which the clock alone may have made something new.
+/// How often to run a round while the ledger is idle, because some notices become due with time alone.
 const LOOKS_AGAIN: Duration = Duration::from_secs(60);
 
 /// How long the mail program may take for a message, and an SMTP server for each reply.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// How long a delivery may take before the next one starts beside it.
+/// How long to wait for a delivery before starting the next one in parallel.
 const HEAD_START: Duration = Duration::from_secs(2);
 
-/// Mails what is new, as long as the service runs.
+/// Mails new notices and warnings for as long as the service runs.
 pub(crate) async fn run(service: Arc<Service>, mail: MailSettings) {
     let mail = Arc::new(mail);
     let mut news = service.news.head.subscribe();
@@ -110,7 +110,7 @@ impl MailSettings {
         service.outbox.queue_warning(&self.addresses(), warning);
     }
 
-    /// Sends everything that is due, and returns when to look again.
+    /// Sends everything that is due, and returns when to run the next round.
     fn send_round(&self, service: &Service) -> Instant {
         service.outbox.begin_round();
         let is_complete = thread::scope(|scope| {
@@ -135,7 +135,7 @@ impl MailSettings {
         }
     }
 
-    /// Returns false if the notices are held back.
+    /// Sends the new notices. Returns false if they are held back because the ledger may be out of date.
     fn send_news<'s>(
         &'s self,
         service: &'s Service,
@@ -149,6 +149,7 @@ impl MailSettings {
         if !health::is_current(&authorizer) {
             return Ok(false);
         }
+
         let situation = service.board_situation(&authorizer);
         let Situation { state, names, .. } = &situation;
         let inquiry = service.inquiry(Access::Own, None, Vocabulary::Board(names));
@@ -177,7 +178,7 @@ impl MailSettings {
         listed.map(|()| true)
     }
 
-    /// Sends the listed addresses everything, except for those that are `served` as somebody's own.
+    /// Sends all news to the configured addresses. Those in `served` are skipped, because they get it as subscribers.
     fn send_to_listed<'s>(
         &'s self,
         service: &'s Service,
@@ -252,7 +253,7 @@ impl MailSettings {
         served
     }
 
-    /// The listed addresses, each once.
+    /// The configured addresses, without duplicates.
     fn addresses(&self) -> Vec<&str> {
         let mut seen = BTreeSet::new();
         self.to
@@ -275,7 +276,7 @@ impl MailSettings {
         let mut mail = Mail::new(letter.subject(group), letter.text());
         mail.identity = letter.identity(group);
         mail.is_urgent = letter.is_urgent();
-        // An owner has no other way to answer a question, and the sender may be an address that nobody reads.
+        // An owner can answer a question only by replying, and the sender's mailbox may be unmonitored.
         if letter.is_for_owner
             && let Some(MailAddress(board)) = self.to.first()
         {
@@ -292,6 +293,7 @@ impl MailSettings {
         let account = service.smtp_relay.as_ref().and_then(SmtpRelay::account);
         let sender = service.mail_from.as_ref().or(account.as_ref());
         let from = sender.or(self.to.first()).map_or(to, MailAddress::as_str);
+
         service.outbox.attempt(to, || {
             let message = mail.addressed(from, to)?;
             match &service.smtp_relay {
@@ -302,8 +304,8 @@ impl MailSettings {
     }
 }
 
-/// Runs `delivery` on a thread of the round, and waits a little for it. Messages thus go out one after another, since
-/// relays limit concurrent connections, but one that hangs does not hold up the rest.
+/// Runs `delivery` on a scoped thread, and waits up to `HEAD_START` for it. Relays limit concurrent connections, so
+/// messages normally go out one at a time, but a delivery that hangs does not hold up the rest.
 fn start_delivery<'s>(scope: &'s Scope<'s, '_>, delivery: impl FnOnce() + Send + 's) {
     let (running, ended) = mpsc::channel::<()>();
     let started = thread::Builder::new().spawn_scoped(scope, move || {
@@ -315,7 +317,7 @@ fn start_delivery<'s>(scope: &'s Scope<'s, '_>, delivery: impl FnOnce() + Send +
     let _ = ended.recv_timeout(HEAD_START);
 }
 
-/// A damaged side file must not keep a freeze from being mailed.
+/// Logs an error and returns the default value, so that a damaged side file can't block the mail about a freeze.
 fn or_none<T: Default>(read: Result<T, impl Into<HttpError>>) -> T {
     read.unwrap_or_else(|error| {
         let HttpError { code, detail, .. } = error.into();

@@ -1,5 +1,5 @@
-//! What runs out in time unless somebody sees to it: the TLS certificate, tokens, disk space, and stops that the
-//! ledger can't take.
+//! Warns about problems that need the operator: an expiring TLS certificate or token, low disk space, and stops that
+//! the ledger can't record.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const INTERVAL: Duration = Duration::from_secs(15);
 /// A warning is repeated this often while its cause lasts.
 const REMINDER: Duration = Duration::from_secs(86_400);
 
-/// More space than this is never little, however large the disk.
+/// With this much free space there is no warning, however large the disk is.
 const AMPLE_BYTES: u64 = 5 << 30;
 
 /// The file system of a directory that the server writes to.
@@ -51,7 +51,7 @@ pub(crate) struct Resources {
 }
 
 impl Resources {
-    /// Measures them, which may block.
+    /// Measures the server's resources. This may block.
     pub(crate) fn of(service: &Service) -> Self {
         let mut directories = vec![
             ("ledger", service.dir.clone()),
@@ -68,6 +68,7 @@ impl Resources {
                 size: found.f_blocks.saturating_mul(found.f_frsize),
             })
         });
+
         let served = service.certificate.as_ref();
         Self {
             certificate: served.and_then(|served| served.borrow().validity),
@@ -128,7 +129,7 @@ pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
     let mut announced = BTreeMap::<String, Instant>::new();
     let mut due = Instant::now();
     repeat(move || {
-        // The token's next use tries again. A full disk has a warning of its own.
+        // A failure is retried on the token's next use, and a full disk has its own warning.
         if let Err(error) = service.token_uses.store(&service.tokens) {
             tracing::debug!(%error, "the use of a token was not stored");
         }
@@ -144,6 +145,7 @@ pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
         if let Ok(report) = service.node.report() {
             warnings.extend(report.pending_stops.iter().filter_map(stop_warning));
         }
+
         for (subject, text) in warnings {
             if announced.contains_key(&subject) {
                 continue;

@@ -32,18 +32,18 @@ use althing_views::model::timeline::Timeline;
 use althing_views::text::escaped;
 use althing_views::wording::words::moment;
 
-/// The file with the secret that the receiver knows, too.
+/// The file with the signing secret, which is shared with the receiver.
 const SECRET: &str = althing::side_files::WEBHOOK_SECRET.name();
 
 const MODE: u32 = 0o600;
 
-/// The most bytes of the secret's file.
+/// The maximum size of the secret's file.
 const MAX_BYTES: u64 = 16 << 20;
 
-/// Time after which the clock alone may have made a new notice.
+/// How often to look for notices while the ledger is idle, because some become due with time alone.
 const LOOKS_AGAIN: Duration = Duration::from_secs(60);
 
-/// Pauses after failures: each is twice as long as the one before, up to the last.
+/// The first and the longest pause after a failure. The pause doubles with each failure.
 const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)];
 
 /// The longest `Retry-After` that is honoured.
@@ -53,7 +53,7 @@ const NOT_TAKEN: &str = "webhook.not-taken";
 
 /// Why delivery stopped.
 enum Failure {
-    /// The receiver answered 410: it wants nothing more.
+    /// The receiver answered 410 Gone, which asks for no further deliveries.
     Gone,
     /// Try again, but not before this time has passed.
     Retry(HttpError, Duration),
@@ -83,7 +83,7 @@ impl<E: Into<HttpError>> From<E> for Failure {
     }
 }
 
-/// A receiver, and the secret by which it knows who speaks.
+/// A receiver, and the key that signs the requests to it.
 pub(crate) struct Webhook {
     receiver: HttpReceiver,
     key: hmac::Key,
@@ -93,7 +93,7 @@ pub(crate) struct Webhook {
 }
 
 impl Webhook {
-    /// The receiver at an address, for the ledger in `dir`. The secret is made where there is none.
+    /// Opens the webhook at `url` for the ledger in `dir`. Generates the secret if there is none yet.
     pub(crate) fn open(dir: &Path, url: &str, gets_notices: bool) -> Result<Self, HostError> {
         let failed = |error: io::Error| HostError::Unreachable {
             url: redacted(url),
@@ -110,7 +110,8 @@ impl Webhook {
         })
     }
 
-    /// Tells everything that is recorded and was not taken. The first receiver begins with what comes.
+    /// Posts every entry that the receiver has not accepted yet, and then the notices. A ledger's first webhook starts
+    /// at the current head.
     fn tell_all(&self, service: &Service) -> Result<(), Failure> {
         let view = service
             .ledger
@@ -128,7 +129,8 @@ impl Webhook {
         });
         let put_down = |taken: &WebhookCursor| taken.write(&self.dir);
 
-        // An address usually changes because the old one has stopped working, so the new one gets what that missed.
+        // The URL usually changes because the old one stopped working, so the new URL gets the entries that the old one
+        // missed.
         if taken.url != url {
             let waiting = view.head.seq.saturating_sub(taken.entry);
             tracing::info!(
@@ -140,6 +142,7 @@ impl Webhook {
             put_down(&taken)?;
         }
 
+        // A failover or a restore may have replaced entries that were already delivered. If so, rewind the cursor.
         let (seq, shared) = (
             taken.entry,
             Replication::of(&service.node).last_shared_entry(),
@@ -163,6 +166,7 @@ impl Webhook {
         if taken.term.replace(view.state.term) != taken.term || rewound.is_some() {
             put_down(&taken)?;
         }
+
         while taken.entry < view.head.seq {
             let entry = history::entry(&service.files, taken.entry + 1)?;
             let mut id = format!("{}-{}", view.state.ledger, entry.seq);
@@ -174,6 +178,7 @@ impl Webhook {
             (taken.entry, taken.hash) = (entry.seq, Some(entry.hash));
             put_down(&taken)?;
         }
+
         if !self.gets_notices {
             return Ok(());
         }
@@ -188,7 +193,7 @@ impl Webhook {
         }
     }
 
-    /// Posts the new notices, and adds each to `taken`. A new receiver begins with what comes.
+    /// Posts the new notices, and adds their keys to `taken`. A new receiver gets only the notices that arise later.
     fn tell_notices(
         &self,
         service: &Service,
@@ -196,16 +201,18 @@ impl Webhook {
         taken: &mut Option<BTreeSet<String>>,
     ) -> Result<(), Failure> {
         let authorizer = service.ledger.authorizer()?;
-        // A notice follows the entries that it comes from, and newer entries start another round.
+        // Notices must come after the entries that cause them. If there are newer entries, the next round posts both.
         if authorizer.view().head != head || !health::is_current(&authorizer) {
             return Ok(());
         }
+
         let Situation { state, names, .. } = &service.situation(&authorizer);
         let now = state.at;
         let notices = Timeline::for_notices(state).notices(names);
         let notices = Vec::from_iter(&notices);
         let known = notices::known(state, &notices, taken.as_ref());
         let taken = taken.get_or_insert_with(|| known.clone());
+
         for notice in notices::unsent(&notices, Some(taken)) {
             let id = format!(
                 "{}-notice-{}",
@@ -231,6 +238,7 @@ impl Webhook {
                 &format!("v1,{}", BASE64.encode(signature)),
             ),
         ];
+
         let url = self.receiver.url();
         let (problem, wait) = match self.receiver.post(&headers, body) {
             Ok((200..300, _)) => return Ok(()),
@@ -238,6 +246,7 @@ impl Webhook {
             Ok((status, wait)) => (format!("{} answered {status}", redacted(url)), wait),
             Err(error) => (error.to_string().replace(url, &redacted(url)), None),
         };
+
         let wait = wait.and_then(|header| retry_after(&header, SystemTime::now()));
         Err(Failure::Retry(
             HttpError::busy(NOT_TAKEN, problem),
@@ -307,7 +316,7 @@ fn chat_text(text: &str) -> String {
     text.replace('@', "@\u{200b}").replace("](", "] (")
 }
 
-/// The host alone: chat services put their secret in the path.
+/// Only the URL's host, because chat services put their secret in the path.
 fn redacted(url: &str) -> String {
     let uri = url.parse::<axum::http::Uri>().ok();
     uri.as_ref()
@@ -344,6 +353,7 @@ fn secret(dir: &Path) -> io::Result<Vec<u8>> {
             text
         }
     };
+
     let expected = || io::Error::other("expected whsec_ and base64");
     let text = text.trim().strip_prefix("whsec_").ok_or_else(expected)?;
     BASE64.decode(text).map_err(|_| expected())
@@ -355,12 +365,13 @@ pub(crate) fn note_outcome(dir: &Path, failure: Option<WebhookFailure>) {
     }
 }
 
-/// Tells the receiver what is new, as long as the service runs.
+/// Posts new entries and notices for as long as the service runs.
 pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
     let webhook = Arc::new(webhook);
     let mut news = service.news.head.subscribe();
     let [first, longest] = PAUSES;
     let mut pause = first;
+
     loop {
         news.borrow_and_update();
         let told = blocking({
@@ -375,6 +386,7 @@ pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
                 told
             }
         });
+
         match told.await {
             Ok(told @ (Ok(()) | Err(Failure::Notice(_)))) => {
                 if let Err(Failure::Notice(HttpError { code, detail, .. })) = told {

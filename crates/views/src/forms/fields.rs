@@ -186,6 +186,7 @@ pub fn fields(kind: ProposalKind) -> Vec<FormField> {
         Kind::ReplaceKey => vec![CLAIM],
         Kind::UpdatePolicy => vec![POLICY],
     };
+
     if kind.grants().is_some() {
         fields.extend(FACTS);
     }

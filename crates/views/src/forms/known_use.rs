@@ -58,7 +58,8 @@ impl ProposalForm {
         Some(form)
     }
 
-    /// As [`again`](Self::again), if the vote has failed or is defeated, and no later one has taken up its use.
+    /// Like [`again`](Self::again), but only if the vote has failed or can't pass, and no later vote covers the same
+    /// use.
     pub(crate) fn after_failure(state: &SettledState<'_>, vote: &ProposalState) -> Option<Self> {
         let has_failed = match vote.status {
             ProposalStatus::Open => is_defeated(state, vote),
@@ -67,6 +68,7 @@ impl ProposalForm {
         if !has_failed {
             return None;
         }
+
         let form = Self::again(vote)?;
         let draft = form.draft_at(state, state.at).ok()?;
         Hazard::check_draft(state, &draft.action, &draft.parameters).ok()?;
@@ -76,7 +78,8 @@ impl ProposalForm {
         is_as_it_was.then_some(form)
     }
 
-    /// A form with neither name nor owner is for its subject's only use. If there are several, it has to say which.
+    /// Fills in the name and owner of the subject's only use, if the form has neither. Fails if the subject has several
+    /// uses.
     pub(super) fn naming_its_use(&self, uses: &UseIndex<'_>) -> Result<Self, FormProblem> {
         let form = self.clone();
         let is_anonymous = ["display_name", "owner", "replaces"]

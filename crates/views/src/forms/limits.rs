@@ -34,7 +34,7 @@ impl ProposalForm {
         lines.join("\n")
     }
 
-    /// Whether this is a review's form for a limit, with the terms and conditions that it was opened with.
+    /// Whether this is a review's "Limit" form in which the terms and conditions have not been changed yet.
     pub(crate) fn awaits_limit(&self, state: &State) -> bool {
         let replaced = self.value("replaces").lines().next();
         let unchanged = replaced.and_then(|id| Self::change_facts(state, id.parse().ok()?));
@@ -69,7 +69,8 @@ impl ProposalForm {
     }
 }
 
-/// `prod` and `environment: prod` are mistyped pairs. As conditions, they would let the system run everywhere.
+/// Whether a line is a condition in words. `prod` and `environment: prod` count as mistyped pairs instead, because as
+/// conditions they would let the system run everywhere.
 fn is_sentence(line: &str) -> bool {
     let words = line.split_whitespace().count();
     let is_pair = line.contains('=') || line.contains(':') && words <= 3;
@@ -84,6 +85,7 @@ pub fn read_scope(text: &str) -> Result<Scope, String> {
     let mut scope = Scope::unrestricted();
     let mut allow =
         |key: &str, value: &str| scope.allow(key, value).map_err(|error| error.to_string());
+
     for line in text
         .lines()
         .map(|line| line.trim().trim_end_matches([',', ';']))
@@ -92,6 +94,7 @@ pub fn read_scope(text: &str) -> Result<Scope, String> {
         let (key, value) = line
             .split_once('=')
             .ok_or("expected KEY=VALUE, such as environment=prod")?;
+
         let quoted = value
             .trim()
             .strip_prefix('"')
@@ -100,8 +103,9 @@ pub fn read_scope(text: &str) -> Result<Scope, String> {
             allow(&key.trim().to_ascii_lowercase(), value)?;
             continue;
         }
+
         for (key, value) in input::pairs(line)? {
-            // As one value, "prod, test" would escape every requirement for prod.
+            // Read as a single value, "prod, test" would bypass every policy requirement for prod.
             if value.contains([',', ';', '"', '“', '”']) {
                 return Err(format!(
                     "{key}={value} is ambiguous. For several values, repeat the key: {key}=a, {key}=b. For one, give it a line of its own: {key}=\"a, b\""
@@ -110,10 +114,11 @@ pub fn read_scope(text: &str) -> Result<Scope, String> {
             allow(&key, value)?;
         }
     }
+
     Ok(scope)
 }
 
-/// A scope as people fill it in.
+/// Formats a scope for the "Limits" field, with one `key=value` per line.
 pub(super) fn lines(scope: &Scope) -> String {
     let pairs = scope.dimensions().flat_map(|(key, dimension)| {
         let values = match dimension {

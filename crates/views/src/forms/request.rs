@@ -1,7 +1,7 @@
 //! The form with which a team asks for a use.
 //!
-//! Strangers fill it in. So it can only ask for an approval, has no field that is read as Markdown, and is checked
-//! without the ledger, of which its errors could otherwise tell.
+//! It is filled in without a login. So it can only ask for an approval, has no Markdown fields, and is validated
+//! without the ledger, whose contents could otherwise leak through error messages.
 
 use std::collections::BTreeMap;
 
@@ -88,6 +88,7 @@ impl RequestForm {
         for number in 1..=DOCUMENTS {
             known.extend(["name", "link", "sha256"].map(|part| format!("file.{number}.{part}")));
         }
+
         let pairs = pairs.into_iter().filter(|(name, _)| known.contains(name));
         Self(
             pairs
@@ -142,6 +143,7 @@ impl RequestForm {
 
         let mut draft = self.dated(now).draft()?;
         review::schedule(&mut draft, now.saturating_add(review::INTERVAL));
+
         for Citation { name, link, .. } in Citation::all(&draft.parameters) {
             let is_web = link.starts_with("https://") || link.starts_with("http://");
             if !is_web || link.len() > MAX_TEXT_CHARS {

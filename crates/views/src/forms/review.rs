@@ -25,6 +25,7 @@ impl Conclusion {
         now: Timestamp,
     ) -> Option<ProposalForm> {
         state.grants.get(id).filter(|grant| grant.ended.is_none())?;
+
         let reviewed = names.use_of_grant(id)?;
         let name = shortened(reviewed.name(), NAME_CHARS);
         let title = format!("Review of {name}: {}", self.words().1.to_lowercase());

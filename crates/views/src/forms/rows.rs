@@ -15,7 +15,7 @@ use althing::{Policy, ProposalKind, Requirement};
 
 pub(crate) const FILE: &str = "file";
 pub(crate) const RULE: &str = "rule";
-/// Tells a policy whose rows were all cleared from a form that has no policy yet.
+/// Distinguishes a policy whose rows were all cleared from a form that has no policy yet.
 pub(crate) const HAS_RULES: &str = "rules";
 
 /// The kinds that a requirement can apply to.
@@ -106,6 +106,7 @@ impl Row<'_> {
         if kinds.is_empty() {
             return Err(self.problem("applies to", "tick models, agents or delegations"));
         }
+
         Ok(Requirement {
             name: self.read("name", input::name)?,
             kinds,
@@ -186,14 +187,16 @@ impl ProposalForm {
         })
     }
 
-    /// The same form with its JSON policy, or else the current one, spread over rows.
+    /// The same form with the policy's requirements as rows. It uses the form's JSON policy, or else `current`.
     pub(crate) fn with_policy_rows(&self, current: &Policy) -> Self {
         let mut form = self.clone();
         if self.kind != ProposalKind::UpdatePolicy || !self.value(HAS_RULES).is_empty() {
             return form;
         }
+
         let policy = self.policy().unwrap_or_else(|_| current.clone());
         form.values.insert(HAS_RULES.to_owned(), "on".to_owned());
+
         for (rule, number) in policy.requirements.iter().zip(1..) {
             let roles: Vec<_> = rule
                 .roles
@@ -224,6 +227,7 @@ impl ProposalForm {
                     .extend(value.map(|value| (format!("{RULE}.{number}.{field}"), value)));
             }
         }
+
         form
     }
 }

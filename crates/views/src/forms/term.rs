@@ -8,9 +8,10 @@ use althing::rules::preview::duration;
 use althing::values::time::Seconds;
 
 impl ProposalForm {
-    /// The same form with months counted on the calendar from `now`, and a review "in a year" given its date.
+    /// The same form with relative times resolved from `now`: months become an exact duration, and a review "in a year"
+    /// becomes a date.
     ///
-    /// A preview signs this form, so the signature has the previewed values even if it is made a day later.
+    /// The preview submits the resolved form, so the signed values match the preview even if it is signed a day later.
     #[must_use]
     pub(crate) fn dated(&self, now: Timestamp) -> Self {
         let mut form = self.clone();

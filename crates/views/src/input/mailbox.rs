@@ -17,7 +17,8 @@ impl<'a> Mailbox<'a> {
     }
 }
 
-/// Splits off an address that stands alone, or after a name, in brackets or after a comma or a dash. Any other text is all name.
+/// Splits text into a name and an address. The address may stand alone, be in brackets, or follow the name after a
+/// comma or a dash. Any other text counts as a name.
 ///
 /// `dora nagy@clinic.example` and a list of addresses have no address, since mail could reach the wrong person.
 pub fn mailbox(text: &str) -> Mailbox<'_> {
@@ -44,14 +45,15 @@ pub fn mailbox(text: &str) -> Mailbox<'_> {
     }
 }
 
-/// The last word, and what stands before the comma or dash that precedes it.
+/// Splits off the last word, if a separator such as a comma or a dash precedes it.
 fn split_at_separator(entry: &str) -> Option<(&str, &str)> {
     let (name, last) = entry.rsplit_once(' ')?;
     let name = name.strip_suffix([',', ';', ':', '-', '–', '/'])?;
     Some((name, last))
 }
 
-/// The address becomes a header and an argument of the mail program, so it must be plain and unlike an option.
+/// The address is used in a header and passed to the mail program, so it must be plain ASCII and must not look like an
+/// option.
 fn is_address(text: &str) -> bool {
     let is_plain = |c: char| c.is_ascii_graphic() && !",;:<>()\"\\".contains(c);
     let has_both_parts = text

@@ -1,4 +1,4 @@
-//! Lengths of time and ends, in everyday words.
+//! Parses durations and end dates that are written in everyday words.
 
 use chrono::{DateTime, Months, Utc};
 
@@ -6,7 +6,7 @@ use super::{MONTHS, number_in, time, time_in_order};
 use althing::Timestamp;
 use althing::values::time::Seconds;
 
-/// The longest time that [`Seconds`] reads.
+/// The longest duration that [`Seconds`] parses.
 const LONGEST: Seconds = Seconds::days(36_500);
 const MOST_MONTHS: u32 = 1_200;
 
@@ -35,7 +35,7 @@ impl Length {
         self.with_months_as((end.as_micros() - start.as_micros()) / 1_000_000)
     }
 
-    /// The length where no start is known. A year has 365 days, and each further month 30.
+    /// The length if the start is unknown. A year counts as 365 days, and each remaining month as 30.
     pub fn nominal(self) -> Seconds {
         let days = self.months / 12 * 365 + self.months % 12 * 30;
         self.with_months_as(Seconds::days(days).get())
@@ -233,7 +233,7 @@ pub fn term(text: &str) -> Result<Term, String> {
             "{end} has many days: name one, or write “until the end of {end}”"
         ));
     }
-    // A text with three numbers was meant as a date, and the message about dates names the way out.
+    // Text with three numbers was probably meant as a date, so the date parser's error is the more helpful one.
     let numbers = end.split(|letter: char| !letter.is_ascii_digit());
     let is_date = numbers.filter(|digits| !digits.is_empty()).count() >= 3;
     match time(end) {

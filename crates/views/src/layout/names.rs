@@ -24,7 +24,7 @@ pub fn argument(state: &State, subject: impl ToString) -> String {
     shell_word(typed(Some(state), &subject.to_string()))
 }
 
-/// The shortest text that a command takes for this subject.
+/// The shortest name that commands resolve to this subject.
 fn typed<'a>(state: Option<&State>, subject: &'a str) -> &'a str {
     let short = short_name(subject);
     let Ok(name) = short.parse::<SubjectName>() else {
@@ -44,7 +44,7 @@ fn typed<'a>(state: Option<&State>, subject: &'a str) -> &'a str {
     }
 }
 
-/// The review board percent-encodes names in other scripts, so their letters follow in brackets.
+/// Appends the decoded name in parentheses, because the review board percent-encodes non-ASCII names.
 fn with_letters(name: &str) -> String {
     match percent_decode_str(short_name(name)).decode_utf8() {
         Ok(letters) if name.is_ascii() && !letters.is_ascii() => {
@@ -139,7 +139,7 @@ fn digest(text: &str) -> String {
     }
 }
 
-/// Quotes a value that could pass for several, or for a part of the sentence.
+/// Quotes a value that could be mistaken for several values, or for part of the surrounding sentence.
 fn value(text: &str) -> String {
     if text.contains(|letter: char| letter.is_whitespace() || ",\"'`".contains(letter)) {
         quoted(text)

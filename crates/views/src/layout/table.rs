@@ -12,7 +12,7 @@ use super::wrap;
 /// The space between two columns.
 const GUTTER: usize = 2;
 
-/// A column of prose or titles is unreadable if it is narrower.
+/// The minimum readable width of a column of prose or titles.
 const LEAST_COLUMN: usize = 20;
 
 /// The heading of a column, and what it does if there is too little room.
@@ -66,7 +66,7 @@ impl Column {
     }
 }
 
-/// Quotes the longest start of a text that fits.
+/// Quotes a text, and truncates it with an ellipsis to fit `width`.
 fn cut(text: &str, width: usize) -> String {
     let mut shown = quoted(text);
     let mut start = wrap::start_of(text, width);
@@ -149,7 +149,7 @@ impl Table {
         moved.reverse();
         shrink(&mut beside, width);
 
-        // What is below a row starts where its last column does, if that leaves it room.
+        // Text below a row is aligned with the last column, if that leaves enough room.
         let last_width = beside.last().map_or(0, |last| last.width);
         let mut indent = total(&beside, |it| it.width) - last_width;
         if !moved.is_empty() || indent + LEAST_COLUMN > width {
@@ -178,7 +178,7 @@ impl Table {
         lines
     }
 
-    /// The columns that are not empty, each as wide as it would like to be.
+    /// The non-empty columns, with their natural and minimum widths.
     fn measured(&self) -> Vec<Placed<'_>> {
         let mut placed = Vec::new();
         for (index, column) in self.columns.iter().enumerate() {
@@ -236,7 +236,8 @@ fn side_by_side(columns: &[Placed<'_>], cells: &[Vec<String>]) -> Vec<String> {
     Vec::from_iter((0..height).map(line))
 }
 
-/// A cell below its row. It has no heading above it, so a short value gets a label, and a title its mark.
+/// The lines of a cell that was moved below its row. It has no heading there, so a short value gets a label, and a
+/// title gets `>`.
 fn moved_lines(column: &Column, cell: &str, width: usize) -> Vec<String> {
     match column.kind {
         _ if cell.is_empty() => Vec::new(),

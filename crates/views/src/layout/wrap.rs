@@ -17,7 +17,8 @@ fn wrapped(text: &str, options: Options<'_>) -> Vec<String> {
     Vec::from_iter(textwrap::wrap(text, options).into_iter().map(String::from))
 }
 
-/// Wraps between words. Commands, times, paths and hashes stay whole, even if they overflow, so that they can be copied.
+/// Wraps between words. Commands, times, paths and hashes stay whole, even if they overflow, so that they can be
+/// copied.
 pub(super) fn prose(text: &str, width: usize) -> Vec<String> {
     let options = Options::new(width)
         .break_words(false)
@@ -25,7 +26,8 @@ pub(super) fn prose(text: &str, width: usize) -> Vec<String> {
     wrapped(text, options)
 }
 
-/// Wraps someone's own text. It never overflows, because the terminal would continue it on an unmarked line.
+/// Wraps user-written text. Long words are broken, because the terminal would continue an overflow on a line without
+/// the `>` mark.
 pub(super) fn free_text(text: &str, width: usize) -> Vec<String> {
     let options = Options::new(width).word_separator(WordSeparator::AsciiSpace);
     wrapped(text, options)
@@ -59,7 +61,7 @@ fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
     Box::new(words.into_iter())
 }
 
-/// How many bytes at the start of `text` belong together in spite of their spaces.
+/// How many bytes at the start of `text` must stay on one line even though they contain spaces.
 fn unbreakable_length(text: &str, follows_colon: bool) -> usize {
     if follows_colon && text.starts_with("althing ") {
         return text.len();

@@ -1,8 +1,8 @@
 //! Whether the reason for an abstention is meant for the use's owner. It may be a conflict of interest, so by default
 //! it is not.
 //!
-//! The member's choice is the start of the signed reason. So only that member can make it, every server knows it, and
-//! colleagues read it on any release.
+//! A member opts in with a prefix on the signed reason. So only that member can make the choice, every server sees it,
+//! and colleagues can read it on any release.
 
 use althing::Decision;
 use althing::authorization::VoteBrief;

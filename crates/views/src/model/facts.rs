@@ -43,14 +43,14 @@ impl SystemFacts {
         facts.and_then(Result::ok).unwrap_or_default()
     }
 
-    /// Puts them into a proposal's parameters, in place of the facts that it has.
+    /// Writes these facts into a proposal's parameters, replacing any that it has. Does nothing if all facts are empty.
     pub fn sign(&self, parameters: &mut Map<String, Value>) {
         if *self != Self::default() {
             parameters.insert(SYSTEM.to_owned(), json!(self));
         }
     }
 
-    /// Takes over whatever `newer` states, so that a plain renewal keeps the facts.
+    /// Overwrites each fact that `newer` states and keeps the rest, so that a plain renewal loses no facts.
     pub fn update(&mut self, newer: Self) {
         for (old, new) in [
             (&mut self.name, newer.name),

@@ -79,7 +79,7 @@ impl<'a> System<'a> {
         }
     }
 
-    /// A mere proposal can't rename a system that the group has approved.
+    /// The name to show. Once the group has approved a system, an open proposal can't rename it.
     pub fn name(&self) -> &str {
         let facts = if self.decision.is_some() {
             &self.approved
@@ -116,7 +116,7 @@ impl<'a> System<'a> {
         })
     }
 
-    /// Their names in the ledger at the time.
+    /// The names that the approving members had in the ledger at the time of the vote.
     pub fn approvers(&self, state: &State) -> Vec<String> {
         let former_names = FormerNames::of(state);
         self.approvers_as(|vote, node| {
@@ -125,7 +125,7 @@ impl<'a> System<'a> {
         })
     }
 
-    /// The same members, as `name_in` calls them in the deciding vote.
+    /// The approving members, named by calling `name_in` with the deciding vote.
     pub(crate) fn approvers_as(
         &self,
         name_in: impl Fn(&ProposalState, NodeId) -> String,
@@ -226,7 +226,8 @@ pub fn by_use<'a>(
 
 /// The grants of the uses that had failed their review by `at`.
 ///
-/// Judging one use reads its subject's whole history, so only those that a vote has tried to replace are judged.
+/// Checking a use reads its subject's whole history, so this checks only uses whose grants an open or rejected vote
+/// would replace.
 fn failed_reviews(
     state: &State,
     index: &UseIndex<'_>,
@@ -273,7 +274,7 @@ pub fn mark_running(rows: &mut [System<'_>], unenforced: &[StoppedUse], at: Time
 
 fn row_of(state: &State, index: &UseIndex<'_>, vote: &ProposalState) -> Option<Row> {
     let (kind, terms) = vote.content.action.grants()?;
-    // Most subjects have a single grant, and a long inventory should not derive their uses.
+    // Most subjects have a single grant. Skip deriving their uses, which would slow down a long inventory.
     if state.grants.of(kind, &terms.subject) == [vote.id] && kind == GrantKind::Model {
         return Some(Row::First);
     }
@@ -289,7 +290,7 @@ fn row_of(state: &State, index: &UseIndex<'_>, vote: &ProposalState) -> Option<R
 
 /// All systems as of `at`, or `only` those with one id.
 ///
-/// A system with several approved uses has the facts of one: the latest to be approved of those that have its status.
+/// A system with several approved uses shows the facts of the most recently approved use that has the system's status.
 pub fn systems<'a>(
     authorizer: &'a Authorizer,
     uses: Option<&'a UseCounts>,

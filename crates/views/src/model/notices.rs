@@ -1,7 +1,7 @@
-//! What people should hear about now: the timeline's events, each from the time when it needs their attention.
+//! Notices: the timeline's events that need people's attention now.
 //!
-//! *Today*, `status`, the feed, mail and webhooks all show these notices. [`Timeline::notices`](super::timeline::Timeline::notices)
-//! makes them.
+//! *Today*, `status`, the feed, mail and webhooks all show these notices. They come from
+//! [`Timeline::notices`](super::timeline::Timeline::notices).
 
 use std::collections::BTreeSet;
 
@@ -11,11 +11,11 @@ use super::timeline::{Event, system_of};
 use althing::values::time::Seconds;
 use althing::{NodeId, ProposalId, State, Subject, Timestamp};
 
-/// How long the end of a freeze or grant is news, and how early a start is.
+/// How long the end of a freeze or grant is announced afterwards, and how far in advance a start is announced.
 pub const NEWS: Seconds = Seconds::days(7);
 /// How long a decision counts as recent.
 pub(crate) const RECENT: Seconds = Seconds::days(30);
-/// How the key of an objection begins. Its proposal and its member follow.
+/// The prefix of an objection's key. The proposal and the member follow it.
 pub(crate) const OBJECTION: &str = "objection:";
 
 /// What a notice is about, the most urgent first.
@@ -187,12 +187,14 @@ pub fn unsent<'a>(notices: &[&'a Notice], sent: Option<&BTreeSet<String>>) -> Ve
         Some(sent) => !sent.contains(&notice.key),
         None => notice.topic != Topic::Decided,
     });
+
     let proposals_with = |topics: &[Topic]| {
         let found = new.iter().filter(|notice| topics.contains(&notice.topic));
         BTreeSet::from_iter(found.map(|notice| notice.proposal_id))
     };
     let opened = proposals_with(&[Topic::Vote]);
     let alarms = proposals_with(&[Topic::Frozen, Topic::FreezeEnding, Topic::ReviewFailed]);
+
     new.retain(|notice| match notice.topic {
         Topic::Objection | Topic::Reminder => !opened.contains(&notice.proposal_id),
         Topic::Decided => !alarms.contains(&notice.proposal_id),
@@ -203,7 +205,8 @@ pub fn unsent<'a>(notices: &[&'a Notice], sent: Option<&BTreeSet<String>>) -> Ve
 
 /// The keys to remember once `notices` have been sent.
 ///
-/// An objection is remembered until its vote ends, so that withdrawing and repeating it tells nobody twice.
+/// An objection's key is kept until its vote ends, so that withdrawing and repeating the objection sends no second
+/// notice.
 pub fn known(
     state: &State,
     notices: &[&Notice],

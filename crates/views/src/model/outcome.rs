@@ -10,7 +10,7 @@ pub enum Outcome {
     Passed,
     /// More than a third of the votes that were cast are rejections.
     Rejected,
-    /// It ran out with too few votes.
+    /// The deadline passed with too few votes.
     Lapsed,
     Failed,
     Withdrawn,

@@ -50,12 +50,13 @@ pub enum Remedy {
     /// A stop that the ledger does not show denies it.
     Stopped,
     NotYetValid,
-    /// It is an agent or has had a grant, its context can't be written as a scope, or the installation can't answer checks.
+    /// No suggestion: the subject is an agent or has had a grant, the context can't be written as a scope, or the
+    /// installation can't answer checks.
     Unknown,
 }
 
 impl Refusal {
-    /// The most frequent first; or `only` those of one subject.
+    /// The refusals, most frequent first. `only` restricts them to one subject.
     pub fn all(authorizer: &Authorizer, records: &UseCounts, only: Option<&Subject>) -> Vec<Self> {
         let now = authorizer.now();
         let mut recent = Vec::from_iter(records.denied_attempts());
@@ -97,7 +98,7 @@ impl Refusal {
             (None, Some(answer)) if answer.reason() == CheckReason::NotYetValid.name() => {
                 Remedy::NotYetValid
             }
-            // The caller only has to state them.
+            // No new grant is needed: the caller only has to supply the missing keys.
             _ if !unstated.is_empty() => Remedy::Unknown,
             _ => new_grant(state, kind, subject, &asked),
         };
@@ -127,7 +128,7 @@ fn likely_kind(state: &State, subject: &Subject) -> GrantKind {
     }
 }
 
-/// What would deny a new grant too.
+/// The block, freeze or pending stop that would also deny the request under a new grant.
 fn obstacle(authorizer: &Authorizer, standing: &Standing) -> Option<Remedy> {
     let digest = Digest::of(standing.subject.as_str().as_bytes());
     if authorizer.blocks().iter().any(|it| it.digest == digest) {
@@ -148,7 +149,8 @@ fn new_grant(state: &State, kind: GrantKind, subject: &Subject, context: &Contex
     }));
     let mut kinds = GrantKind::ALL.iter();
     let is_new_model = kind == GrantKind::Model
-        // A short name would be read as a model's, which a caller's `urn:agent:` model is not.
+        // A model that a caller named `urn:agent:...` is left out, because its short name would resolve to
+        // `urn:model:...`.
         && !subject.as_str().starts_with("urn:agent:")
         && kinds.all(|kind| state.grants.of(*kind, subject).is_empty());
 

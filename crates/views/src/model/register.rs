@@ -53,8 +53,8 @@ pub(crate) fn changed_facts(state: &State, proposal: &ProposalState) -> Vec<Fact
     .replaced_by(&facts)
 }
 
-/// Whether a proposal allows exactly what was allowed before. Not if another decision ended that grant before the vote
-/// was over.
+/// Whether a proposal allows exactly what the grant that it replaces allowed. False if another decision ended that
+/// grant before the vote was over.
 pub fn keeps_terms(state: &State, action: &Action, proposal: Option<ProposalId>) -> bool {
     let replaced = action
         .grants()

@@ -47,6 +47,7 @@ pub(crate) fn own_term(
     if later_start.is_none() && terms.duration_seconds.is_some() {
         return terms.duration_seconds;
     }
+
     let start = later_start.unwrap_or(granted_at).as_micros();
     let micros = expires_at?.as_micros().saturating_sub(start);
     let seconds = micros / 1_000_000;
@@ -103,7 +104,7 @@ fn live_until(grant: &Grant, now: Timestamp) -> Option<Timestamp> {
         .filter(|end| grant.ended.is_none() && *end > now)
 }
 
-/// Whole years follow the calendar, whether or not the term that is renewed had a leap day.
+/// Adds `term` to `end`. Whole years are added as calendar years, whether or not the renewed term included a leap day.
 fn after(end: Timestamp, term: Seconds) -> Timestamp {
     let by_calendar = whole_years(term).and_then(|years| {
         let end = DateTime::from_timestamp_micros(i64::try_from(end.as_micros()).ok()?)?;

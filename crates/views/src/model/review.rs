@@ -117,7 +117,7 @@ pub(crate) fn would_continue(state: &State, proposal: &ProposalState) -> bool {
     is_review(state, proposal) && !is_limit(state, proposal)
 }
 
-/// Whether the group has turned down a review. A few votes against it are no verdict if most members stayed away.
+/// Whether the group has turned down a review. A few rejections don't count as that if most members did not vote.
 pub(crate) fn has_failed(state: &State, proposal: &ProposalState) -> bool {
     let is_turned_down = match &proposal.ended {
         None => althing::guards::is_defeated(state, proposal),
@@ -142,7 +142,7 @@ pub(crate) fn last_failure<'a>(
         let Some((_, terms)) = proposal.content.action.grants() else {
             continue;
         };
-        // An open vote can be defeated already, but its ballots say nothing about the past.
+        // An open vote may already be defeated, but it counts only as of the present, not at an earlier `at`.
         if proposal.ended.as_ref().map_or(state.now, |end| end.at) > at {
             continue;
         }

@@ -6,7 +6,7 @@ use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{Action, Grant, GrantId, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
 
-/// Where a system stands. Of several grants, the one with the first status counts.
+/// A system's status. If it has several grants, the status that comes first in this list applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Status {
     Approved,
@@ -43,7 +43,7 @@ impl Status {
         }
     }
 
-    /// Programs know every vote that did not pass as rejected, as the ledger does.
+    /// The status in machine-readable output, where a lapsed vote counts as rejected, as it does in the ledger.
     pub(crate) const fn for_programs(self) -> Self {
         match self {
             Self::Lapsed => Self::Rejected,
@@ -82,14 +82,15 @@ pub(crate) fn live_grants(
         .collect()
 }
 
-/// What first ended a grant or one that it was delegated from. A grant that expires as it is revoked has expired.
+/// The earliest cause that ended a grant or one of its parents. If an expiry and a revocation coincide, the expiry
+/// wins.
 pub(crate) fn ending(standing: &GrantStanding) -> Option<&DenialCause> {
     let ends = standing.group_denials.iter().filter(|it| it.is_final());
     ends.min_by_key(|end| (end.since, end.reason != CheckReason::Expired))
 }
 
-/// Whether a grant stood just before a vote ended, or stands now if it has not. A delegation stands only while its
-/// parent does.
+/// Whether a grant was live just before `vote` ended, or is live now if the vote has not ended. A delegation is live
+/// only while its parent is.
 pub(crate) fn stood(state: &State, id: GrantId, vote: Option<&ProposalState>) -> bool {
     if !was_live(state, id, vote) {
         return false;
@@ -102,7 +103,7 @@ pub(crate) fn stood(state: &State, id: GrantId, vote: Option<&ProposalState>) ->
     parent.is_some_and(|parent| !parent.is_over())
 }
 
-/// When a grant expires. A delegation does so with its parent at the latest.
+/// When a grant expires. A delegation expires no later than its parent.
 pub fn end_of(state: &State, grant: &Grant) -> Option<Timestamp> {
     let parents = grant.parent.into_iter();
     let parents = parents.flat_map(|parent| state.grants.lineage(parent));
@@ -135,7 +136,8 @@ impl From<&GrantStanding> for Status {
     fn from(standing: &GrantStanding) -> Self {
         let local = standing.local_denial().and_then(|cause| cause.local);
         let reason = match ending(standing) {
-            // A check says only that the parent is not live, whether that is for a while or for good.
+            // A check says only that the parent is not live, not whether that is permanent, so use the cause of the
+            // ending.
             Some(end) if !standing.has_ended() => end.reason,
             _ => standing.reason(),
         };

@@ -4,7 +4,8 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use althing::{Digest, GrantKind, Subject, SubjectName};
 
-/// Subjects are ASCII without spaces. Percent-encoding keeps names in other scripts distinct.
+/// Converts a name to the form that subjects use: lower-case ASCII without spaces. Percent-encoding keeps non-ASCII
+/// names distinct.
 pub fn slug(name: &str) -> String {
     // An inventory compares thousands of names, and most need neither normalizing nor encoding.
     if name
@@ -44,7 +45,8 @@ pub fn subject_of(name: &str, kind: GrantKind) -> Result<Subject, String> {
     Ok(parsed.map_err(|error| error.to_string())?.subject(kind))
 }
 
-/// As [`subject_of`], but a name that is too long or too odd for a subject gets its start and a hash.
+/// Like [`subject_of`], but a name that is not a valid subject, such as a very long one, becomes a prefix of itself
+/// plus a hash.
 ///
 /// # Errors
 /// A message for the user.

@@ -1,4 +1,4 @@
-//! Endings that somebody has to carry out by hand.
+//! Uses that have ended, and that somebody has to switch off by hand.
 //!
 //! A vendor's product never asks Althing, so no decision switches it off. A use that has ended therefore counts
 //! as running until there is evidence that software enforces it, or a person records that it is off.
@@ -25,7 +25,7 @@ use althing::{
     Action, Grant, GrantId, GrantKind, ProposalId, ProposalStatus, State, Subject, Timestamp,
 };
 
-/// Why a use may not go on.
+/// Why a use must stop.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
@@ -37,9 +37,9 @@ pub enum Ending {
     Parent,
     /// It was running already, and its first approval was rejected or can no longer pass.
     Rejection,
-    /// The same, but too few members voted.
+    /// Like `Rejection`, but too few members voted.
     Lapse,
-    /// The same, but the proposal was withdrawn.
+    /// Like `Rejection`, but the proposal was withdrawn.
     Withdrawal,
 }
 
@@ -66,7 +66,7 @@ pub struct StoppedUse {
     /// The proposals of a use that was never approved.
     #[serde(skip)]
     proposals: Vec<ProposalId>,
-    /// Released JSON has this field. It follows from `cause`.
+    /// Redundant with `cause`, but part of the released JSON format.
     is_freeze: bool,
     /// Whether the server knows that it could not mail the owner.
     #[serde(skip)]
@@ -117,7 +117,7 @@ fn ran_out(
     id: GrantId,
     grant: &Grant,
 ) -> Option<(Ending, Timestamp)> {
-    // This is asked of every grant, and a standing takes time.
+    // This runs for every grant, so avoid computing a standing if the grant can't have run out.
     if grant.parent.is_none() && grant.expires_at.is_none_or(|end| state.at < end) {
         return None;
     }
@@ -130,7 +130,8 @@ fn ran_out(
     }
 }
 
-/// The grant with which a use ran out, how and when. `None` if it has another, or a decision ended the last one.
+/// The last grant of a use to run out, with the cause and time. `None` if the use still has a live grant, or a decision
+/// ended the last one.
 fn expiry(
     state: &SettledState<'_>,
     standings: &Standings<'_>,
@@ -155,7 +156,8 @@ pub fn met_running_work(outcome: &GroupOutcome) -> bool {
     outcome.0.iter().any(|member| member.running > 0)
 }
 
-/// On a board whose members have only passkeys, the outcome at its server, which signs under the name of one of them.
+/// The outcome at the board's only server, if all other members have only passkeys. The server signs under the name of
+/// one member.
 pub fn sole_server(outcome: &GroupOutcome) -> Option<&MemberOutcome> {
     let members = outcome.0.iter();
     let able = members.filter(|member| member.obstacle != Some(Obstacle::NoMachineKey));
@@ -165,8 +167,8 @@ pub fn sole_server(outcome: &GroupOutcome) -> Option<&MemberOutcome> {
     }
 }
 
-/// Whether a stop lacks a confirmation. A board with only passkeys can lack only its server's, and that says nothing
-/// about a use that someone has to switch off by hand.
+/// Whether a stop lacks a confirmation. On a board with only passkeys, only the server can confirm. If nothing ran
+/// there, its confirmation is not needed for a use that must be switched off by hand.
 pub fn lacks_confirmation(outcome: &GroupOutcome, is_unenforced: bool) -> bool {
     match sole_server(outcome) {
         Some(server) => !server.is_confirmed() && (server.running > 0 || !is_unenforced),
@@ -174,7 +176,8 @@ pub fn lacks_confirmation(outcome: &GroupOutcome, is_unenforced: bool) -> bool {
     }
 }
 
-/// An operator's word is no such evidence, because a retired machine counts as running even if it ran nothing.
+/// Whether the outcome shows that software enforced the stop. An operator's declaration does not count, because a
+/// retired machine counts as running even if it ran nothing.
 fn shows_enforcement(outcome: &GroupOutcome) -> bool {
     let mut members = outcome.0.iter();
     members.any(|member| member.running > 0 && !member.declared)
@@ -235,7 +238,7 @@ impl StoppedUse {
         self.stopped.grants.iter().chain(&self.proposals).copied()
     }
 
-    /// Whether this is an ending of that use. One that was never approved goes by its name.
+    /// Whether this ending belongs to the use `other`. Uses that were never approved are compared by name.
     pub fn is_of(&self, other: &Use) -> bool {
         if self.stopped.grants.is_empty() && other.grants.is_empty() {
             return is_same_name(self.stopped.name(), other.name());
@@ -250,7 +253,7 @@ impl StoppedUse {
         only: Option<&Subject>,
     ) -> Vec<Self> {
         let mut stops = passed_stops(state, only);
-        // A past freeze of everything would otherwise derive every use.
+        // Skip freezes that are over. Otherwise, a past freeze of everything would make this derive every use.
         stops.retain(|stop| stop.content.action.revokes().is_some() || is_frozen_by(state, stop));
 
         let mut seen = BTreeSet::new();
@@ -318,6 +321,7 @@ impl StoppedUse {
             endings.retain(|one| one.decision == stop.id);
             return endings;
         };
+
         let action = &stop.content.action;
         let target = match (action, action.revokes()) {
             (_, Some((_, terms))) => Some(&terms.subject),
@@ -331,6 +335,7 @@ impl StoppedUse {
             (Action::EmergencyFreeze { .. }, _) => None,
             _ => return Vec::new(),
         };
+
         let subjects: BTreeSet<_> = match (action.revokes(), target.or(only)) {
             (Some((kind, terms)), _) => [(kind, &terms.subject)].into(),
             (None, Some(subject)) => KINDS.map(|kind| (kind, subject)).into(),
@@ -368,6 +373,7 @@ impl StoppedUse {
         if !is_freeze {
             follows.extend(state.grants.freezes(end.at).map(|(_, freeze)| freeze.by));
         }
+
         let mut found = Vec::new();
         for (kind, subject) in subjects {
             let uses = index.uses(kind, subject);
@@ -397,10 +403,11 @@ impl StoppedUse {
         found
     }
 
-    /// The same with what people have recorded; `None` if software is known to enforce it.
+    /// Adds the switch-off that someone has recorded, if any. Returns `None` if software is known to enforce the
+    /// ending.
     ///
-    /// Confirmations count a decision's processes, and the records a subject's events. Neither says which use ran, so
-    /// each is evidence only where there is just one.
+    /// Confirmations count processes per decision, and the records count events per subject. Neither says which use
+    /// ran, so each counts as evidence only if the decision or subject has a single use.
     pub fn unless_enforced(
         mut self,
         outcome: Option<&GroupOutcome>,
@@ -425,7 +432,7 @@ impl StoppedUse {
 
     /// Whether the outcome of any stop of the same subject shows that this use has run under Althing at some member.
     ///
-    /// Nobody confirms an ending without a stop, so only the records count for one.
+    /// Members confirm only freezes and revocations, so for other endings the records are the only evidence.
     pub fn has_run_enforced(&self, outcome: &GroupOutcome) -> bool {
         self.cause.is_stop() && !self.shares_subject && shows_enforcement(outcome)
     }

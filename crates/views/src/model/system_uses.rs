@@ -282,8 +282,8 @@ fn deciding_entry(state: &State, vote: GrantId) -> Option<u64> {
     Some(state.proposals.get(vote)?.ended.as_ref()?.entry)
 }
 
-/// Whether a grant stood just before a vote ended, or stands now if it has not. Decisions can share an instant, so
-/// their entries give the order.
+/// Whether a grant was live just before `vote` ended, or is live now if the vote has not ended. Decisions can share a
+/// timestamp, so they are ordered by entry number.
 pub(crate) fn was_live(state: &State, id: GrantId, vote: Option<&ProposalState>) -> bool {
     let Some(grant) = state.grants.get(id) else {
         return false;

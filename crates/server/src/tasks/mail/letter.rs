@@ -1,4 +1,4 @@
-//! What one recipient has yet to be told, as the subject and text of a message.
+//! Builds the subject and text of a message from the news that one recipient has not received yet.
 
 use std::collections::BTreeSet;
 
@@ -22,13 +22,13 @@ use althing_views::wording::names::Names;
 use althing_views::wording::owners::{self, OwnerNews};
 use althing_views::wording::words::{capitalized, day, moment, shortened};
 
-/// The items under one heading. *Today* leads to the rest.
+/// The maximum number of items under one heading. The rest are on the *Today* page.
 const MOST: usize = 20;
-/// The headlines that a subject line has room for, and the characters of each.
+/// The maximum number of headlines in a subject line, and the maximum length of each.
 const IN_SUBJECT: usize = 3;
 const HEADLINE_CHARS: usize = 120;
 
-/// Everything that anybody could be told now.
+/// All current news, before it is filtered for a recipient.
 pub(super) struct News<'a> {
     pub(super) state: &'a SettledState<'a>,
     pub(super) names: &'a Names<'a>,
@@ -72,17 +72,17 @@ impl Rank {
 
 #[derive(Default)]
 pub(super) struct Letter {
-    /// The keys of everything that the recipient knows once this is sent.
+    /// The keys of all items that the recipient will have received once this letter is sent.
     pub(super) keys: BTreeSet<String>,
-    /// The keys of what the recipient knew before.
+    /// The keys of the items that the recipient has already received.
     sent: BTreeSet<String>,
     pub(super) is_for_owner: bool,
     sections: Vec<(&'static str, Vec<(Rank, String)>)>,
     /// Each item's system and news, except for reviews.
     headlines: Vec<String>,
-    /// The same for reviews. An import makes many fall due on one day, so the subject line only counts them.
+    /// The headlines of reviews. After an import, many fall due on one day, so the subject line only counts them.
     reviews: Vec<String>,
-    /// The headlines that can't wait, which then have the subject line to themselves.
+    /// The urgent headlines. If there are any, the subject line shows only these.
     alarms: Vec<String>,
 }
 
@@ -105,7 +105,8 @@ impl Letter {
         }
     }
 
-    /// Adds what the owner has not been sent yet about one use, and returns the keys that are then known of it.
+    /// Adds the news about one use that its owner has not received yet. Returns the keys of all current news about that
+    /// use.
     pub(super) fn add_use(
         &mut self,
         contact: &str,
@@ -114,12 +115,12 @@ impl Letter {
     ) -> BTreeSet<String> {
         let keys = BTreeSet::from_iter(news.iter().map(|item| item.key.clone()));
         for item in news.into_iter().filter(|item| !sent.contains(&item.key)) {
-            // One freeze has the same key for all of the uses that it stops.
+            // A freeze has the same key for every use that it stops, so the contact's id is added to tell them apart.
             self.keys.insert(format!("{contact} {}", item.key));
             if item.is_stop {
                 self.alarms.push(item.headline.clone());
             }
-            // Indenting keeps anyone's line breaks from passing for lines of the letter.
+            // Indent continuation lines, so that user-supplied text can't pose as lines of the letter itself.
             let text = escaped_lines(&item.text).join("\n    ") + "\n";
             let rank = Rank::of(item.is_stop, item.is_review_due);
             self.add(rank, item.heading, item.headline, text);
@@ -133,6 +134,7 @@ impl Letter {
         } else {
             self.headlines.push(headline);
         }
+
         let is_for_owner = self.is_for_owner;
         match self
             .sections
@@ -167,8 +169,8 @@ impl Letter {
         format!("{group}: {}", summary(&headlines))
     }
 
-    /// The same for a retry, also after a restart. It changes once the letter has more to say, because mailboxes drop
-    /// a message whose id they have seen.
+    /// The input for the Message-ID. It stays the same for a retry, even after a restart. It changes when the letter
+    /// has new items, because mailboxes drop a message whose id they have seen.
     pub(super) fn identity(&self, group: &str) -> String {
         let new = Vec::from_iter(self.keys.difference(&self.sent));
         format!("{} {new:?}", self.subject(group))
@@ -177,6 +179,7 @@ impl Letter {
     pub(super) fn text(&self) -> String {
         // An owner has no page on which to find the rest.
         let most = if self.is_for_owner { usize::MAX } else { MOST };
+
         let mut text = String::new();
         let mut sections = self.sections.clone();
         sections.order_by(|(_, items)| items.iter().all(|(rank, _)| *rank != Rank::Urgent));
@@ -193,12 +196,13 @@ impl Letter {
                 );
             }
         }
+
         text
     }
 }
 
 impl News<'_> {
-    /// `sent` has the keys of the last letter, if there was one.
+    /// Builds the letter for one recipient. `sent` has the keys of the previous letter, if there was one.
     pub(super) fn letter(&self, recipient: Recipient, sent: Option<&BTreeSet<String>>) -> Letter {
         let is_own = |notice: &Notice| {
             recipient
@@ -210,11 +214,13 @@ impl News<'_> {
                 .iter()
                 .filter(|notice| recipient.gets_everything || is_own(notice)),
         );
+
         let mut letter = Letter {
             keys: known(self.state, &notices, sent),
             sent: sent.cloned().unwrap_or_default(),
             ..Letter::default()
         };
+
         let mut shown = BTreeSet::new();
         for notice in unsent(&notices, sent) {
             let heading = match notice.topic {
@@ -231,10 +237,11 @@ impl News<'_> {
                 letter.add(rank, heading, headline, self.describe(notice));
             }
         }
+
         let is_new = |key: &String| sent.is_none_or(|sent| !sent.contains(key));
         for stop in self.unenforced.iter().filter(|stop| stop.needs_attention()) {
             let key = format!("switch-off:{} {}", stop.decision, stop.stopped.id);
-            // A board that upgrades may have years of expired uses. The pages list those.
+            // After an upgrade, a board may have years of expired uses. The pages list those, so they are not mailed.
             let is_old = matches!(stop.cause, Ending::Expiry | Ending::Parent)
                 && stop.decided_at.saturating_add(NEWS) < self.state.at;
             if is_new(&key) && !is_old {
@@ -256,11 +263,14 @@ impl News<'_> {
             }
             letter.keys.insert(key);
         }
+
         if recipient.gets_alerts {
             self.add_alerts(&mut letter);
         }
+
         for draft in self.drafts.iter().filter(|_| recipient.gets_drafts) {
-            // A team's corrections cause no more mail, and each has another page.
+            // Identify a team's draft by its request. Each correction makes a new draft with a new page, and should not
+            // cause another mail.
             let (id, path) = match &draft.applicant {
                 Some(applicant) => (&applicant.request, "/requests".to_owned()),
                 None => (&draft.id, drafts::link(&draft.id)),
@@ -277,6 +287,7 @@ impl News<'_> {
             }
             letter.keys.insert(key);
         }
+
         for section in self.findings.iter().filter(|_| recipient.gets_everything) {
             for item in &section.items {
                 let key = feeds::id_of(item);
@@ -293,6 +304,7 @@ impl News<'_> {
                 letter.keys.insert(key);
             }
         }
+
         letter
     }
 
@@ -317,7 +329,7 @@ impl News<'_> {
         }
     }
 
-    /// The words for the subject line, if a notice can't wait.
+    /// The text for the subject line, if the notice is urgent.
     fn alarm(&self, notice: &Notice) -> Option<String> {
         let vote = self.state.proposals.get(notice.proposal_id)?;
         let name = match &notice.subject {
@@ -342,6 +354,7 @@ impl News<'_> {
             notice.topic,
             Topic::Objection | Topic::Vote | Topic::Decided
         );
+
         let mut text = String::new();
         if notice.topic == Topic::Reminder {
             text += &(escaped(&notice.detail) + "\n");
@@ -360,11 +373,13 @@ impl News<'_> {
                 text += &(escaped(&notice.detail) + "\n");
             }
         }
+
         if !notice.topic.is_about_grant()
             && let Some(proposal) = self.state.proposals.get(notice.proposal_id)
         {
             text += &Card::of(self.state, self.names, proposal).text();
         }
+
         text += &self.link("", &notice.link());
         for remedy in &notice.remedies {
             text += &self.link(&format!("{}: ", remedy.label), &remedy.link);

@@ -13,7 +13,7 @@ use zeroize::Zeroizing;
 
 use althing_views::text::shortened;
 
-/// Each pause is twice as long as the last. That stays below five attempts in ten minutes, a common limit.
+/// The pause doubles after each refusal, which keeps logins below the common limit of five attempts in ten minutes.
 const FIRST_PAUSE: Duration = Duration::from_secs(60);
 const LONGEST_PAUSE: Duration = Duration::from_secs(15 * 60);
 
@@ -24,7 +24,7 @@ const HIDDEN: &str = "[hidden]";
 
 type PasswordSource = Box<dyn Fn() -> Option<String> + Send>;
 
-/// Its clones share the password and the pause.
+/// The relay account. Clones share the password and the pause.
 #[derive(Clone)]
 pub(super) struct Login {
     pub(super) user: String,
@@ -43,7 +43,7 @@ struct Refusal {
     pause: Duration,
 }
 
-/// Why a login did not succeed, in the relay's or the library's words.
+/// Why a login failed, as reported by the relay or by `lettre`.
 pub(super) enum LoginError {
     Refused { code: String, reason: String },
     Failed(String),
@@ -74,12 +74,12 @@ impl Login {
         self.lock().source = Some(source);
     }
 
-    /// Repeats the last refusal while its pause lasts. A new password ends the pause.
+    /// Fails with the last refusal until its pause is over. A new password ends the pause.
     pub(super) fn ensure_due(&self, now: Instant) -> io::Result<()> {
         self.lock().ensure_due(now)
     }
 
-    /// Calls `log_in` with the password. Logins take turns, because a relay may take seconds to refuse one.
+    /// Calls `log_in` with the password. Logins run one at a time, because a relay may take seconds to refuse one.
     pub(super) fn attempt(
         &self,
         now: Instant,
@@ -120,7 +120,7 @@ impl Login {
 
 impl State {
     fn ensure_due(&mut self, now: Instant) -> io::Result<()> {
-        // A file that is just being replaced may be missing or empty. The last password then stays.
+        // The password file may be missing or empty while it is being replaced. Keep the last password in that case.
         let read = self.source.as_ref().and_then(|source| source());
         if let Some(password) = read.map(Zeroizing::new)
             && !password.is_empty()
@@ -137,7 +137,8 @@ impl State {
     }
 }
 
-/// A server may quote the command that it refuses, whole or in part, as it was sent or decoded.
+/// Redacts the password from a server's reply. A server may quote all or part of the command that it refuses, in base64
+/// or decoded.
 fn without_secrets(reply: &str, user: &str, password: &str) -> String {
     let plain_login = Zeroizing::new(format!("\0{user}\0{password}"));
     let secrets = [

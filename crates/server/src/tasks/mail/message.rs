@@ -1,4 +1,4 @@
-//! A mail, and its form on the wire.
+//! A mail, and its wire format.
 
 use std::io;
 use std::time::SystemTime;
@@ -18,11 +18,12 @@ const URGENT: [(&str, &str); 3] = [
 ];
 
 pub(super) struct Mail {
-    /// Decides the Message-ID, by which a mailbox recognizes a message that has arrived although the attempt failed.
+    /// Determines the Message-ID, which lets a mailbox drop the duplicate if an attempt that seemed to fail was
+    /// delivered.
     pub(super) identity: String,
     pub(super) subject: String,
     pub(super) text: String,
-    /// A warning that arrives late still says when it was true.
+    /// The `Date` header, so that a delayed warning shows when it was raised.
     pub(super) written_at: SystemTime,
     pub(super) is_urgent: bool,
     pub(super) reply_to: Option<String>,

@@ -1,7 +1,7 @@
-//! Whom mail has failed to reach, when to try them again, and the warnings that wait for them.
+//! Tracks the addresses that mail has failed to reach, when to retry them, and the warnings that are queued for them.
 //!
-//! Notices need no queue: each round works out again what an address has not been sent, so a retry carries what is
-//! true now, also after a restart. Warnings about the server wait in memory, because a full disk is one of them.
+//! Notices need no queue: each round recomputes what an address has not been sent, so a retry is up to date, even after
+//! a restart. Warnings about the server are queued in memory, because the warning may be about a full disk.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -18,11 +18,11 @@ use althing_app::mail::{MailFailure, MailLog};
 
 const NOT_SENT: &str = "mail.not-sent";
 
-/// An address is left alone for a quarter of the time that it has been failing, within these limits.
+/// The pause before a retry is a quarter of the time for which the address has been failing, within these limits.
 const SHORTEST_PAUSE: Duration = Duration::from_secs(5);
 const LONGEST_PAUSE: Duration = Duration::from_secs(300);
 
-/// The most warnings that wait for one address. The oldest give way.
+/// The maximum number of queued warnings per address. The oldest are dropped first.
 const MOST_WARNINGS: usize = 20;
 
 pub(crate) struct Outbox {
@@ -43,17 +43,18 @@ struct Failing {
     retry_at: Instant,
 }
 
-/// What has become of each address in the current round.
+/// The outcome for each address in the current round.
 #[derive(Default)]
 struct Round {
-    /// Fixed at the start, so that a message that is always refused can't keep an address from getting its others.
+    /// The addresses to skip. The set is fixed when the round starts, so that a message that is always refused can't
+    /// block other messages to the same address.
     paused: BTreeSet<String>,
     delivered: BTreeSet<String>,
     undelivered: BTreeSet<String>,
 }
 
 impl Outbox {
-    /// Takes over the failures of the last server, or drops them if this one sends no mail.
+    /// Loads the failures that the previous server process stored, or clears them if this server sends no mail.
     pub(crate) fn open(dir: &Path, sends_mail: bool) -> Self {
         let mut state = State::default();
         // The first round reports a file that can't be read.
@@ -91,7 +92,7 @@ impl Outbox {
         };
     }
 
-    /// Calls `send` and notes its outcome, unless `address` has failed too recently.
+    /// Calls `send` and records its outcome, unless `address` is paused after a recent failure.
     pub(super) fn attempt(
         &self,
         address: &str,
@@ -117,8 +118,8 @@ impl Outbox {
         Err(error)
     }
 
-    /// Clears the failures that are over, and returns when the next retry is due. If the round `is_complete`, it has
-    /// looked at all mail, so an address that it passed over is owed nothing any more.
+    /// Clears the resolved failures, and returns when the next retry is due. `is_complete` means that the round
+    /// considered all mail, so an address that it did not try has no mail waiting.
     pub(super) fn end_round(&self, is_complete: bool) -> Option<Instant> {
         let mut state = self.lock();
         let Round {

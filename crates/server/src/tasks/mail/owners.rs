@@ -11,7 +11,8 @@ use crate::service::Service;
 use althing_views::wording::owners::Ownership;
 
 impl MailSettings {
-    /// Sends each address one letter about all of its uses. One failure holds up no other owner, and is retried in the next round.
+    /// Sends each address one letter about all of its uses. A failed letter does not hold up other owners, and is
+    /// retried in the next round.
     pub(super) fn send_to_owners(
         &self,
         service: &Service,

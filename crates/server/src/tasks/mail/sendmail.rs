@@ -1,6 +1,7 @@
 //! Hands a message to a program that works like `sendmail`.
 //!
-//! `lettre` has such a transport, but it has no timeout and passes other arguments than those that were released.
+//! `lettre` has a sendmail transport, but it has no timeout, and its arguments differ from those of released versions
+//! of Althing.
 
 use std::io::{self, ErrorKind, Write as _};
 use std::os::unix::process::CommandExt as _;
@@ -15,7 +16,7 @@ use rustix::process::{Pid, Signal, kill_process_group};
 const POLL: Duration = Duration::from_millis(10);
 
 pub(super) fn send(program: &Path, message: &Message, timeout: Duration) -> io::Result<()> {
-    // Local programs expect the system's line ends.
+    // Local programs expect Unix line endings.
     let text = String::from_utf8_lossy(&message.formatted()).replace("\r\n", "\n") + "\n";
     run(program, text.as_bytes(), timeout)
         .map_err(|error| io::Error::other(format!("{}: {error}", program.display())))
@@ -30,7 +31,7 @@ fn run(program: &Path, input: &[u8], timeout: Duration) -> io::Result<()> {
 
     let outcome = feed_and_wait(&mut child, input, timeout);
     if outcome.is_err() && child.try_wait()?.is_none() {
-        // The whole group, because a child that stayed behind could deliver the message after its retry.
+        // Kill the whole process group, because a surviving child could deliver a duplicate after the retry.
         kill_process_group(Pid::from_child(&child), Signal::KILL)?;
         child.wait()?;
     }

@@ -21,7 +21,7 @@ use super::MailAddress;
 use super::login::{Login, LoginError};
 use althing_hosting::internal::trusted_authorities;
 
-/// The number of timeouts that a whole conversation may take.
+/// The time limit for a whole SMTP session, as a multiple of the timeout for one step.
 const TIMEOUTS_IN_ALL: u32 = 4;
 
 /// The SMTP server that relays a server's mail.
@@ -37,7 +37,7 @@ pub struct SmtpRelay {
 enum Encryption {
     Implicit,
     StartTls,
-    /// Only on this machine and without a login. A local Postfix rarely has a certificate that can be verified.
+    /// Used only on loopback and without a login, because a local Postfix rarely has a verifiable certificate.
     None,
 }
 
@@ -107,7 +107,8 @@ impl SmtpRelay {
 
     /// `timeout` applies to each step of the conversation.
     pub(super) fn send(&self, message: Message, timeout: Duration) -> io::Result<()> {
-        // A socket's timeout ends neither a name lookup nor a reply that trickles in, so those are left behind.
+        // A socket timeout covers neither a DNS lookup nor a reply that trickles in, so use a thread that can be
+        // abandoned.
         let (report, outcome) = mpsc::channel();
         let relay = self.clone();
         thread::Builder::new().spawn(move || report.send(relay.converse(&message, timeout)))?;
@@ -129,7 +130,8 @@ impl SmtpRelay {
         }
 
         let failed = |error| explain(&error, timeout);
-        // A container's host name means nothing outside it, and some relays refuse a client that calls itself localhost.
+        // A container's host name means nothing outside it, and some relays refuse a client that calls itself
+        // localhost.
         let sender = message.envelope().from();
         let name = sender.map_or_else(ClientId::default, |sender| {
             ClientId::Domain(sender.domain().to_owned())
@@ -167,22 +169,22 @@ impl SmtpRelay {
         connection
             .send(message.envelope(), &message.formatted())
             .map_err(failed)?;
-        // The server has taken the message, so a goodbye that fails or takes long must not count against it.
+        // The server has accepted the message, so a slow or failed QUIT must not count as a failed delivery.
         if connection.set_timeout(Some(Duration::from_secs(1))).is_ok() {
             connection.abort();
         }
         Ok(())
     }
 
-    /// Reads the authorities again for each connection, as the other clients do.
+    /// Builds the TLS settings. Like the other clients, it reloads the trusted CAs for each connection.
     fn tls(&self) -> io::Result<TlsParameters> {
-        // `lettre` uses the process's provider. This fails if there is one already, which serves as well.
+        // `lettre` uses the process-wide crypto provider. Installing fails if there already is one, which is fine.
         let _ = rustls::crypto::aws_lc_rs::default_provider().install_default();
 
         let mut tls =
             TlsParameters::builder(self.host.clone()).certificate_store(CertificateStore::None);
         for authority in trusted_authorities()? {
-            // `lettre` would refuse all of the system's certificates for one that it can't parse.
+            // Skip certificates that can't be parsed, because `lettre` would reject the whole set for one of them.
             if RootCertStore::empty().add(authority.clone()).is_ok() {
                 let certificate = Certificate::from_der(authority.to_vec());
                 tls = tls.add_root_certificate(certificate.map_err(io::Error::other)?);

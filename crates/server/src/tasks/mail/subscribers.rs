@@ -33,7 +33,7 @@ impl Subscribers {
         Ok(self.0.read::<Content>()?.unwrap_or_default().subscribers)
     }
 
-    /// A new address gets everything that is current.
+    /// Sets or removes a person's address. A new address receives all current notices.
     pub(crate) fn set_address(
         &self,
         person: NodeId,

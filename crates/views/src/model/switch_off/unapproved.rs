@@ -112,8 +112,8 @@ impl<'a> Attempts<'a> {
             .min()
     }
 
-    /// The failure that leaves the use without an approval now. A proposal is often withdrawn to be corrected, so that
-    /// counts only if nothing else has become of the use.
+    /// The index of the failure that currently leaves the use unapproved. A proposal is often withdrawn to be
+    /// corrected, so a withdrawal counts only if no other vote on the use has failed or is open.
     fn in_force(&self, failures: &[Failure<'_>]) -> Option<usize> {
         let decided = failures
             .iter()
@@ -206,7 +206,7 @@ impl StoppedUse {
             let all = Attempts::all(state, kind, subject);
             for attempts in &all {
                 for mut ending in attempts.endings(state, index, kind, subject) {
-                    // While another use is approved, software is told yes and keeps nothing from running.
+                    // While another use of the subject is approved, checks succeed, so software does not stop this use.
                     ending.shares_subject =
                         all.len() > 1 || !index.uses(kind, subject).all().is_empty();
                     found.push(ending);
