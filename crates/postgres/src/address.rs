@@ -62,6 +62,11 @@ fn is_schema(name: &str) -> bool {
 
 /// Returns whether all hosts are on this machine. Only then is TLS off by default.
 fn is_local(config: &Config) -> bool {
+    // The connection goes to `hostaddr`, whatever the host is called.
+    if !config.get_hostaddrs().iter().all(IpAddr::is_loopback) {
+        return false;
+    }
+
     config.get_hosts().iter().all(|host| match host {
         Host::Unix(_) => true,
         Host::Tcp(name) => {
@@ -193,4 +198,25 @@ pub(super) fn with_sources(error: &dyn std::error::Error) -> String {
         source = error.source();
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tls_is_off_by_default_only_if_the_connection_stays_on_this_machine() {
+        for (url, expected) in [
+            ("postgres://localhost/db", SslMode::Disable),
+            ("postgres://localhost/db?hostaddr=::1", SslMode::Disable),
+            (
+                "postgres://localhost/db?hostaddr=192.0.2.1",
+                SslMode::Require,
+            ),
+            ("postgres://db.example/db", SslMode::Require),
+        ] {
+            let address: DatabaseAddress = url.parse().unwrap();
+            assert_eq!(address.config.get_ssl_mode(), expected, "{url}");
+        }
+    }
 }
