@@ -30,21 +30,15 @@ impl Votes<'_> {
         cast.order_by(|vote| objections_first(vote.decision));
         absent.order_by(|vote| self.is_readers(vote));
 
-        let absent = absent.iter().map(|vote| {
+        let you = if absent.len() == 1 { "You" } else { "you" };
+        let absent = listed(absent.iter().map(|vote| {
             let name = if self.is_readers(vote) {
-                "you"
+                you
             } else {
                 &vote.voter.name
             };
             format!("{name}{}", self.share(vote))
-        });
-        let absent = listed(absent).map(|names| {
-            if names.starts_with("you") {
-                capitalized(&names)
-            } else {
-                names
-            }
-        });
+        }));
 
         html! {
             ul.cards.votes {
