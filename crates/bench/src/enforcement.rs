@@ -8,6 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use althing::ledger::clock::system_time;
 use althing::testing::{SignatureMode, TestGroup, actions};
 use althing::{Action, GrantTerms, KeyAlgorithm, Policy};
 use serde_json::{Map, Value, json};
@@ -203,6 +204,10 @@ fn gate_cost() -> Outcome {
         // A member may make 100 proposals a day.
         group.wait(1_000);
     }
+
+    // After months without an entry, the host would doubt its clock, and add a warning to every answer.
+    group.now = system_time();
+    group.pass(&[0], actions::authorize("today"));
 
     let (ledger, files) = (new_dir()?, new_dir()?);
     drop(group.writer_in(ledger.path()));

@@ -1,7 +1,10 @@
 //! The time to prepare a plan, with many systems and open votes.
 
+use std::sync::Arc;
+
+use althing::ledger::LedgerOptions;
 use althing::plan::Intent;
-use althing::testing::{actions, options_at};
+use althing::testing::actions;
 use althing::values::label::Prose;
 use althing::{Decision, Proposal};
 use althing_hosting::{Node, StopRequest};
@@ -25,7 +28,11 @@ pub fn show() -> Outcome {
         let dir = new_dir()?;
         let installed = group.install(dir.path());
         let builder = Node::builder(installed.ledger_dir()).keys(installed.keys().clone());
-        let node = builder.ledger_options(options_at(group.now)).open()?;
+        let options = LedgerOptions {
+            clock: Arc::new(move || group.now),
+            ..LedgerOptions::default()
+        };
+        let node = builder.ledger_options(options).open()?;
         let member = installed.group().id(0);
         let proposal = Proposal::builder(actions::authorize("7"))
             .title("Renewal")
