@@ -7,6 +7,7 @@ use std::str::FromStr;
 use super::{FormProblem, ProposalForm, lines, read_scope};
 use crate::input;
 use crate::model::facts::Citation;
+use crate::wording::policy::RULE_KINDS;
 use althing::rules::preview::duration;
 use althing::values::share::Share;
 use althing::values::slug::Slug;
@@ -17,13 +18,6 @@ pub(crate) const FILE: &str = "file";
 pub(crate) const RULE: &str = "rule";
 /// Distinguishes a policy whose rows were all cleared from a form that has no policy yet.
 pub(crate) const HAS_RULES: &str = "rules";
-
-/// The kinds that a requirement can apply to.
-pub(crate) const RULE_KINDS: [(ProposalKind, &str); 3] = [
-    (ProposalKind::AuthorizeModel, "Models"),
-    (ProposalKind::AuthorizeAgent, "Agents"),
-    (ProposalKind::Delegation, "Delegations"),
-];
 
 /// The row of a field named `GROUP.ROW.FIELD`.
 fn index_of(name: &str, group: &str) -> Option<u8> {

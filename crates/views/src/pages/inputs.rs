@@ -6,11 +6,12 @@ use maud::{Markup, html};
 
 use crate::SettledState;
 use crate::authorizations::FreezeView;
-use crate::forms::rows::{FILE, HAS_RULES, RULE, RULE_KINDS, Row};
+use crate::forms::rows::{FILE, HAS_RULES, RULE, Row};
 use crate::forms::{EXTENDS, FieldInput, FormField, NARROWS, ProposalForm, fields, invitation};
 use crate::text::escaped;
 use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
+use crate::wording::policy::RULE_KINDS;
 use crate::wording::vocabulary::Vocabulary;
 
 /// The whole form, filled in. It is posted, because a draft can be longer than a proxy's limit for URLs.

@@ -2,11 +2,17 @@
 
 use super::progress::least_weight;
 use super::words::{capitalized, limits, listed};
-use crate::forms::rows::RULE_KINDS;
 use crate::layout::duration;
 use crate::text::plural;
 use althing::rules::preview::PreviewedChange;
 use althing::{Action, Policy, ProposalKind, Requirement, State};
+
+/// The kinds that a requirement can apply to.
+pub(crate) const RULE_KINDS: [(ProposalKind, &str); 3] = [
+    (ProposalKind::AuthorizeModel, "Models"),
+    (ProposalKind::AuthorizeAgent, "Agents"),
+    (ProposalKind::Delegation, "Delegations"),
+];
 
 /// The placeholder that a preview shows for a requirement that does not exist.
 const NOTHING: &str = "–";
