@@ -53,7 +53,7 @@ impl Situation<'_> {
         &self,
         is_wanted: impl Fn(Timestamp) -> bool,
     ) -> Vec<StoppedUse> {
-        let mut ended = StoppedUse::expired(&self.state, &self.names, None);
+        let mut ended = StoppedUse::expiries(&self.state, &self.names, None);
         ended.extend(StoppedUse::unapproved(&self.state, &self.names, None));
         ended.retain(|one| is_wanted(one.decided_at));
         self.keep_unenforced(ended)

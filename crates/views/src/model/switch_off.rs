@@ -135,11 +135,11 @@ fn ran_out(
 fn expiry(
     state: &SettledState<'_>,
     standings: &Standings<'_>,
-    of: &Use,
+    grants: &[GrantId],
 ) -> Option<(GrantId, Ending, Timestamp)> {
     let mut expiries = Vec::new();
     let mut last_decided_end = None;
-    for id in of.grants.iter().rev() {
+    for id in grants.iter().rev() {
         let ended_by = standings.grant(*id, state.at)?.ended_by;
         let decided_end = ended_by.and_then(|by| Some(state.proposals.get(by)?.ended.as_ref()?.at));
         match ran_out(state, standings, *id, state.grants.get(*id)?) {
@@ -149,6 +149,36 @@ fn expiry(
     }
     let (id, cause, at) = expiries.into_iter().max_by_key(|(.., at)| *at)?;
     (Some(at) > last_decided_end).then_some((id, cause, at))
+}
+
+/// Each [`expiry`] that has left a use without an approval, for good or until its next one.
+fn gaps(
+    state: &SettledState<'_>,
+    standings: &Standings<'_>,
+    of: &Use,
+) -> Vec<(GrantId, Ending, Timestamp)> {
+    let mut found = Vec::new();
+    for (position, pair) in of.grants.windows(2).enumerate() {
+        let (Some(grant), Some(next)) = (state.grants.get(pair[0]), state.grants.get(pair[1]))
+        else {
+            continue;
+        };
+
+        // Most renewals come in time, and a use can have thousands, so look at the earlier grants only after a late one.
+        let is_before_next = |at: Timestamp| at < next.granted_at;
+        if ran_out(state, standings, pair[0], grant).is_some_and(|(_, at)| is_before_next(at)) {
+            let ending = expiry(state, standings, &of.grants[..=position]);
+            found.extend(ending.filter(|(.., at)| is_before_next(*at)));
+        }
+    }
+
+    found.extend(expiry(state, standings, &of.grants));
+    found
+}
+
+fn is_approved_after(state: &State, of: &Use, at: Timestamp) -> bool {
+    let latest = of.grants.last().and_then(|id| state.grants.get(*id));
+    latest.is_some_and(|grant| grant.granted_at > at)
 }
 
 /// Whether a member has confirmed that something was running under Althing.
@@ -275,6 +305,17 @@ impl StoppedUse {
         index: &UseIndex<'_>,
         only: Option<&Subject>,
     ) -> Vec<Self> {
+        let mut found = Self::expiries(state, index, only);
+        found.retain(|one| one.is_in_force);
+        found
+    }
+
+    /// Like [`expired`](Self::expired), but also with the expiries after which the use was approved again.
+    pub fn expiries(
+        state: &SettledState<'_>,
+        index: &UseIndex<'_>,
+        only: Option<&Subject>,
+    ) -> Vec<Self> {
         let standings = Standings::of(state);
         let subjects: BTreeSet<_> = match only {
             Some(subject) => KINDS.map(|kind| (kind, subject)).into(),
@@ -291,15 +332,15 @@ impl StoppedUse {
         for (kind, subject) in subjects {
             let uses = index.uses(kind, subject);
             for stopped in uses.all() {
-                let Some((grant, cause, at)) = expiry(state, &standings, stopped) else {
-                    continue;
-                };
-                let freezes = state.grants.freezes(at);
-                found.push(Self {
-                    shares_subject: uses.are_several(),
-                    follows: freezes.map(|(_, freeze)| freeze.by).collect(),
-                    ..Self::new(cause, grant, at, kind, stopped.clone())
-                });
+                for (grant, cause, at) in gaps(state, &standings, stopped) {
+                    let freezes = state.grants.freezes(at);
+                    found.push(Self {
+                        is_in_force: !is_approved_after(state, stopped, at),
+                        shares_subject: uses.are_several(),
+                        follows: freezes.map(|(_, freeze)| freeze.by).collect(),
+                        ..Self::new(cause, grant, at, kind, stopped.clone())
+                    });
+                }
             }
         }
         found

@@ -250,9 +250,15 @@ fn a_use_expires_with_its_last_approval() {
     group.wait_days(1);
     assert_eq!(endings(&group), [(Ending::Expiry, last)]);
 
+    group.wait_days(3);
     let form = renewal(&group, last);
     pass(&mut group, &form);
     assert_eq!(endings(&group), []);
+
+    // The report still needs the three days without an approval.
+    let past = StoppedUse::expiries(&settled(&group), &Names::of(&group.state), None);
+    let past = Vec::from_iter(past.iter().map(|it| (it.decision, it.is_in_force)));
+    assert_eq!(past, [(last, false)]);
 
     let revocation = group.pass(&[0, 1], actions::revoke("gpt"));
     group.wait_days(400);
