@@ -143,7 +143,7 @@ fn notes(plan: &ImportPlan) -> Text {
 
     let mut text = Text::new();
     for (heading, notes) in [
-        ("Not taken as written:", &adjusted),
+        ("Check these rows:", &adjusted),
         ("Left out:", &plan.skipped),
         ("Could not be read:", &plan.problems),
     ] {

@@ -15,7 +15,7 @@ use crate::wording::names::Names;
 use crate::wording::plan::WordedPlan;
 use crate::wording::rules::needs;
 use crate::wording::words;
-use althing::guards::Hazard;
+use althing::guards::{Hazard, is_defeated};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::{Caution, Plan};
 use althing::replay::UncheckedSignatures;
@@ -246,6 +246,7 @@ impl CheckedDraft {
         let same = state.proposals.open().find(|it| {
             it.content.action == draft.action
                 && system_name(&it.content.parameters) == system_name(&draft.parameters)
+                && !is_defeated(state, it)
         });
 
         Self {

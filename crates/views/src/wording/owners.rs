@@ -203,10 +203,8 @@ impl<'a> Ownership<'a> {
     }
 
     fn decision(&self, vote: &ProposalState) -> String {
-        // The owner of an imported use has made no request.
         let terms = vote.content.action.grants();
         let what = match terms.map(|(_, terms)| verb_of_approval(self.state, vote, terms)) {
-            _ if vote.id == self.request.id => "the proposal to approve",
             Some(Verb::Approve) => "the proposal to approve",
             Some(Verb::Renew) => "the renewal of",
             Some(Verb::Continue) => "the review of",
