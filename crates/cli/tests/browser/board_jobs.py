@@ -286,7 +286,7 @@ def report_to_an_auditor(site, member):
     file = download(member, "text=Download as one file", site.dir / "report.html")
     site.inspect(member, "report-page")
     auditor = site.person(file.as_uri())
-    revocation = "[aria-label^=Revocations] tr:has-text('Triage assistant')"
+    revocation = "[aria-label^=Stops] tr:has-text('Triage assistant')"
     # The other members' servers joined later, so a local record of the stop must not count as theirs.
     says(auditor, "no process was known at medicine; nursing, privacy and visitor began to confirm only", revocation)
     says(auditor, "37", f"{revocation} td:last-child")
