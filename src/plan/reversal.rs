@@ -3,7 +3,7 @@
 //! A decision supersedes only older votes on the very same thing. A newer vote on the policy survives it, and so does a
 //! renewal of the version that it replaces. The test here ignores ballots, so it also finds a vote that is one short.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use super::crossing::{allows_again, restores};
 use crate::rules::State;
@@ -95,21 +95,25 @@ pub fn outlasting_grants(
         let Some(current) = state.grants.get(id).filter(|grant| grant.ended.is_none()) else {
             continue;
         };
-        for decision in with_predecessors(state, id) {
+
+        let others = state.grants.standing(kind, subject);
+        let mut unwanted = Vec::from_iter(others.filter_map(|other| state.proposals.get(other)));
+        unwanted.retain(|other| {
+            let granted = other.content.action.grants();
+            !granted.is_some_and(|(_, terms)| covers(&current.terms, terms))
+        });
+        let Some(earliest) = unwanted.iter().map(|other| other.entry).min() else {
+            continue;
+        };
+
+        for decision in with_predecessors(state, id, earliest) {
             let decided = &decision.content.action;
             if given_up(state, decided).next().is_none() {
                 continue;
             }
-            let others = state.grants.standing(kind, subject);
-            for other in others.filter_map(|other| state.proposals.get(other)) {
+            for other in &unwanted {
                 let action = &other.content.action;
-                let is_wanted = action
-                    .grants()
-                    .is_some_and(|(_, terms)| covers(&current.terms, terms));
-                if !is_wanted
-                    && overlapped(other, decision)
-                    && allows_replaced(state, action, decided)
-                {
+                if overlapped(other, decision) && allows_replaced(state, action, decided) {
                     found.insert(other.id, decision.id);
                 }
             }
@@ -118,18 +122,21 @@ pub fn outlasting_grants(
     found
 }
 
-/// The vote on a grant, and those on the grants that it has replaced, directly or not.
-fn with_predecessors(state: &State, grant: GrantId) -> Vec<&ProposalState> {
-    let mut seen = BTreeSet::new();
+/// The vote on a grant, and those on the grants that it has replaced, directly or not. A grant can have thousands of
+/// predecessors, so this stops at the votes that had ended by the entry `since`.
+fn with_predecessors(state: &State, grant: GrantId, since: u64) -> Vec<&ProposalState> {
+    let mut found = BTreeMap::new();
     let mut next = vec![grant];
     while let Some(id) = next.pop() {
-        if seen.insert(id)
-            && let Some(grant) = state.grants.get(id)
+        if let Some(vote) = state.proposals.get(id)
+            && vote.ended.as_ref().is_some_and(|end| end.entry > since)
+            && found.insert(id, vote).is_none()
+            && let Some((_, terms)) = vote.content.action.grants()
         {
-            next.extend(&grant.terms.replaces);
+            next.extend(&terms.replaces);
         }
     }
-    Vec::from_iter(seen.into_iter().filter_map(|id| state.proposals.get(id)))
+    found.into_values().collect()
 }
 
 /// Whether two votes that have ended were open at the same time.
