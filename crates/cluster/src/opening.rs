@@ -31,7 +31,7 @@ pub struct LedgerOpener {
 
 impl LedgerOpener {
     /// Without a state directory, every signature is verified. The node's own directory is no place for a record of
-    /// verified entries, because whoever could forge the ledger could forge that record too.
+    /// verified entries, because anyone who could forge the ledger could forge that record too.
     pub fn new(dir: &Path, state: Option<&Path>, verifier: SharedVerifier) -> Self {
         let heads = state.map(PinnedHeads::new);
         let mut loader = ViewLoader::new(dir, verifier);
