@@ -26,7 +26,6 @@ use crate::storage::backend::Storage;
 use crate::storage::{LedgerFiles, files};
 use crate::values::digest::Digest;
 use crate::values::key::SignatureVerifier;
-use crate::values::order::OrderBy as _;
 use crate::values::time::{Seconds, Timestamp};
 
 /// The verified local facts that apply to one head. They don't depend on the clock.
@@ -295,8 +294,10 @@ impl Monitor {
                 detail: format!("the file {name}"),
             }));
 
-        snapshot.faults.order_by(|reported| reported.fault.rank());
-        snapshot.blocks.order_by(|block| block.digest);
+        snapshot
+            .faults
+            .sort_by_key(|reported| reported.fault.rank());
+        snapshot.blocks.sort_by_key(|block| block.digest);
 
         snapshot.add_checkpoint(view, files);
         Arc::clone(known.snapshot.insert(Arc::new(snapshot)))

@@ -15,7 +15,6 @@ use crate::rules::record::HeadSigner;
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
 use crate::values::key::SignatureVerifier;
-use crate::values::order::OrderBy as _;
 use crate::values::slug::Slug;
 
 /// The role that names a cluster's validators.
@@ -100,7 +99,7 @@ pub fn quorum_time(
         is_valid.then_some((signed.posix_seconds, signer.weight.get()))
     });
     let mut attestations: Vec<_> = attestations.collect();
-    attestations.order_by(|(at, _)| Reverse(*at));
+    attestations.sort_by_key(|(at, _)| Reverse(*at));
 
     let total = attestors.iter().map(|signer| signer.weight.get()).sum();
     let mut attested = 0;

@@ -6,7 +6,6 @@ use crate::authorization::VoteBrief;
 use crate::rules::State;
 use crate::rules::action::{Action, Matter};
 use crate::rules::state::{Elector, ProposalState, ProposalStatus};
-use crate::values::order::OrderBy as _;
 
 /// More than this would bury the proposal itself.
 const SHOWN: usize = 5;
@@ -27,7 +26,7 @@ pub fn past_of(state: &State, action: &Action) -> Vec<VoteBrief> {
             .notable_about(&subject, SEARCHED)
             .filter(|vote| is_adverse(vote)),
     );
-    votes.order_by(|vote| Reverse(vote.ended.as_ref().map(|end| end.entry)));
+    votes.sort_by_key(|vote| Reverse(vote.ended.as_ref().map(|end| end.entry)));
     votes.dedup_by_key(|vote| vote.id);
     votes.into_iter().take(SHOWN).map(VoteBrief::of).collect()
 }

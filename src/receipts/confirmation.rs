@@ -14,7 +14,6 @@ use crate::rules::statement::{Signed, StatementContent};
 use crate::rules::statements::Ballot;
 use crate::values::id::{LedgerId, NodeId, ProposalId};
 use crate::values::key::{PublicKey, SignatureVerifier};
-use crate::values::order::OrderBy as _;
 use crate::values::text::named_enum;
 use crate::values::time::Timestamp;
 
@@ -231,7 +230,7 @@ impl MemberOutcome {
         statements: impl Iterator<Item = &'a Confirmation>,
     ) -> Self {
         let mut statements: Vec<_> = statements.collect();
-        statements.order_by(|statement| statement.at);
+        statements.sort_by_key(|statement| statement.at);
 
         let (mut enrolled, mut counts) = (BTreeMap::new(), BTreeMap::new());
         // The installations whose reports are about the current decision. An older report may be stale, because the

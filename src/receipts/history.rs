@@ -20,7 +20,6 @@ use crate::values::digest::Digest;
 use crate::values::id::{NodeId, ProposalId};
 use crate::values::key::SignatureVerifier;
 use crate::values::merkle::{ConsistencyProof, ConsistencyProver, LeafHash, TreeRoot, WholeTree};
-use crate::values::order::OrderBy as _;
 
 /// Returns whether an action changes who signs checkpoints, with which key or with what weight.
 #[must_use]
@@ -154,7 +153,7 @@ impl History {
         }
 
         // Of several checkpoints for one state record, the one with the most signatures is inserted last.
-        candidates.order_by(|(_, checkpoint)| checkpoint.note().signatures().len());
+        candidates.sort_by_key(|(_, checkpoint)| checkpoint.note().signatures().len());
         let mut checkpoints = BTreeMap::new();
         for (record, checkpoint) in candidates {
             // A failover may have dropped the history that it covers.

@@ -18,7 +18,6 @@ use super::paging::shared_map::{SharedLog, SharedMap, SharedSet};
 use super::paging::stored::stored_fields;
 use super::record::HeldGrant;
 use crate::values::id::{GrantId, ProposalId, Subject};
-use crate::values::order::OrderBy as _;
 use crate::values::scope::{Context, ScopeKey};
 use crate::values::text::named_enum;
 use crate::values::time::{Seconds, Timestamp};
@@ -336,7 +335,7 @@ impl Grants {
     /// Iterates over the freezes that are in force at `at`.
     pub fn freezes(&self, at: Timestamp) -> impl Iterator<Item = (&FreezeTarget, &Freeze)> {
         let mut past: Vec<_> = self.past_freezes.after((at, usize::MAX)).collect();
-        past.order_by(|((_, order), _)| *order);
+        past.sort_by_key(|((_, order), _)| *order);
         let past = past
             .into_iter()
             .map(|(_, (target, freeze))| (target, freeze));

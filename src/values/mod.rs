@@ -14,8 +14,6 @@ pub mod json;
 pub mod key;
 pub mod label;
 pub mod merkle;
-#[doc(hidden)]
-pub mod order;
 pub mod scope;
 pub mod share;
 pub mod slug;

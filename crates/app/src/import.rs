@@ -24,7 +24,6 @@ use self::stage::Stage;
 pub use self::terms::{Change, ImportTerms};
 use althing::guards::Hazard;
 use althing::ledger::signing::ProposalDraft;
-use althing::values::order::OrderBy as _;
 use althing::{Action, NodeId, State, Subject, Timestamp};
 use althing_views::input;
 use althing_views::model::facts::{FactChange, SystemFacts};
@@ -180,7 +179,7 @@ impl ImportPlan {
         );
         // A retired row must not revoke a system that another row lists as in use, even an unreadable one.
         let mut unreadable = BTreeMap::new();
-        rows.order_by(|((stage, _), _, cells)| {
+        rows.sort_by_cached_key(|((stage, _), _, cells)| {
             *stage == Stage::Retired && register.doubt(cells).is_none()
         });
 

@@ -8,7 +8,6 @@ use althing::authorization::{Standings, VoteBrief};
 use althing::rules::State;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
-use althing::values::order::OrderBy as _;
 use althing::{Action, GrantKind, ProposalStatus, SubjectName};
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::terminal::{self, Detail, quotes};
@@ -125,7 +124,7 @@ pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, C
         matching = latest(state, text, |_| true);
     }
 
-    matching.order_by(|vote| vote.entry);
+    matching.sort_by_key(|vote| vote.entry);
     matching.dedup_by_key(|vote| vote.entry);
     only_vote(state, "proposal", text, matching)
         .map_err(|failure| failure.hint("`althing proposal list` shows them"))

@@ -16,7 +16,6 @@ use althing::rules::record::HeadSigner;
 use althing::rules::tree_head::{Cosignature, TreeHead};
 use althing::side_files::CHECKPOINT;
 use althing::storage::LedgerFiles;
-use althing::values::order::OrderBy as _;
 use althing::{Checkpoint, State, Timestamp};
 
 /// The signed heads of the ledger in a directory.
@@ -184,7 +183,7 @@ fn add_best(
         let mut found: Vec<_> = others.iter().filter_map(signature_in).collect();
         found.extend(known.clone());
 
-        found.order_by(|signed| {
+        found.sort_by_key(|signed| {
             let at = signed.posix_seconds;
             (at > seconds(now) + TOLERANCE, Reverse(at))
         });

@@ -6,7 +6,6 @@ use std::ops::Range;
 
 use althing::Timestamp;
 use althing::rules::consensus::ConsensusStep;
-use althing::values::order::OrderBy as _;
 use althing::values::slug::Slug;
 use maud::{Markup, html};
 
@@ -224,14 +223,14 @@ pub(crate) fn rounds(report: &Report) -> Markup {
         return html! {};
     };
 
-    heights.order_by(|rounds| {
+    heights.sort_by_key(|rounds| {
         std::cmp::Reverse((
             rounds.iter().any(RoundReport::has_equivocation),
             rounds.len(),
         ))
     });
     heights.truncate(HEIGHTS - 1);
-    heights.order_by(|rounds| rounds[0].height);
+    heights.sort_by_key(|rounds| rounds[0].height);
     // The last height is where a cluster forks or halts.
     heights.insert(
         if report.breach.is_some() {

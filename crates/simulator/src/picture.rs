@@ -1,7 +1,6 @@
 //! Charts of sweeps: the weight at which a group locks up or is taken over.
 
 use althing::rules::action::Matter;
-use althing::values::order::OrderBy as _;
 use maud::{Markup, html};
 
 use crate::sweep::{Sweep, SweepRow};
@@ -127,7 +126,7 @@ fn bar<const N: usize>(left: u64, y: u64, total: u64, parts: [(Option<u64>, Fate
     let x = |weight: u64| left + BAR * (weight - 1) / total.max(1);
     let begin = |(from, fate): (Option<u64>, Fate)| Some((from?.max(1), fate));
     let mut parts: Vec<(u64, Fate)> = parts.into_iter().filter_map(begin).collect();
-    parts.order_by(|(from, _)| *from);
+    parts.sort_by_key(|(from, _)| *from);
     let ends: Vec<u64> = parts
         .iter()
         .skip(1)

@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use crate::report::Report;
 use crate::timing::{StopReport, in_words};
-use althing::values::order::OrderBy as _;
 
 /// Collects the times of runs.
 #[derive(Debug, Default)]
@@ -99,7 +98,7 @@ fn longest(stop: &StopReport) -> Option<u64> {
 
 impl Spread {
     fn of(mut samples: Vec<Sample>) -> Option<Self> {
-        samples.order_by(|sample| sample.seconds.unwrap_or(u64::MAX));
+        samples.sort_by_key(|sample| sample.seconds.unwrap_or(u64::MAX));
         let worst = samples.last()?;
         Some(Self {
             median_seconds: samples[samples.len() / 2].seconds,

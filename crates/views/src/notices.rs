@@ -27,7 +27,6 @@ use althing::authorization::{GrantStanding, Standings};
 use althing::plan::dormant::is_dormant;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{GrantId, ProposalId, State, Subject, Timestamp};
 
@@ -86,7 +85,7 @@ impl Timeline<'_> {
         }
 
         // The sort is stable, so notices of equal rank stay in the order of their events.
-        notices.order_by(|notice| (notice.topic, notifier.rank(notice)));
+        notices.sort_by_cached_key(|notice| (notice.topic, notifier.rank(notice)));
         notices
     }
 

@@ -25,7 +25,6 @@ use crate::wording::words::{self, listed};
 use althing::authorization::VoteBrief;
 use althing::records::UseCounts;
 use althing::rules::state::VoteEnd;
-use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{Digest, GrantId, GrantKind, NodeId, ProposalId, State, Timestamp};
 
@@ -327,7 +326,7 @@ impl StatusView {
         let is_mine = |notice: &Notice| {
             notice.topic == Topic::Vote && member.is_some_and(|member| notice.concerns(member))
         };
-        notices.order_by(|notice| (notice.topic, !is_mine(notice)));
+        notices.sort_by_cached_key(|notice| (notice.topic, !is_mine(notice)));
         let has_own_votes = notices.iter().any(is_mine);
 
         let mut sections = Vec::<StatusSection>::new();
@@ -357,7 +356,7 @@ impl StatusView {
         }
 
         sections.extend(self.findings());
-        sections.order_by(|section| !section.is_urgent);
+        sections.sort_by_key(|section| !section.is_urgent);
 
         if !self.ended.is_empty() {
             let decisions = self.ended.iter().rev().map(|vote| {
@@ -480,7 +479,7 @@ fn open_votes(state: &SettledState<'_>, node: Option<NodeId>) -> Vec<OpenVote> {
         }
     });
     let mut votes: Vec<OpenVote> = open.collect();
-    votes.order_by(|vote| vote.proposal.deadline);
+    votes.sort_by_key(|vote| vote.proposal.deadline);
     votes
 }
 

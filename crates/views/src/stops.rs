@@ -10,7 +10,6 @@ use crate::layout::log_time;
 use crate::model::standing::KINDS;
 use althing::authorization::{Authorizer, DenialCause, LocalDenial};
 use althing::records::{Enforcement, EventKind, UseCounts};
-use althing::values::order::OrderBy as _;
 use althing::{GrantKind, Subject, Timestamp};
 
 /// When a subject lost its permission, when it stopped, and how often it has been denied since.
@@ -81,7 +80,7 @@ impl StopReport {
             .enforcements()
             .filter_map(|(subject, _)| Self::of(state, uses, subject));
         let mut reports: Vec<Self> = reports.collect();
-        reports.order_by(|report| std::cmp::Reverse(report.since));
+        reports.sort_by_key(|report| std::cmp::Reverse(report.since));
         reports
     }
 }

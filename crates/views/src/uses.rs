@@ -13,7 +13,6 @@ use crate::model::standing::charted;
 use crate::wording::vocabulary::Vocabulary;
 use althing::records::{DailyUses, USED_DAYS, UseCounts, UsedName, day_before};
 use althing::rules::grants::CheckReason;
-use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{Grant, GrantKind, Subject, Timestamp};
 
@@ -91,7 +90,7 @@ impl UnauthorizedUse {
         });
 
         let mut found: Vec<Self> = found.collect();
-        found.order_by(|it| std::cmp::Reverse(it.uses));
+        found.sort_by_key(|it| std::cmp::Reverse(it.uses));
         found
     }
 
@@ -188,7 +187,7 @@ impl UnjudgedCalls {
             })
         });
         let mut found: Vec<Self> = found.collect();
-        found.order_by(|it| std::cmp::Reverse(it.calls));
+        found.sort_by_key(|it| std::cmp::Reverse(it.calls));
         found
     }
 

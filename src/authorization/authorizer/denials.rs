@@ -7,7 +7,6 @@ use crate::authorization::{DenialCause, GrantStanding, LocalDenial, Permission};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
 use crate::values::id::GrantId;
-use crate::values::order::OrderBy as _;
 use crate::values::time::Timestamp;
 
 impl Authorizer {
@@ -47,7 +46,7 @@ impl Authorizer {
                 ..DenialCause::new(stop.reason, subject)
             }));
         }
-        causes.order_by(|cause| cause.local != Some(LocalDenial::Blocked));
+        causes.sort_by_key(|cause| cause.local != Some(LocalDenial::Blocked));
         causes
     }
 

@@ -6,7 +6,6 @@ use crate::rules::kind::{Decision, ProposalKind};
 use crate::rules::state::{ProposalState, ProposalStatus};
 use crate::values::id::{NodeId, ProposalId};
 use crate::values::label::{Prose, Title};
-use crate::values::order::OrderBy as _;
 use crate::values::time::Timestamp;
 
 /// A vote, with the reasons that people gave.
@@ -64,7 +63,7 @@ impl VoteBrief {
                 });
             }
         }
-        comments.order_by(|comment| comment.decision != Decision::Reject);
+        comments.sort_by_key(|comment| comment.decision != Decision::Reject);
 
         Self {
             proposal: vote.id,

@@ -13,7 +13,6 @@ use crate::keys::private_files;
 use crate::storage::{files, hard_links};
 use crate::values::json;
 use crate::values::key::Signature;
-use crate::values::order::OrderBy as _;
 
 use super::JournalError;
 use super::index::JournalIndex;
@@ -177,7 +176,7 @@ impl JournalFile {
             let others = self.index.last.iter();
             let others = others.filter(|(scope, _)| !scope.starts_with(start));
             let mut places: Vec<_> = others.map(|(_, place)| place).collect();
-            places.order_by(|place| place.offset);
+            places.sort_by_key(|place| place.offset);
             let mut kept = Vec::new();
             for place in places {
                 let mut line = vec![0; place.length];

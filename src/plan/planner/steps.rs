@@ -17,7 +17,6 @@ use crate::rules::statements::{Ballot, Withdrawal, hash_of, id_of};
 use crate::rules::{Command, Refusal, State};
 use crate::values::id::{NodeId, ProposalId};
 use crate::values::label::Prose;
-use crate::values::order::OrderBy as _;
 use crate::values::time::Timestamp;
 
 impl Planner<'_> {
@@ -328,7 +327,7 @@ impl Planner<'_> {
                 from,
             } => {
                 let mut lightest = from.clone();
-                lightest.order_by(|member| vote.electorate.get(member).map(|it| it.weight));
+                lightest.sort_by_key(|member| vote.electorate.get(member).map(|it| it.weight));
                 lightest.truncate(*count);
                 (!self.is_decided_by(vote, &lightest)?).then_some(vote.deadline)
             }

@@ -10,7 +10,6 @@ use crate::records::usage::judgement::grant_kinds;
 use crate::rules::kind::GrantKind;
 use crate::rules::state::State;
 use crate::values::id::Subject;
-use crate::values::order::OrderBy as _;
 
 /// The most parts that are cut from one name to find a similar one.
 const MAX_CUTS: usize = 4;
@@ -217,7 +216,7 @@ fn stems(name: &str) -> Vec<&str> {
     }
 
     stems.retain(|stem| !stem.is_empty());
-    stems.order_by(|stem| Reverse(stem.len()));
+    stems.sort_by_key(|stem| Reverse(stem.len()));
     stems
 }
 

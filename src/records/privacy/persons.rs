@@ -29,7 +29,6 @@ use crate::records::store::book::{RecordBook, records_dir};
 use crate::records::{RecordQuery, RecordsError};
 use crate::storage::{LockTimeout, files};
 use crate::values::digest::Digest;
-use crate::values::order::OrderBy as _;
 use crate::values::time::{Seconds, Timestamp};
 
 /// The size of a slot. A slot lies within one disk sector, so a crash can't tear it.
@@ -268,7 +267,7 @@ impl PersonKeys {
     /// The new pseudonyms of persons who were forgotten and then recorded again, each with their latest tombstone.
     pub(crate) fn returned(&mut self) -> Result<BTreeMap<Digest, Tombstone>, SecretError> {
         let mut stones = Vec::from_iter(self.tombstones.iter().copied());
-        stones.order_by(|stone| stone.at);
+        stones.sort_by_key(|stone| stone.at);
         let mut returned = BTreeMap::new();
         for stone in stones {
             let key = self.find(stone.tag)?.key;

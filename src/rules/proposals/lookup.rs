@@ -12,7 +12,6 @@ use crate::rules::statements::Proposal;
 use crate::values::artifact_scope::MODEL_FILES;
 use crate::values::digest::Digest;
 use crate::values::id::{ProposalId, Subject};
-use crate::values::order::OrderBy as _;
 use crate::values::time::Timestamp;
 
 /// The first eight bytes of the hash of a property, such as a proposal's subject. Tags can collide, so a lookup must
@@ -231,7 +230,7 @@ impl Proposals {
             let tagged = self.tagged(tag("kind", kind.name()));
             found.extend(tagged.filter(|vote| vote.content.action.kind() == *kind));
         }
-        found.order_by(|vote| vote.entry);
+        found.sort_by_key(|vote| vote.entry);
         found
     }
 

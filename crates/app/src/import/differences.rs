@@ -7,7 +7,6 @@ use serde::Serialize;
 
 use super::history::History;
 use super::row::Row;
-use althing::values::order::OrderBy as _;
 use althing::{GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 use althing_views::model::inventory::short_name;
 use althing_views::model::subjects::slug;
@@ -93,7 +92,7 @@ impl Listed {
                 });
             }
         }
-        missing.order_by(|found| found.name.to_lowercase());
+        missing.sort_by_cached_key(|found| found.name.to_lowercase());
         missing
     }
 }

@@ -12,7 +12,6 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::KeyStore;
 use althing::storage::files;
-use althing::values::order::OrderBy as _;
 
 const STAGING: &str = "restore.tmp";
 
@@ -135,7 +134,7 @@ impl Staging {
         }
 
         let mut names = list(&from)?;
-        names.order_by(|name| name == LEDGER);
+        names.sort_by_key(|name| name == LEDGER);
         for name in names {
             let to = self.target.join(&name);
             if name == LEDGER {

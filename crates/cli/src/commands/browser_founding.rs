@@ -10,7 +10,6 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::values::label::{Label, Name};
-use althing::values::order::OrderBy as _;
 use althing::values::slug::Slug;
 use althing::{Genesis, Timestamp};
 use althing_server::ServerConfig;
@@ -87,7 +86,7 @@ pub fn invite(
     }
 
     let mut founders = founders.to_vec();
-    founders.order_by(|founder| Some(&founder.name) != host);
+    founders.sort_by_key(|founder| Some(&founder.name) != host);
     let (dir, now) = (session.ledger_dir(), session.now());
     let address = url
         .parse::<Label>()

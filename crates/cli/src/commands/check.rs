@@ -25,7 +25,6 @@ use althing::receipts::{Caveat, NoAnswer, ReceiptQuestion};
 use althing::rules::grants::CheckReason;
 use althing::rules::kind::GrantKind;
 use althing::values::id::{LedgerId, Subject};
-use althing::values::order::OrderBy as _;
 use althing::values::scope::Context;
 use althing::values::time::Seconds;
 use althing::{State, SubjectName};
@@ -164,7 +163,7 @@ fn report(answer: impl View, files: &FilesDenial, text: Text, output: &CliOutput
 /// Lists every grant of the subject with the votes that decided it. Grants that have ended come last.
 pub fn origins(why: &WhyView, state: &State) -> Text {
     let mut origins = Vec::from_iter(&why.grants);
-    origins.order_by(|origin| {
+    origins.sort_by_key(|origin| {
         let GrantView {
             status, ended_by, ..
         } = origin.grant;

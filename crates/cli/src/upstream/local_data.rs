@@ -19,7 +19,6 @@ use crate::error::CliError;
 use althing::chain::line::Line;
 use althing::storage::files::{self, parent_of};
 use althing::storage::{LedgerFiles, Upstream};
-use althing::values::order::OrderBy as _;
 use althing::{Digest, Event, LedgerId};
 
 const VERSION: &str = "v1";
@@ -114,7 +113,7 @@ fn link_to_ledger(link: &Path, id: LedgerId) -> io::Result<Vec<PathBuf>> {
     };
     let mut separate = real_dirs(root)?;
     separate.retain(|dir| *dir != shared && (dir == link || id_in(&dir.join(VERSION)) == Some(id)));
-    separate.order_by(|dir| {
+    separate.sort_by_cached_key(|dir| {
         let last_used =
             fs::metadata(dir.join(VERSION).join("LOCK")).and_then(|lock| lock.modified());
         (has_data(dir), dir == link, last_used.ok())

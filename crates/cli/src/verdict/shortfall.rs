@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use crate::enforcement::authority::Decision;
 use althing::authorization::Standings;
-use althing::values::order::OrderBy as _;
 use althing::values::scope::{ScopeDimension, ScopeKey};
 use althing::{Context, GrantId, Scope, State};
 use althing_views::layout::{self, shell_word};
@@ -31,7 +30,7 @@ impl Shortfall {
         let mut all = Vec::from_iter(live.map(|grant| Self::of(state, grant.id, context)));
         all.retain(|shortfall| !shortfall.allowed.is_empty());
         // Other files for this environment are closer than these files for another environment.
-        all.order_by(|it| {
+        all.sort_by_cached_key(|it| {
             let keys = it.allowed.keys().filter(|key| key.as_str() != ARTIFACT);
             (
                 keys.count(),

@@ -16,7 +16,6 @@ use crate::store::leases::{self, MAX_LEASES, RENEWAL};
 use crate::time::{difference, shifted};
 use althing::authorization::Role;
 use althing::side_files::LEASES;
-use althing::values::order::OrderBy as _;
 use althing::{GrantId, Subject, Timestamp};
 
 /// An enforcement point that has not ended.
@@ -158,7 +157,7 @@ impl EnforcementPoints<'_> {
         let stored = leases::load(self.node.dir(), self.node.ledger.now())?.into_iter();
         let open = stored.filter(|stored| stored.lease.end.is_none());
         let mut open: Vec<_> = open.map(OpenLease::of).collect();
-        open.order_by(|lease| (!lease.lost, lease.subject.clone(), lease.started_at));
+        open.sort_by_cached_key(|lease| (!lease.lost, lease.subject.clone(), lease.started_at));
         Ok(open)
     }
 

@@ -19,7 +19,6 @@ use althing::receipts::confirmation::{
 };
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::values::order::OrderBy as _;
 use althing::{GrantId, NodeId, ProposalId, PublicKey, Signed, State, Subject, Timestamp};
 
 /// Roughly how many confirmations peers compare in the background. Older ones are fetched when a report needs them.
@@ -192,7 +191,7 @@ impl Node {
 
     fn outcomes(&self, mut stops: Vec<Stop>, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
         let state = &authorizer.view().state;
-        stops.order_by(|stop| std::cmp::Reverse(stop.at));
+        stops.sort_by_key(|stop| std::cmp::Reverse(stop.at));
         let store = ConfirmationStore::open(self.dir());
         let enrolments = self.verified(&store, store.names_of(ENROLMENTS), state);
         let host_start = self.confirms_since();

@@ -12,7 +12,6 @@ use super::facts::Facts;
 use super::stops::{Obstacle, Pool};
 use althing::rules::state::ProposalState;
 use althing::rules::statement::StatementContent;
-use althing::values::order::OrderBy as _;
 use althing::{Command, Digest, Head, NodeId, ProposalStatus, Seconds, Signed, State, Timestamp};
 
 /// The maximum size of one request or reply.
@@ -144,7 +143,7 @@ impl SharedStops {
         recorded: impl Fn(&ProposalState) -> Vec<Command>,
     ) -> Vec<Command> {
         let mut complete = Vec::from_iter(self.stops.iter().filter(|stop| stop.is_complete));
-        complete.order_by(|stop| !stop.is_urgent);
+        complete.sort_by_key(|stop| !stop.is_urgent);
 
         let mut statements = Vec::new();
         for stop in complete {
@@ -216,7 +215,7 @@ fn is_after(vote: &ProposalState, common: u64) -> bool {
 
 /// Orders stops round-robin by proposer: every proposer's newest stop, then every proposer's second newest, and so on.
 fn round_robin_by_proposer(mut stops: Vec<SharedStop>) -> Vec<SharedStop> {
-    stops.order_by(|stop| Reverse(stop.created_at));
+    stops.sort_by_key(|stop| Reverse(stop.created_at));
     let mut counts = BTreeMap::<NodeId, usize>::new();
     let mut ranked = Vec::new();
     for stop in stops {
@@ -224,7 +223,7 @@ fn round_robin_by_proposer(mut stops: Vec<SharedStop>) -> Vec<SharedStop> {
         ranked.push((*count, stop));
         *count += 1;
     }
-    ranked.order_by(|(turn, _)| *turn);
+    ranked.sort_by_key(|(turn, _)| *turn);
     ranked.into_iter().map(|(_, stop)| stop).collect()
 }
 

@@ -12,7 +12,6 @@ use super::statements::{
 };
 use super::stops::{Obstacle, Pool};
 use althing::guards::Hazard;
-use althing::values::order::OrderBy as _;
 use althing::{Action, Command, Digest, ProposalStatus, State, Timestamp};
 
 const BY_FAILOVER: &str = "the host's new history does not include it";
@@ -302,7 +301,7 @@ impl Queue {
         let mut all = self.prerequisites(&ballots, facts);
         all.retain(|command| command.dated().is_some());
         all.extend(ballots);
-        all.order_by(Command::dated);
+        all.sort_by_key(Command::dated);
         all.dedup();
         let dated = all
             .into_iter()

@@ -8,7 +8,6 @@ use althing::guards::Hazard;
 use althing::rules::decide;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
-use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{Action, Command, Digest, Proposal, ProposalStatus, Refusal, State, Timestamp};
 
@@ -194,7 +193,7 @@ pub(crate) fn stops_first(queue: &mut [Command], state: &State) {
         .filter(|open| !open.content.action.is_stop())
         .map(|open| open.hash)
         .collect();
-    queue.order_by(|command| match command {
+    queue.sort_by_key(|command| match command {
         // The accused could otherwise use up another day's statements first.
         Command::Accuse(_) => 0,
         Command::Vote(ballot) if others.contains(&ballot.content().proposal) => 2,

@@ -16,7 +16,6 @@ use crate::error::HttpError;
 use althing::ledger::signing::ProposalDraft;
 use althing::rules::state::ProposalState;
 use althing::values::label::{Prose, Title};
-use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{Action, ProposalStatus, State, Timestamp};
 use althing_app::side_file::SideFile;
@@ -229,7 +228,7 @@ impl<'a> Drafts<'a> {
             .into_iter()
             .filter(|request| request.vote(self.state).is_none());
         drafts.extend(unsigned.filter_map(|request| request.draft));
-        drafts.order_by(|draft| draft.prepared_at);
+        drafts.sort_by_key(|draft| draft.prepared_at);
         Ok(drafts)
     }
 

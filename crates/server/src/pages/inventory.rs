@@ -4,7 +4,6 @@ use super::content::{ROWS, part};
 use super::{Content, PageContent, PageSource, system};
 use crate::error::HttpError;
 use crate::http::parameters::Parameters;
-use althing::values::order::OrderBy as _;
 use althing_views::model::inventory::{by_use, mark_running};
 use althing_views::pages::NavItem;
 use althing_views::pages::board::inventory as markup;
@@ -51,7 +50,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let (column, is_descending) = selection.order();
     table::sort(&source.state, &mut systems, column, is_descending);
     if selection.is_grouped() {
-        systems.order_by(Group::of);
+        systems.sort_by_cached_key(Group::of);
     }
 
     let from = from.min(systems.len());

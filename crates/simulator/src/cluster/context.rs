@@ -4,7 +4,6 @@ use std::convert::Infallible;
 use std::fmt;
 
 use althing::ledger::cluster::proposer_index;
-use althing::values::order::OrderBy as _;
 use althing::{Digest, NodeId, State};
 use arc_malachitebft_core_types::{
     self as core, LinearTimeouts, NilOrVal, Round, SignedExtension, VoteType,
@@ -84,7 +83,7 @@ impl Validators {
             Some(Validator { member, weight })
         });
         let mut validators: Vec<Validator> = present.collect();
-        validators.order_by(|validator| ids[validator.member.0]);
+        validators.sort_by_key(|validator| ids[validator.member.0]);
         Self(validators)
     }
 

@@ -3,7 +3,6 @@
 //! A fork needs a quorum on both sides, so the best attack splits the honest weight as evenly as possible.
 
 use crate::network::MemberSet;
-use althing::values::order::OrderBy as _;
 
 /// One side of the most even split of `nodes`, which are given with their weights.
 pub(super) fn of(nodes: &[(usize, u64)]) -> MemberSet {
@@ -36,7 +35,7 @@ fn subsets(nodes: &[(usize, u64)]) -> Vec<(u64, MemberSet)> {
         let with_node = all.iter().map(|(sum, set)| (sum + weight, set.with(node)));
         all.extend(with_node.collect::<Vec<_>>());
     }
-    all.order_by(|(weight, _)| *weight);
+    all.sort_by_key(|(weight, _)| *weight);
     all
 }
 

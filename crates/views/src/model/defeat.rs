@@ -9,7 +9,6 @@ use super::review::has_failed;
 use super::system_uses::UseIndex;
 use althing::guards::is_defeated;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{Decision, ProposalStatus, State, Timestamp};
 
 /// The point in the history at which a vote's result was settled.
@@ -47,7 +46,7 @@ impl Settlement {
         let mut rejections = Vec::from_iter(ballots.filter(|(cast, _)| {
             cast.is_contradicted || cast.ballot.content().decision == Decision::Reject
         }));
-        rejections.order_by(|(cast, _)| cast.entry);
+        rejections.sort_by_key(|(cast, _)| cast.entry);
 
         let mut at_best = total;
         let decisive = rejections.iter().find(|(_, weight)| {

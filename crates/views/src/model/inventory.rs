@@ -15,7 +15,6 @@ use crate::text::date;
 use althing::authorization::{Authorizer, GrantStanding};
 use althing::records::UseCounts;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{Decision, Grant, GrantId, GrantKind, NodeId, State, Timestamp};
 
 /// What is wrong with the review of a use that is still approved.
@@ -368,7 +367,7 @@ fn grant_votes<'a>(
         }
     }
 
-    votes.order_by(|vote| match (&vote.standing, &vote.proposal.ended) {
+    votes.sort_by_key(|vote| match (&vote.standing, &vote.proposal.ended) {
         (Some(_), Some(end)) => end.entry,
         _ => u64::MAX,
     });

@@ -13,7 +13,6 @@ use althing::authorization::{Authorizer, Question, Standing};
 use althing::plan::dormant::is_dormant;
 use althing::records::{DeniedAttempts, UseCounts};
 use althing::rules::grants::CheckReason;
-use althing::values::order::OrderBy as _;
 use althing::{Context, Digest, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
 
 /// The most refusals that are listed.
@@ -63,7 +62,7 @@ impl Refusal {
         recent.retain(|attempts| {
             attempts.count(now) > 0 && only.is_none_or(|only| attempts.subject == *only)
         });
-        recent.order_by(|attempts| Reverse((attempts.count(now), attempts.last_at)));
+        recent.sort_by_cached_key(|attempts| Reverse((attempts.count(now), attempts.last_at)));
 
         let refusals = recent.into_iter().filter_map(|it| Self::of(authorizer, it));
         refusals.take(MOST).collect()

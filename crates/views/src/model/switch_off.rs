@@ -20,7 +20,6 @@ use althing::records::{RecordEvent, UseCounts};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{
     Action, Grant, GrantId, GrantKind, ProposalId, ProposalStatus, State, Subject, Timestamp,
 };
@@ -100,7 +99,7 @@ pub(crate) fn passed_stops<'a>(state: &'a State, only: Option<&Subject>) -> Vec<
             .filter_map(|id| votes.get(id))
             .collect(),
     };
-    stops.order_by(|stop| std::cmp::Reverse(stop.ended.as_ref().map(|end| end.entry)));
+    stops.sort_by_key(|stop| std::cmp::Reverse(stop.ended.as_ref().map(|end| end.entry)));
     stops
 }
 
@@ -295,7 +294,7 @@ impl StoppedUse {
         endings.extend(stopped);
         endings.extend(Self::unapproved(state, index, only));
         endings.retain(|one| one.is_in_force && seen.insert(one.stopped.id));
-        endings.order_by(|one| std::cmp::Reverse(one.decided_at));
+        endings.sort_by_key(|one| std::cmp::Reverse(one.decided_at));
         endings
     }
 

@@ -22,7 +22,6 @@ use super::standing::ARTIFACT;
 use super::subjects::slug;
 use super::subjects::{short_name, system_kind};
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::values::scope::ScopeDimension;
 use althing::{GrantId, GrantKind, GrantTerms, Scope, State, Subject, Timestamp};
 
@@ -273,7 +272,7 @@ fn in_order(state: &State, kind: GrantKind, subject: &Subject) -> Vec<GrantId> {
     let delegated = state.grants.of(GrantKind::Delegation, subject);
     if kind != GrantKind::Model && !delegated.is_empty() {
         ids.extend(delegated);
-        ids.order_by(|id| deciding_entry(state, *id));
+        ids.sort_by_cached_key(|id| deciding_entry(state, *id));
     }
     ids
 }

@@ -18,7 +18,6 @@ use althing::authorization::Standings;
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{Action, Grant, GrantId, GrantKind, ProposalId, Seconds, State, Subject, Timestamp};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -151,7 +150,7 @@ impl<'a> Timeline<'a> {
             }
         }
 
-        events.order_by(|event| event.at);
+        events.sort_by_key(|event| event.at);
         Self {
             state,
             now,

@@ -25,7 +25,6 @@ use crate::wording::names::Names;
 use crate::wording::owners::OWNER_UNTOLD;
 use crate::wording::words::{capitalized, shortened};
 use althing::plan::outgrown::is_outgrown;
-use althing::values::order::OrderBy as _;
 use althing::{NodeId, ProposalId};
 
 const LINKS: LinkStyle = LinkStyle::Paths;
@@ -281,7 +280,7 @@ impl Today<'_> {
     fn decided(&self) -> Markup {
         let recent = self.timeline.recent_decisions().take(MOST);
         let mut cards = Vec::from_iter(recent.filter_map(|event| self.card(event.proposal.id)));
-        cards.order_by(|card| Reverse(card.view.summary.ended_at));
+        cards.sort_by_key(|card| Reverse(card.view.summary.ended_at));
         html! {
             div.label { h3 { "Decided" } a.link href="/proposals" { "All decisions" } }
             @if cards.is_empty() { p.card.soft { "Nothing in the last 30 days." } }

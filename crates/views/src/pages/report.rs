@@ -25,7 +25,6 @@ use althing::receipts::confirmation::{COVERAGE, GroupOutcome, duration};
 use althing::records::{UseCounts, day_before};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::values::time::Seconds;
 use althing::{Action, ProposalId, ProposalStatus, Subject, Timestamp};
 
@@ -123,7 +122,7 @@ impl Report<'_> {
             .filter_map(|proposal| Some((decided_at(state, proposal)?, proposal)));
         let mut decided: Vec<Decided<'_>> =
             ended.filter(|(at, _)| self.period.contains(*at)).collect();
-        decided.order_by(|(at, _)| *at);
+        decided.sort_by_key(|(at, _)| *at);
 
         let mut systems = by_use(self.authorizer, &self.names, self.uses.as_ref(), last, None);
         mark_running(&mut systems, &self.unenforced_now, last);
@@ -333,7 +332,7 @@ impl Report<'_> {
 
         let others = self.unenforced.iter();
         let mut others = Vec::from_iter(others.filter(|one| !one.cause.is_stop()));
-        others.order_by(|one| one.decided_at);
+        others.sort_by_key(|one| one.decided_at);
 
         html! {
             @for row in rows { (row) }

@@ -26,7 +26,6 @@ use crate::wording::words;
 use althing::authorization::{GrantStanding, LocalDenial, Standings, VoteBrief};
 use althing::records::{UseCounts, UsedName};
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{Action, GrantId, GrantKind, Subject, Timestamp};
 
 const REASON_CHARS: usize = 300;
@@ -287,7 +286,7 @@ impl<'a> Story<'a> {
     pub fn history(&self, heading: &str, link: &Markup, figure: &Markup) -> Markup {
         let mut events = Vec::from_iter(self.events.iter().filter(|event| event.is_past));
         // A lost vote comes before whatever else happened at the instant of its defeat.
-        events.order_by(|event| (self.date(event), event.at == self.date(event)));
+        events.sort_by_cached_key(|event| (self.date(event), event.at == self.date(event)));
         events.reverse();
         html! {
             div.label { h3 { (heading) } (link) }

@@ -15,7 +15,6 @@ use crate::wording::effect::Label;
 use crate::wording::names::Names;
 use crate::wording::words;
 use althing::State;
-use althing::values::order::OrderBy as _;
 
 const HEADINGS: [&str; 6] = [
     "Name",
@@ -40,7 +39,7 @@ const RISKS: [&str; 8] = [
 
 /// Sorts by a column. Empty cells come last in both directions.
 pub fn sort(state: &State, systems: &mut [System<'_>], column: &str, is_descending: bool) {
-    systems.order_by(|system| {
+    systems.sort_by_cached_key(|system| {
         let text = match column {
             "owner" => system.fact(|facts| &facts.owner).to_lowercase(),
             "purpose" => system.fact(|facts| &facts.purpose).to_lowercase(),

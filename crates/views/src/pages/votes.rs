@@ -9,7 +9,6 @@ use super::links::LinkStyle;
 use super::parts::{self, said};
 use crate::proposals::{MemberVote, ProposalView};
 use crate::wording::words::{capitalized, listed};
-use althing::values::order::OrderBy as _;
 use althing::{Ballot, Decision, NodeId};
 
 /// The votes on one proposal, as one reader sees them.
@@ -27,8 +26,8 @@ impl Votes<'_> {
         let all = self.view.votes.iter();
         let (mut cast, mut absent): (Vec<_>, Vec<_>) =
             all.partition(|vote| vote.decision.is_some() || vote.remark.is_some());
-        cast.order_by(|vote| objections_first(vote.decision));
-        absent.order_by(|vote| self.is_readers(vote));
+        cast.sort_by_key(|vote| objections_first(vote.decision));
+        absent.sort_by_key(|vote| self.is_readers(vote));
 
         let you = if absent.len() == 1 { "You" } else { "you" };
         let absent = listed(absent.iter().map(|vote| {

@@ -4,7 +4,6 @@
 //! successor with the predecessor's votes.
 
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{Action, NodeId, ProposalKind, State};
 
 /// The names that members have given up.
@@ -23,7 +22,7 @@ impl FormerNames {
     /// The former names in the ledger.
     pub(crate) fn of(state: &State) -> Self {
         let mut changes = state.proposals.of_kinds(&[ProposalKind::ChangeNode]);
-        changes.order_by(|vote| vote.ended.as_ref().map(|end| end.entry));
+        changes.sort_by_key(|vote| vote.ended.as_ref().map(|end| end.entry));
 
         let mut names = Self::default();
         for vote in changes {

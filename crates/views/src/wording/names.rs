@@ -23,7 +23,6 @@ use althing::plan::outgrown::offered_key;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::values::label::Name;
-use althing::values::order::OrderBy as _;
 use althing::values::slug::Slug;
 use althing::{
     Action, Digest, GrantKind, NodeId, ProposalId, ProposalKind, ProposalStatus, State, Subject,
@@ -248,7 +247,7 @@ impl<'a> Names<'a> {
         let kinds = [ProposalKind::AddNode, ProposalKind::ChangeNode];
         let mut passed = state.proposals.of_kinds(&kinds);
         passed.retain(|proposal| proposal.status == ProposalStatus::Passed);
-        passed.order_by(|proposal| proposal.ended.as_ref().map(|end| end.entry));
+        passed.sort_by_key(|proposal| proposal.ended.as_ref().map(|end| end.entry));
 
         let unique_names = FormerNames::of(state);
         let mut people = BTreeMap::<NodeId, String>::new();

@@ -4,7 +4,6 @@ use super::names::Names;
 use crate::text::{escaped_lines, shortened};
 use althing::plan::outgrown;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{Decision, NodeId, State};
 
 /// The most characters of a reason that a line shows. The proposal's page has the full text.
@@ -150,7 +149,7 @@ pub(crate) fn reasons(name_of: &dyn Fn(NodeId) -> String, proposal: &ProposalSta
         }
     }
 
-    reasons.order_by(|reason| objections_first(Some(reason.decision)));
+    reasons.sort_by_key(|reason| objections_first(Some(reason.decision)));
     reasons
 }
 

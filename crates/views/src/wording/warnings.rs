@@ -10,7 +10,6 @@ use crate::model::review;
 use althing::guards::{has_own_server, is_misfiled};
 use althing::plan::WiderVote;
 use althing::rules::preview::percent;
-use althing::values::order::OrderBy as _;
 use althing::{
     Action, GrantId, GrantTerms, Policy, ProposalId, ProposalKind, Requirement, Scope, State,
     Timestamp,
@@ -274,7 +273,7 @@ pub(super) fn revoked_weights(state: &State, names: &Names<'_>, terms: &GrantTer
     } else {
         grants.iter().map(|(_, grant)| grant).collect()
     };
-    earlier.order_by(|grant| grant.granted_at);
+    earlier.sort_by_key(|grant| grant.granted_at);
 
     let mut told = BTreeSet::new();
     let mut found = Vec::new();

@@ -12,7 +12,6 @@ use crate::records::import::mapping::values::{Conditions, List, whole_number};
 use crate::records::import::subjects::{KnownNames, NameStanding};
 use crate::records::import::times::{Precision, SECOND, TimeReader, is_time_name};
 use crate::rules::state::State;
-use crate::values::order::OrderBy as _;
 use crate::values::time::Timestamp;
 
 pub(super) const REQUESTS: &str = "requestid reqid callid id uuid eventid runid traceid";
@@ -49,7 +48,7 @@ fn leaves<'a>(survey: &'a Survey, rules: &Rules) -> Vec<&'a SurveyField> {
         .filter(|field| field.is_leaf)
         .collect();
     leaves.retain(|field| !hidden.iter().any(|path| is_within(&field.key, path)));
-    leaves.order_by(|field| field.key.matches('.').count());
+    leaves.sort_by_key(|field| field.key.matches('.').count());
     leaves
 }
 
@@ -173,7 +172,7 @@ pub(super) fn names(
         }
     }
 
-    found.order_by(|(lacks_subject, is_unnamed, _)| (*lacks_subject, *is_unnamed));
+    found.sort_by_key(|(lacks_subject, is_unnamed, _)| (*lacks_subject, *is_unnamed));
     found.into_iter().map(|(.., path)| path).collect()
 }
 

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use althing::authorization::{Block, VoteBrief};
 use althing::receipts::confirmation::Outcome;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{Action, NodeId, ProposalId, State, Timestamp};
 use althing_app::status::{Alert, PendingStop, RefusalView};
 use althing_hosting::internal::ConfirmedStop;
@@ -260,7 +259,7 @@ impl<'a> Stops<'a> {
     pub(super) fn rest(mut self) -> Text {
         // The list is truncated, so put the stops that have not taken effect everywhere first.
         self.unshown
-            .order_by(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
+            .sort_by_key(|stop| Reverse(stop.members.0.iter().map(|member| member.outcome).max()));
 
         let mut list = Text::new();
         for stop in self.unshown.iter().take(SHOWN_ITEMS) {

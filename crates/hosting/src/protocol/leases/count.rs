@@ -12,7 +12,6 @@ use althing::receipts::confirmation::{PointCount, last_approval};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{Action, GrantKind, ProposalId, ProposalStatus, Seconds, State, Subject, Timestamp};
 
 /// How long an installation keeps its confirmation of a stop up to date, and `status` shows it.
@@ -118,7 +117,7 @@ impl Stop {
 
     /// The stops among these votes, the last proposed first.
     fn recorded_among(mut votes: Vec<&ProposalState>) -> impl Iterator<Item = Self> {
-        votes.order_by(|vote| Reverse(vote.entry));
+        votes.sort_by_key(|vote| Reverse(vote.entry));
         votes.into_iter().filter_map(Self::recorded)
     }
 

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::values::share::Share;
 use althing::{Action, NodeId, Proposal, ProposalKind, ProposalStatus, State, Timestamp};
 
@@ -68,7 +67,7 @@ impl<'a> Membership<'a> {
             .of_kinds(&[ProposalKind::ChangeNode])
             .into_iter();
         let mut changes: Vec<_> = votes.filter_map(WeightChange::of).collect();
-        changes.order_by(|change| change.at);
+        changes.sort_by_key(|change| change.at);
         Self { state, changes }
     }
 
@@ -168,7 +167,7 @@ impl<'a> Count<'a> {
     pub(super) fn decide(&self, approvals: &[Approval]) -> Option<Decided> {
         let mut approvals = approvals.to_vec();
         approvals.retain(|approval| approval.at < self.deadline);
-        approvals.order_by(|approval| (approval.at, approval.voter));
+        approvals.sort_by_key(|approval| (approval.at, approval.voter));
 
         let mut signers = Vec::new();
         for approval in approvals {
@@ -237,7 +236,7 @@ impl<'a> Count<'a> {
 
         // No single member is enough, so add the heaviest ones until one more approval would decide.
         let mut heaviest = others.clone();
-        heaviest.order_by(|other| Reverse(self.electorate.get(other)));
+        heaviest.sort_by_key(|other| Reverse(self.electorate.get(other)));
         let mut needed = 1;
         for (index, other) in heaviest.iter().enumerate() {
             signers.push(*other);

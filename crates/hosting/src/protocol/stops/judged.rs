@@ -12,7 +12,6 @@ use althing::authorization::{PendingDenial, overtakes};
 use althing::guards::{Hazard, is_leftover};
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
-use althing::values::order::OrderBy as _;
 use althing::{Action, Command, Digest, Proposal, ProposalStatus, State, Timestamp};
 
 /// Why a stop is not sent to the host. No further ballot changes that.
@@ -128,7 +127,7 @@ pub(super) fn judge<'a>(
     facts: Facts<'a>,
 ) -> Vec<JudgedStop<'a>> {
     let mut sorted = Vec::from_iter(stops);
-    sorted.order_by(|(hash, stored)| {
+    sorted.sort_by_key(|(hash, stored)| {
         let decided_at = stored.verdict.as_ref().map(|verdict| verdict.at);
         (decided_at.unwrap_or(Timestamp::MAX), **hash)
     });

@@ -17,7 +17,6 @@ use althing::authorization::PendingDenial;
 use althing::guards::overtaken_revocations;
 use althing::rules::decide;
 use althing::rules::statements::{hash_of, id_of};
-use althing::values::order::OrderBy as _;
 use althing::{
     Ballot, Command, Decision, Digest, Event, NodeId, Proposal, ProposalId, ProposalStatus,
     Refusal, Seconds, Signed, State, Timestamp,
@@ -369,7 +368,7 @@ impl Pool {
             }
         }
 
-        incomplete.order_by(|stop| {
+        incomplete.sort_by_key(|stop| {
             let mut voters = stop.stored.ballots.keys();
             let has_support = voters.any(|voter| *voter != stop.proposal.proposer);
             Reverse((has_support, stop.proposal.created_at))

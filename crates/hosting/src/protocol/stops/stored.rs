@@ -8,7 +8,6 @@ use super::count::{Approval, Decided, MinorityFreezes};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::is_recorded;
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{
     Ballot, Command, Decision, Digest, NodeId, Proposal, ProposalStatus, Seconds, Signed, State,
     Timestamp,
@@ -160,7 +159,7 @@ impl StoredStop {
         let mut ballots: Vec<_> = voters
             .filter_map(|voter| self.ballot_of(*voter, Keys::Current, state))
             .collect();
-        ballots.order_by(|signed| {
+        ballots.sort_by_key(|signed| {
             let ballot = signed.content();
             (!self.is_counted(ballot.voter), ballot.cast_at)
         });

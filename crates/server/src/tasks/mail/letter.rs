@@ -5,7 +5,6 @@ use std::collections::BTreeSet;
 use crate::PublicUrl;
 use crate::board::drafts::Draft;
 use crate::pages::drafts;
-use althing::values::order::OrderBy as _;
 use althing::{NodeId, ProposalKind};
 use althing_app::status::Alert;
 use althing_views::SettledState;
@@ -182,9 +181,9 @@ impl Letter {
 
         let mut text = String::new();
         let mut sections = self.sections.clone();
-        sections.order_by(|(_, items)| items.iter().all(|(rank, _)| *rank != Rank::Urgent));
+        sections.sort_by_key(|(_, items)| items.iter().all(|(rank, _)| *rank != Rank::Urgent));
         for (heading, mut items) in sections {
-            items.order_by(|(rank, _)| *rank != Rank::Urgent);
+            items.sort_by_key(|(rank, _)| *rank != Rank::Urgent);
             text += &format!("{heading}\n\n");
             for (_, item) in items.iter().take(most) {
                 text += &format!("{item}\n");

@@ -14,7 +14,6 @@ use crate::wording::effect::Effect;
 use crate::wording::names::Names;
 use crate::wording::{progress, words};
 use althing::rules::state::ProposalState;
-use althing::values::order::OrderBy as _;
 use althing::{NodeId, ProposalStatus};
 
 const HEADINGS: [&str; 7] = [
@@ -39,7 +38,7 @@ pub struct Decisions<'a> {
 
 /// Sorts open votes first, by deadline, followed by ended votes, most recent first.
 pub fn sort(proposals: &mut [&ProposalState]) {
-    proposals.order_by(|proposal| match &proposal.ended {
+    proposals.sort_by_key(|proposal| match &proposal.ended {
         None => (false, proposal.deadline.as_micros()),
         Some(end) => (true, u64::MAX - end.entry),
     });

@@ -11,7 +11,6 @@ use crate::wording::members;
 use crate::wording::names::Names;
 use crate::wording::words::{capitalized, listed};
 use althing::receipts::confirmation::{COVERAGE, GroupOutcome, MemberOutcome, Outcome, duration};
-use althing::values::order::OrderBy as _;
 use althing::{LedgerId, ProposalId};
 
 /// The maximum number of processes that are listed.
@@ -197,7 +196,9 @@ impl Stop<'_> {
     fn member_rows(&self) -> Markup {
         let shown = members::as_shown(self.names, self.members);
         let mut members = Vec::from_iter(&shown.0);
-        members.order_by(|member| (std::cmp::Reverse(member.outcome), member_state(member).2));
+        members.sort_by_cached_key(|member| {
+            (std::cmp::Reverse(member.outcome), member_state(member).2)
+        });
 
         html! {
             @for alike in members.chunk_by(|one, other| member_state(one) == member_state(other)) {

@@ -9,7 +9,6 @@ use crate::pages::{LinkStyle, links, parts};
 use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
 use crate::wording::{endings, owners};
-use althing::values::order::OrderBy as _;
 
 /// The maximum number of notices. A freeze of everything can leave a thousand uses to switch off, so the rest appear as
 /// these are recorded as off.
@@ -27,7 +26,7 @@ pub fn link(stop: &StoppedUse) -> String {
 
 pub fn notices(names: &Names<'_>, stops: &[StoppedUse], may_record: bool) -> Markup {
     let mut stops = Vec::from_iter(stops);
-    stops.order_by(|stop| !stop.needs_attention());
+    stops.sort_by_cached_key(|stop| !stop.needs_attention());
 
     html! {
         @for stop in stops.iter().take(SHOWN) {

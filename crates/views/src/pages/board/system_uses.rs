@@ -15,7 +15,6 @@ use crate::pages::{links, parts, table};
 use crate::text::{escaped, shortened};
 use crate::wording::names::Names;
 use crate::wording::words;
-use althing::values::order::OrderBy as _;
 use althing::{Grant, GrantId, GrantKind};
 
 /// The maximum number of other uses that are listed. The inventory has the rest.
@@ -142,7 +141,7 @@ pub(super) fn others(state: &SettledState<'_>, names: &Names<'_>, page: &SystemP
     let own = page.row();
     let is_other = |row: &&System<'_>| own.is_none_or(|own| !std::ptr::eq(own, *row));
     let mut others = Vec::from_iter(page.rows.iter().filter(is_other));
-    others.order_by(|row| row.status);
+    others.sort_by_key(|row| row.status);
 
     let heading = match (own, &others[..]) {
         (_, []) => return Markup::default(),

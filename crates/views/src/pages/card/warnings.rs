@@ -7,7 +7,6 @@ use maud::{Markup, html};
 use crate::pages::LinkStyle;
 use crate::text::{escaped, plural};
 use althing::ProposalId;
-use althing::values::order::OrderBy as _;
 
 /// What a warning is about. The order of the variants is their rank, and the first matters most.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -90,7 +89,7 @@ pub(crate) enum Emphasis {
 
 /// The most important warning, followed by the others in a collapsed list.
 pub(crate) fn ranked(mut warnings: Vec<Warning>, emphasis: Emphasis) -> Markup {
-    warnings.order_by(|warning| warning.concern);
+    warnings.sort_by_key(|warning| warning.concern);
     let mut seen = BTreeSet::new();
     warnings.retain(|warning| seen.insert(warning.text.clone()));
     let Some((first, others)) = warnings.split_first() else {

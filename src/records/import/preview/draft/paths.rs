@@ -9,7 +9,6 @@ use crate::records::import::preview::{Survey, guesses, is_within, joined, normal
 use crate::records::import::row::is_id;
 use crate::records::import::times::SECOND;
 use crate::records::{Preset, RecordKind};
-use crate::values::order::OrderBy as _;
 
 /// The most unmapped paths with names that a draft mentions.
 const MAX_OTHER_NAMES: usize = 10;
@@ -178,7 +177,7 @@ impl MappingDraft<'_> {
     fn guess_calls(&mut self, is_platform: bool) {
         let mut calls = self.rules.calls.to_vec();
         let mut found = guesses::calls(self.survey, &self.rules);
-        found.order_by(guesses::is_history);
+        found.sort_by_cached_key(guesses::is_history);
         for rule in found {
             let at = rule
                 .at
