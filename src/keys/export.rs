@@ -5,7 +5,6 @@ use std::io::{self, Read};
 use serde::{Deserialize, Serialize};
 
 use crate::values::id::NodeId;
-use crate::values::json;
 use crate::values::key::PublicKey;
 
 /// A public key with its holder's name for it, as one line of JSON.
@@ -76,7 +75,7 @@ impl PublicKeyExport {
             return Err(ExportError::TooLong);
         }
         let malformed = |problem: String| ExportError::Malformed(problem);
-        let export: Self = json::from_bytes(&text)
+        let export: Self = serde_json::from_slice(&text)
             .or_else(|error| super::first_release::public_key(&text).ok_or(error))
             .map_err(|error| malformed(error.to_string()))?;
         if export.node != NodeId::of_first_key(&export.key) {

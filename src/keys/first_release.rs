@@ -7,7 +7,6 @@ use serde_json::value::RawValue;
 use super::{MlDsaVerifier, PublicKeyExport};
 use crate::values::digest::Digest;
 use crate::values::id::NodeId;
-use crate::values::json;
 use crate::values::key::{PublicKey, Signature, SignatureVerifier as _};
 
 /// Reads a public key file, which was a proof of possession signed by the key itself.
@@ -24,7 +23,7 @@ pub(super) fn public_key(text: &[u8]) -> Option<PublicKeyExport> {
         name: String,
         public_key: String,
     }
-    let proof: Proof = json::from_bytes(text).ok()?;
+    let proof: Proof = serde_json::from_slice(text).ok()?;
     let claim: Claim = serde_json::from_str(proof.statement.get()).ok()?;
     let key = json!({"algorithm": claim.algorithm, "public_key": claim.public_key});
     let key: PublicKey = serde_json::from_str(&key.to_string()).ok()?;
@@ -43,7 +42,7 @@ pub(super) fn journal_scope(line: &[u8]) -> Option<String> {
         statement: Box<RawValue>,
         statement_sha256: Digest,
     }
-    let line: JournalLine = json::from_bytes(line).ok()?;
+    let line: JournalLine = serde_json::from_slice(line).ok()?;
     let is_intact = Digest::of(line.statement.get().as_bytes()) == line.statement_sha256;
     is_intact.then(|| "first-release".to_owned())
 }

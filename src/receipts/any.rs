@@ -15,7 +15,6 @@ use super::{ReceiptError, ReceiptTrust, SelectError, VerifiedReceipt, founding, 
 use crate::chain::checkpoint::{Checkpoint, CheckpointError};
 use crate::values::canonical;
 use crate::values::id::LedgerId;
-use crate::values::json;
 use crate::values::key::SignatureVerifier;
 
 /// The format of a receipt that shows how the members changed (RCPT-6).
@@ -158,11 +157,15 @@ impl ReceiptFile {
         let form = |error: serde_json::Error| MalformedReceipt::Form {
             problem: error.to_string(),
         };
-        if json::from_bytes::<Header>(bytes).map_err(form)?.format != FORMAT {
+        if serde_json::from_slice::<Header>(bytes)
+            .map_err(form)?
+            .format
+            != FORMAT
+        {
             return Self::parse_first_version(bytes);
         }
 
-        let text: Text<'_> = json::from_bytes(bytes).map_err(form)?;
+        let text: Text<'_> = serde_json::from_slice(bytes).map_err(form)?;
         let file = Self {
             history: Some(text.history),
             ..Self::parse_first_version(format!("{}\n", text.receipt).as_bytes())?

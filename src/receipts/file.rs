@@ -9,7 +9,6 @@ use crate::rules::record::{GroupSummary, HeldGrant};
 use crate::values::canonical;
 use crate::values::digest::Digest;
 use crate::values::id::GrantId;
-use crate::values::json;
 
 /// The format that a receipt states.
 pub const FORMAT: &str = "althing/receipt/v1";
@@ -109,7 +108,7 @@ impl Receipt {
 
     pub(super) fn parse_first_version(bytes: &[u8]) -> Result<Self, MalformedReceipt> {
         let form = |problem: String| MalformedReceipt::Form { problem };
-        let text: Text = json::from_bytes(bytes).map_err(|error| form(error.to_string()))?;
+        let text: Text = serde_json::from_slice(bytes).map_err(|error| form(error.to_string()))?;
         if text.format != FORMAT {
             return Err(form(
                 "unknown format; a newer version of Althing may read it".to_owned(),

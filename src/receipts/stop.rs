@@ -23,7 +23,6 @@ use crate::rules::{Event, State};
 use crate::values::artifact_scope::ARTIFACT;
 use crate::values::canonical;
 use crate::values::id::{GrantId, LedgerId, NodeId, ProposalId, Subject};
-use crate::values::json;
 use crate::values::key::SignatureVerifier;
 use crate::values::scope::ScopeDimension;
 use crate::values::slug::Slug;
@@ -157,9 +156,9 @@ impl StopReceipt {
         struct Header {
             format: String,
         }
-        let is_meant = json::from_bytes::<Header>(bytes).ok()?.format == FORMAT;
+        let is_meant = serde_json::from_slice::<Header>(bytes).ok()?.format == FORMAT;
         is_meant.then(|| {
-            json::from_bytes(bytes).map_err(|error| MalformedReceipt::Form {
+            serde_json::from_slice(bytes).map_err(|error| MalformedReceipt::Form {
                 problem: error.to_string(),
             })
         })

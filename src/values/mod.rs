@@ -9,8 +9,6 @@ mod decimal;
 pub mod digest;
 pub mod display_text;
 pub mod id;
-#[doc(hidden)]
-pub mod json;
 pub mod key;
 pub mod label;
 pub mod merkle;

@@ -17,7 +17,6 @@ use crate::keys::private_files;
 use crate::rules::consensus::{self, ConsensusStep};
 use crate::storage::{files, hard_links};
 use crate::values::id::LedgerId;
-use crate::values::json;
 use crate::values::key::Signature;
 
 /// A slot in which a node may sign only one message.
@@ -188,7 +187,7 @@ fn read(path: &Path, file: &File) -> Result<Vec<ConsensusRecord>, JournalError> 
             problem,
         };
         let record: ConsensusRecord =
-            json::from_bytes(&line).map_err(|error| malformed(error.to_string()))?;
+            serde_json::from_slice(&line).map_err(|error| malformed(error.to_string()))?;
         if records
             .first()
             .is_some_and(|first| first.height != record.height)

@@ -11,7 +11,6 @@ use serde_json::value::RawValue;
 use crate::keys::first_release;
 use crate::keys::private_files;
 use crate::storage::{files, hard_links};
-use crate::values::json;
 use crate::values::key::Signature;
 
 use super::JournalError;
@@ -119,7 +118,7 @@ impl JournalFile {
             .map_err(io_error)?;
         let mut line = Vec::new();
         while next_line(&mut reader, &mut line).map_err(io_error)? {
-            let scope = json::from_bytes::<ReadEntry>(&line)
+            let scope = serde_json::from_slice::<ReadEntry>(&line)
                 .map(|entry| entry.scope)
                 .or_else(|error| first_release::journal_scope(&line).ok_or(error))
                 .map_err(|error| self.malformed(self.index.lines + 1, error))?;
@@ -145,7 +144,7 @@ impl JournalFile {
             .and_then(|_| file.read_exact(&mut line));
         read.map_err(|error| self.io_error(error))?;
         let entry: ReadEntry =
-            json::from_bytes(&line).map_err(|error| self.malformed(place.line, error))?;
+            serde_json::from_slice(&line).map_err(|error| self.malformed(place.line, error))?;
         if entry.scope != scope {
             return Err(self.malformed(place.line, "the line has changed since it was written"));
         }

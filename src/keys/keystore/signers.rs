@@ -12,7 +12,6 @@ use crate::keys::signer::{SignerProgram, from_base64};
 use crate::keys::verifier::key_of_subject_public_key_info;
 use crate::keys::{PublicKeyExport, SigningKey};
 use crate::storage::files;
-use crate::values::json;
 use crate::values::key::{KeyAlgorithm, PublicKey};
 
 const SIGNER_SUFFIX: &str = ".signer.json";
@@ -33,8 +32,8 @@ struct SignerFile {
 
 impl SignerFile {
     fn parse(text: &[u8]) -> Result<Self, String> {
-        let file: Self =
-            json::from_bytes(without_byte_order_mark(text)).map_err(|error| error.to_string())?;
+        let file: Self = serde_json::from_slice(without_byte_order_mark(text))
+            .map_err(|error| error.to_string())?;
         if file.version != VERSION {
             return Err(format!(
                 "expected version {VERSION}, found {}",

@@ -64,7 +64,7 @@ macro_rules! stored_as_json {
             }
 
             fn read(page: &mut $crate::rules::paging::paged::PageReader<'_>) -> Option<Self> {
-                $crate::values::json::from_bytes($crate::rules::paging::stored::read_bytes(page)?).ok()
+                serde_json::from_slice($crate::rules::paging::stored::read_bytes(page)?).ok()
             }
         }
     )*};

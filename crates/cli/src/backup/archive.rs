@@ -27,7 +27,6 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::side_files::LEASES;
 use althing::storage::files;
-use althing::values::json;
 use althing::{Digest, LedgerId, Timestamp};
 
 const FORMAT: &str = "althing/backup/v1";
@@ -63,13 +62,13 @@ impl Header {
             format: String,
         }
 
-        let Version { format } = json::from_bytes(bytes).map_err(damaged)?;
+        let Version { format } = serde_json::from_slice(bytes).map_err(damaged)?;
         if format != FORMAT {
             let message = format!("expected a backup of the format {FORMAT}, found {format:?}");
             return Err(CliError::new(ExitReason::Failure, "backup.newer", message)
                 .hint("restore it with the version of Althing that made it, or a later one"));
         }
-        json::from_bytes(bytes).map_err(damaged)
+        serde_json::from_slice(bytes).map_err(damaged)
     }
 }
 

@@ -29,7 +29,6 @@ use althing::receipts::confirmation::Confirmation;
 use althing::rules::statement::{Signed, Statement};
 use althing::rules::statements::HostElection;
 use althing::values::digest::Digest;
-use althing::values::json;
 use althing::values::merkle::ConsistencyProof;
 use althing::{Checkpoint, Command, NodeId, Timestamp};
 
@@ -164,7 +163,7 @@ impl HttpHost {
         }
 
         let url = self.url.clone();
-        match json::from_bytes(&answer.body) {
+        match serde_json::from_slice(&answer.body) {
             // Overload and failures say nothing about the request, so it must not count as refused.
             Ok(Problem { code, detail, hint }) if matches!(answer.status, 408 | 429 | 500..) => {
                 let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
@@ -361,7 +360,7 @@ impl HttpHost {
     }
 
     fn read<T: DeserializeOwned>(&self, body: &[u8]) -> Result<T, HostError> {
-        json::from_bytes(body).map_err(|error| self.malformed(&error))
+        serde_json::from_slice(body).map_err(|error| self.malformed(&error))
     }
 
     pub(crate) fn note(&self, body: &[u8]) -> Result<Checkpoint, HostError> {

@@ -16,7 +16,6 @@ use crate::auth::access::TokenScope::Read;
 use crate::error::HttpError;
 use crate::http::parameters::{MAX_BODY, Parameters};
 use crate::service::{Asker, Service};
-use althing::values::json;
 use althing::values::label::Label;
 use althing::{Digest, Timestamp};
 use althing_hosting::internal::{PeerRequest, PollReply, Replication, StopFeed, SyncMessage};
@@ -59,8 +58,8 @@ async fn exchange(
     })?;
 
     let _turn = EXCHANGES.acquire().await;
-    let request: PeerRequest =
-        json::from_bytes(&body).map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let request: PeerRequest = serde_json::from_slice(&body)
+        .map_err(|error| HttpError::bad_request("body.malformed", error))?;
     Ok(Json(
         service
             .on_node(move |node| Replication::of(node).exchange(&request))

@@ -15,7 +15,6 @@ use zeroize::{Zeroize as _, Zeroizing};
 use crate::PublicUrl;
 use crate::error::HttpError;
 use althing::Digest;
-use althing::values::json;
 use althing_app::side_file::SideFile;
 
 /// When a group is founded in the browser, the founding's nonce starts with this prefix. The nonce then serves as the
@@ -162,7 +161,7 @@ impl Credential {
         let key = UnparsedPublicKey::new(self.verifier()?, decode(&self.public_key)?);
         key.verify(&message, &decode(&assertion.signature)?).ok()?;
 
-        let client: ClientData = json::from_bytes(&client_data).ok()?;
+        let client: ClientData = serde_json::from_slice(&client_data).ok()?;
         // The operator may have moved the server to another port since.
         let is_own = client.origin == self.origin || url.origin() == Some(client.origin.as_str());
         let host = Digest::of(client.origin.parse::<Uri>().ok()?.host()?.as_bytes());

@@ -10,7 +10,6 @@ use serde_json::json;
 use crate::service::Asker;
 use althing::ledger::clock::system_time;
 use althing::storage::files;
-use althing::values::json;
 use althing::{Command, Digest, NodeId, ProposalId, Timestamp};
 
 #[derive(Serialize, Deserialize)]
@@ -88,7 +87,7 @@ pub(crate) fn about(dir: &Path, proposal: ProposalId) -> io::Result<Vec<Signatur
     };
     let mut found = Vec::new();
     for line in BufReader::new(file).split(b'\n') {
-        let signature = json::from_bytes::<Signature>(&line?).ok();
+        let signature = serde_json::from_slice::<Signature>(&line?).ok();
         found.extend(signature.filter(|signature| signature.proposal == Some(proposal)));
     }
     Ok(found)

@@ -9,7 +9,6 @@ use crate::exit::ExitReason;
 use althing::receipts::ReceiptFile;
 use althing::receipts::file::Receipt;
 use althing::records::{RecordKey, RecordLog, StoredRecord};
-use althing::values::json;
 
 #[derive(Serialize, Deserialize)]
 enum Format {
@@ -54,7 +53,7 @@ pub fn write(receipt: &ReceiptFile, log: &RecordLog) -> Result<String, CliError>
 
 /// Parses a receipt with or without a record's key.
 pub fn parse(bytes: &[u8]) -> Result<(ReceiptFile, Option<RecordKey>), CliError> {
-    Ok(match json::from_bytes(bytes) {
+    Ok(match serde_json::from_slice(bytes) {
         Ok(Disclosure { key, receipt, .. }) => (
             ReceiptFile::parse(format!("{receipt}\n").as_bytes())?,
             Some(key),
