@@ -20,7 +20,8 @@ impl BatchAssembler {
         }
     }
 
-    /// The former name of [`after`](Self::after). Use that instead.
+    /// The former name of [`after`](Self::after).
+    #[deprecated(since = "0.1.5", note = "use `after`")]
     #[must_use]
     pub const fn behind(tip: DatedHead) -> Self {
         Self::after(tip)

@@ -22,8 +22,10 @@ mod threads;
 mod time_control;
 mod trouble;
 
+#[allow(deprecated)]
+pub use crate::ledger_files::dating::time_behind;
 pub use crate::ledger_files::dating::{
-    ClockError, MAX_CLOCK_JUMP, MAX_CLOCK_LEAD, MAX_SILENCE, time_after, time_behind,
+    ClockError, MAX_CLOCK_JUMP, MAX_CLOCK_LEAD, MAX_SILENCE, time_after,
 };
 pub use crate::ledger_files::history::replay_on_all_cores;
 pub use crate::ledger_files::writer::{Decisions, MAX_GROUP_BYTES, SubmitResult, WriteTime};

@@ -114,10 +114,11 @@ pub fn time_after(
     Ok(now.max(head))
 }
 
-/// The former name of [`time_after`]. Use that instead.
+/// The former name of [`time_after`].
 ///
 /// # Errors
 /// As `time_after`.
+#[deprecated(since = "0.1.5", note = "use `time_after`")]
 pub fn time_behind(
     head: Timestamp,
     now: Timestamp,

@@ -190,7 +190,8 @@ impl<S: Storage + Clone> LedgerWriter<FileStore<S>> {
         Ok(Self::of(store, replayed, verifier))
     }
 
-    /// The former name of [`open_after`](Self::open_after). Use that instead.
+    /// The former name of [`open_after`](Self::open_after).
+    #[deprecated(since = "0.1.5", note = "use `open_after`")]
     #[doc(hidden)]
     pub fn open_behind(
         view: &LedgerView,

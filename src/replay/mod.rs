@@ -113,7 +113,8 @@ impl<'v> Replay<'v> {
         }
     }
 
-    /// The former name of [`after`](Self::after). Use that instead.
+    /// The former name of [`after`](Self::after).
+    #[deprecated(since = "0.1.5", note = "use `after`")]
     #[must_use]
     pub const fn behind(
         verifier: &'v dyn SignatureVerifier,

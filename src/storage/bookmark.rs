@@ -67,7 +67,8 @@ impl Bookmark {
         reached(self) > reached(other)
     }
 
-    /// The former name of [`is_after`](Self::is_after): true means *further along*. Use that instead.
+    /// The former name of [`is_after`](Self::is_after): true means *further along*.
+    #[deprecated(since = "0.1.5", note = "use `is_after`")]
     #[must_use]
     pub fn is_behind(&self, other: &Self) -> bool {
         self.is_after(other)
@@ -205,10 +206,11 @@ impl<S: Storage> LedgerFiles<S> {
         }))
     }
 
-    /// The former name of [`after`](Self::after). Use that instead.
+    /// The former name of [`after`](Self::after).
     ///
     /// # Errors
     /// As `after`.
+    #[deprecated(since = "0.1.5", note = "use `after`")]
     pub fn behind<'a>(
         &'a self,
         from: &'a Bookmark,
