@@ -13,6 +13,7 @@
 //! 6. `log_reader`, which drives these steps, gets the verdict and drafts the record.
 
 pub(crate) mod amounts;
+pub(crate) mod call_amounts;
 pub(crate) mod calls;
 pub(crate) mod governance_export;
 pub(crate) mod intervals;
