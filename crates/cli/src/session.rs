@@ -29,6 +29,7 @@ use crate::upstream::{self, Urgency};
 use althing::keys::KeyStore;
 use althing::ledger::clock::system_time;
 use althing::ledger::signing::JournaledKey;
+use althing::records::RecordLog;
 use althing::storage::{LockTimeout, Upstream};
 use althing::values::time::Timestamp;
 use althing_hosting::Node;
@@ -48,6 +49,7 @@ pub struct CliSession {
     upstream: Option<Arc<dyn Upstream>>,
     cache: Cell<CacheState>,
     node: OnceCell<Arc<Node>>,
+    is_auditors_copy: OnceCell<bool>,
     has_synced: Cell<bool>,
     /// What went wrong in the last sync.
     trouble: RefCell<Option<String>>,
@@ -99,6 +101,7 @@ impl CliSession {
             upstream,
             cache: Cell::new(CacheState::Unread),
             node: OnceCell::new(),
+            is_auditors_copy: OnceCell::new(),
             has_synced: Cell::new(false),
             trouble: RefCell::default(),
             warns_of_failed_sync: Cell::new(true),
@@ -125,6 +128,12 @@ impl CliSession {
     /// The ledger's directory, which may not exist or hold a ledger.
     pub fn ledger_dir(&self) -> &Path {
         &self.ledger
+    }
+
+    /// Returns whether the ledger's directory was written by `althing export --records`.
+    fn is_auditors_copy(&self) -> bool {
+        let read = || RecordLog::at(&self.ledger).is_export();
+        *self.is_auditors_copy.get_or_init(read)
     }
 
     /// The database that holds the ledger, if one does.

@@ -6,7 +6,6 @@ use super::CliSession;
 use crate::enforcement::server::server_url;
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use althing::records::RecordLog;
 use althing::storage::LedgerReader;
 
 /// Limits how much of a damaged ledger is read for a diagnosis.
@@ -25,14 +24,14 @@ impl CliSession {
                 .push("only `check`, `run` and `mcp` ask the server in ALTHING_URL".to_owned());
         }
 
-        if failure.code == "checkpoint.truncated" && RecordLog::at(&self.ledger).is_export() {
+        if failure.code == "checkpoint.truncated" && self.is_auditors_copy() {
             return failure.hint(
                 "this machine has seen a later state of the ledger. That is normal for an earlier export: verify it \
                  with --state and an empty directory. If it was handed over as the latest, it was cut off",
             );
         }
 
-        if failure.code == "records.no-persons" && RecordLog::at(&self.ledger).is_export() {
+        if failure.code == "records.no-persons" && self.is_auditors_copy() {
             failure.message =
                 "an export has no person keys, so it can't tell whose records these are".to_owned();
             return failure.hint("ask the member for `althing records export --person NAME`");

@@ -8,7 +8,6 @@ use althing::authorization::Authorizer;
 use althing::ledger::signing::JournaledKey;
 use althing::ledger::{ClockError, LedgerOptions, LedgerView};
 use althing::plan::Plan;
-use althing::records::RecordLog;
 use althing::replay::UncheckedSignatures;
 use althing::side_files::HOST_TOKEN;
 use althing::{Command, Entry, LedgerError, Timestamp};
@@ -98,7 +97,7 @@ impl CliSession {
         }
 
         // No process runs against an auditor's export, which is often read-only.
-        if RecordLog::at(&self.ledger).is_export() {
+        if self.is_auditors_copy() {
             return Ok(node);
         }
         if let Err(error) = EnforcementPoints::of(node).confirm() {
