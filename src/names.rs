@@ -83,12 +83,7 @@ impl SubjectName {
         let Self { as_model, as_agent } = self;
         match known.next() {
             Some(first) if known.all(|(_, subject)| subject == first.1) => Ok(first),
-            Some(_) => Err(NameError {
-                code: "subject.ambiguous",
-                message: format!(
-                    "{self} is both a model and an agent: write {as_model} or {as_agent}"
-                ),
-            }),
+            Some(_) => Err(self.ambiguous()),
             None if self.is_bare() => self
                 .once_proposed(state)
                 .ok_or_else(|| self.unknown(state, GrantKind::Model, "model or agent")),
@@ -96,6 +91,35 @@ impl SubjectName {
                 Ok((GrantKind::Agent, as_agent.clone()))
             }
             None => Ok((GrantKind::Model, as_model.clone())),
+        }
+    }
+
+    /// Resolves a name that the ledger can't, among the subjects that one installation knows. For example, a mistyped
+    /// name can be blocked there. Returns `None` if `is_known` accepts neither the model nor the agent.
+    ///
+    /// # Errors
+    /// [`NameError`] if it accepts both.
+    #[doc(hidden)]
+    pub fn resolve_among(
+        &self,
+        is_known: impl Fn(&Subject) -> bool,
+    ) -> Result<Option<(GrantKind, Subject)>, NameError> {
+        let is_model = is_known(&self.as_model);
+        let is_agent = self.is_bare() && is_known(&self.as_agent);
+
+        match (is_model, is_agent) {
+            (true, true) => Err(self.ambiguous()),
+            (true, false) => Ok(Some((GrantKind::Model, self.as_model.clone()))),
+            (false, true) => Ok(Some((GrantKind::Agent, self.as_agent.clone()))),
+            (false, false) => Ok(None),
+        }
+    }
+
+    fn ambiguous(&self) -> NameError {
+        let Self { as_model, as_agent } = self;
+        NameError {
+            code: "subject.ambiguous",
+            message: format!("{self} is both a model and an agent: write {as_model} or {as_agent}"),
         }
     }
 

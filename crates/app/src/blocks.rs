@@ -7,9 +7,10 @@ use serde::Serialize;
 
 use crate::Access;
 use althing::authorization::{Authorizer, Block, Installation};
+use althing::names::NameError;
 use althing::records::{EventKind, RecordEvent, RecordsError};
 use althing::storage::LockTimeout;
-use althing::{GrantKind, State, Subject, Timestamp};
+use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
 use althing_views::layout;
 
 /// An operator's request to set or remove a block.
@@ -89,6 +90,21 @@ impl BlockOrder<'_> {
             record_error,
         })
     }
+}
+
+/// Returns the blocked subject with this short name. A mistyped name can be blocked although the ledger does not know
+/// it, and must then be found to remove the block.
+pub fn subject_named(dir: &Path, name: &SubjectName) -> Result<Option<Subject>, NameError> {
+    // If the blocks can't be read, the caller reports the name as unknown and removes nothing.
+    let blocks = Installation::at(dir).blocks().unwrap_or_default();
+    let found = name.resolve_among(|subject| is_among(&blocks, subject))?;
+    Ok(found.map(|(_, subject)| subject))
+}
+
+pub(crate) fn is_among(blocks: &[Block], subject: &Subject) -> bool {
+    blocks
+        .iter()
+        .any(|block| block.subject.as_ref() == Some(subject))
 }
 
 /// Returns the blocks in force. Other members don't get to see who set a block or why.

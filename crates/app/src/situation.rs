@@ -8,6 +8,7 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use crate::blocks;
 use crate::invitations::Invitations;
 use althing::authorization::Authorizer;
 use althing::ledger::Moment;
@@ -16,6 +17,7 @@ use althing::{State, Subject, Timestamp};
 use althing_hosting::Node;
 use althing_hosting::internal::ledger_dir;
 use althing_views::SettledState;
+use althing_views::model::refusals::Refusal;
 use althing_views::moment::MomentViews as _;
 use althing_views::wording::names::Names;
 
@@ -116,6 +118,13 @@ impl<'a> Situation<'a> {
             cache.updated(self.dir(), self.authorizer.now())
         };
         self.records.get_or_init(read).as_deref()
+    }
+
+    /// Returns whether this installation has blocked or refused a subject, which the ledger need not know.
+    pub fn is_blocked_or_refused(&self, subject: &Subject) -> bool {
+        let was_refused =
+            |records| !Refusal::all(self.authorizer, records, Some(subject)).is_empty();
+        blocks::is_among(self.authorizer.blocks(), subject) || self.records().is_ok_and(was_refused)
     }
 }
 

@@ -10,6 +10,7 @@ use super::exit::ExitReason;
 use althing::keys::{ExportError, JournalError, KeyStoreError, SigningKeyError};
 use althing::ledger::signing::SignError;
 use althing::ledger::{ClockError, LedgerError};
+use althing::names::NameError;
 use althing::records::RecordsError;
 use althing::replay::ReplayError;
 use althing::rules::Refusal;
@@ -242,6 +243,12 @@ impl From<&OpenError> for CliError {
         let mut failure = Self::caused(exit, error.code(), error);
         failure.hint = hint.map(str::to_owned);
         failure
+    }
+}
+
+impl From<NameError> for CliError {
+    fn from(error: NameError) -> Self {
+        Self::usage(error.code(), error.to_string())
     }
 }
 

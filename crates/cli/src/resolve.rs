@@ -8,8 +8,9 @@ use althing::authorization::{Standings, VoteBrief};
 use althing::rules::State;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
-use althing::{Action, GrantKind, ProposalStatus, SubjectName};
+use althing::{Action, GrantKind, ProposalStatus, Subject, SubjectName};
 use althing_views::layout::{self, Text, dim, escaped};
+use althing_views::model::inventory::system_kind;
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
 
@@ -40,6 +41,29 @@ pub fn subjects(state: &State, text: &str) -> BTreeSet<String> {
         }
     }
     subjects
+}
+
+/// The model or agent with this name: as for `check` if it has grants, and otherwise by the proposals made under that
+/// name.
+pub fn subject(state: &State, name: &SubjectName) -> Result<(GrantKind, Subject), CliError> {
+    if let Ok((kind, subject)) = name.actor(state)
+        && GrantKind::ALL
+            .iter()
+            .any(|kind| !state.grants.of(*kind, &subject).is_empty())
+    {
+        return Ok((kind, subject));
+    }
+
+    let (kind, subject) = name.resolve(state).map_err(|error| {
+        let failure = CliError::from(error);
+        match state.proposals.with_id_prefix(&name.to_string()).next() {
+            Some(_) => failure.hint(format!(
+                "to see this proposal or grant: `althing proposal show {name}`"
+            )),
+            None => failure,
+        }
+    })?;
+    Ok((system_kind(kind), subject))
 }
 
 /// For each subject that `text` can name, the most recently ended vote that satisfies `is_needed`.

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
-use super::status::resolve_subject;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
+use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use althing::authorization::{DenialCause, GrantStanding, LocalDenial, Permission};
 use althing::rules::grants::CheckReason;
@@ -257,7 +257,7 @@ pub fn run(
     let mut list = GrantList::of(&state);
     let mut subject = None;
     if let Some(name) = &args.name {
-        let (_, named) = resolve_subject(name, &state)?;
+        let (_, named) = resolve::subject(&state, name)?;
         list.authorizations
             .retain(|it| it.grant.terms.subject == named);
         list.uses.retain(|it| it.subject == named);

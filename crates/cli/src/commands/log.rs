@@ -9,10 +9,10 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use super::status::resolve_subject;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
+use crate::resolve;
 use crate::session::{CliSession, each_line};
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
@@ -76,7 +76,7 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     let mut history = LoggedHistory::new(log, output.is_json());
     if let Some(name) = &log.name {
-        let (_, subject) = resolve_subject(name, &session.view()?.state)?;
+        let (_, subject) = resolve::subject(&session.view()?.state, name)?;
         history.subject = Some(subject);
     }
     if let Some(member) = &log.actor {

@@ -15,7 +15,7 @@ use althing::records::{EventKind, RecordEvent, RecordsError};
 use althing::storage::check_exists;
 use althing::values::time::Seconds;
 use althing::{GrantKind, Subject, SubjectName, Timestamp};
-use althing_app::blocks::{BlockChange, BlockOrder};
+use althing_app::blocks::{self, BlockChange, BlockOrder};
 use althing_views::layout::{self, Text, escaped};
 
 /// Arguments of `block`.
@@ -192,20 +192,8 @@ impl<'a> Operator<'a> {
                 name.subject(GrantKind::Agent)
             ))
         })?;
-        let resolved = name.resolve(&view.state).map(|(_, subject)| subject);
-        resolved.map_err(|error| CliError::usage(error.code(), error.to_string()))
-    }
-
-    /// Returns the only blocked subject with this short name. A mistyped name can be blocked although the ledger does
-    /// not know it, so `unblock` looks here too.
-    fn blocked_as(&self, name: &SubjectName) -> Option<Subject> {
-        let readings = [GrantKind::Model, GrantKind::Agent].map(|kind| name.subject(kind));
-        let blocks = self.local.blocks().ok()?.into_iter();
-        let mut found = blocks
-            .filter_map(|block| block.subject)
-            .filter(|subject| readings.contains(subject));
-        let first = found.next()?;
-        found.next().is_none().then_some(first)
+        let (_, subject) = name.resolve(&view.state)?;
+        Ok(subject)
     }
 
     fn saved<T>(&self, result: io::Result<T>) -> Result<T, CliError> {
@@ -316,7 +304,7 @@ pub fn unblock(
     if let Some(name) = &args.subject {
         let subject = operator
             .resolve(name)
-            .or_else(|error| operator.blocked_as(name).ok_or(error))?;
+            .or_else(|error| blocks::subject_named(session.ledger_dir(), name)?.ok_or(error))?;
         output.report(&BlockReport::new(
             operator.set_block(&subject, false)?,
             name,

@@ -24,7 +24,6 @@ use althing_server::tokens::TokenFile;
 use althing_views::layout::{self, escaped};
 use althing_views::wording::vocabulary::Vocabulary;
 use group::{SeenHead, StatusReport};
-pub use subject::resolve as resolve_subject;
 
 /// Arguments of `status`.
 #[derive(Debug, Args)]
@@ -64,7 +63,10 @@ pub fn run(
 
     let mut asked = None;
     if let Some(name) = &status.name {
-        let (kind, subject) = subject::resolve_here(name, &situation)?;
+        let (kind, subject) = resolve::subject(&situation.state, name).or_else(|error| {
+            name.resolve_among(|subject| situation.is_blocked_or_refused(subject))?
+                .ok_or(error)
+        })?;
         situation = situation.about(&subject);
         asked = Some((kind, subject));
     }

@@ -122,7 +122,7 @@ impl From<NodeError> for CliError {
             NodeError::Pinned(error) => error.into(),
             NodeError::Unavailable(error) => error.into(),
             NodeError::NoSuchPoint(error) => error.into(),
-            NodeError::Name(error) => Self::usage(error.code(), error.to_string()),
+            NodeError::Name(error) => error.into(),
             error => {
                 let exit = match error.reason() {
                     Some(Reason::Copy | Reason::ClusterNode) => ExitReason::NoAuthority,

@@ -13,15 +13,12 @@ use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::authorization::{GrantOutlook, NextChange, Permission, VoteBrief};
-use althing::{Grant, GrantKind, State, Subject, SubjectName};
+use althing::{Grant, GrantKind, State, Subject};
 use althing_app::situation::Situation;
 use althing_app::status::{Alert, Status, SubjectStatus};
-use althing_app::{Access, blocks};
 use althing_hosting::internal::{EnforcementPoints, OpenLease};
 use althing_views::layout::{self, Column, Table, Text, bold, dim, escaped, plural};
-use althing_views::model::inventory::system_kind;
 use althing_views::model::notices::Topic;
-use althing_views::model::refusals::Refusal;
 use althing_views::model::standing::end_of;
 use althing_views::terminal::{self, Detail, quotes};
 use althing_views::wording::names::Names;
@@ -54,50 +51,6 @@ pub(super) fn run(
         names,
     })?;
     Ok(ExitReason::Ok)
-}
-
-/// Like [`resolve`], but also accepts a name that the ledger does not know, if it was refused or blocked here.
-pub(super) fn resolve_here(
-    name: &SubjectName,
-    situation: &Situation<'_>,
-) -> Result<(GrantKind, Subject), CliError> {
-    let is_known_here = |subject: &Subject| {
-        let blocks = blocks::visible(situation.authorizer, Access::Own);
-        let is_blocked = blocks.iter().any(|it| it.subject.as_ref() == Some(subject));
-        let was_refused =
-            |records| !Refusal::all(situation.authorizer, records, Some(subject)).is_empty();
-        is_blocked || situation.records().is_ok_and(was_refused)
-    };
-
-    resolve(name, &situation.state).or_else(|error| {
-        let mut readings = [GrantKind::Model, GrantKind::Agent]
-            .into_iter()
-            .map(|kind| (kind, name.subject(kind)));
-        readings
-            .find(|(_, subject)| is_known_here(subject))
-            .ok_or(error)
-    })
-}
-
-/// Resolves a name as `check` does if it has grants, and otherwise by the proposals made under that name.
-pub fn resolve(name: &SubjectName, state: &State) -> Result<(GrantKind, Subject), CliError> {
-    if let Ok((kind, subject)) = name.actor(state)
-        && GrantKind::ALL
-            .iter()
-            .any(|kind| !state.grants.of(*kind, &subject).is_empty())
-    {
-        return Ok((kind, subject));
-    }
-    let (kind, subject) = name.resolve(state).map_err(|error| {
-        let failure = CliError::usage(error.code(), error.to_string());
-        match state.proposals.with_id_prefix(&name.to_string()).next() {
-            Some(_) => failure.hint(format!(
-                "to see this proposal or grant: `althing proposal show {name}`"
-            )),
-            None => failure,
-        }
-    })?;
-    Ok((system_kind(kind), subject))
 }
 
 #[derive(Serialize)]
