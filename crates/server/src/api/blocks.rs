@@ -73,13 +73,20 @@ async fn set(asker: &Asker, body: &RequestBody, blocked: bool) -> Answer {
         .or_else(|| service.ledger.last_view());
     let view = view.ok_or_else(|| HttpError::from(&LedgerError::Starting))?;
 
-    let resolved = subject.resolve(&view.state);
-    let (_, subject) = resolved.map_err(|error| HttpError::bad_request(error.code(), error))?;
+    let in_ledger = subject.resolve(&view.state).map(|(_, subject)| subject);
 
     let reason = reason.unwrap_or_default();
-    asker
-        .read(move || change(&service, &subject, blocked, &by, &reason))
-        .await
+    let work = move || {
+        let resolved = match in_ledger {
+            Err(error) if !blocked => {
+                blocks::subject_named(&service.dir, &subject).and_then(|found| found.ok_or(error))
+            }
+            in_ledger => in_ledger,
+        };
+        let subject = resolved.map_err(|error| HttpError::bad_request(error.code(), error))?;
+        change(&service, &subject, blocked, &by, &reason)
+    };
+    asker.read(work).await
 }
 
 /// Sets or removes a block, and records the change. Blocks on disk I/O.

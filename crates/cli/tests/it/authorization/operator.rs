@@ -106,6 +106,35 @@ fn blocking_over_http_takes_an_operator_token_even_on_loopback() {
 }
 
 #[test]
+fn a_mistyped_block_is_found_by_its_short_name_unless_that_is_ambiguous() {
+    let host = Machine::host();
+    let operator = host.token("on-call --operator");
+    let server = host.serve("");
+    let remove = || {
+        let body = r#"{"subject":"plaim"}"#;
+        let (status, response) = server.request("POST /v1/blocks/remove", Some(&operator), body);
+        let response: serde_json::Value = serde_json::from_str(&response).unwrap();
+        (status, response)
+    };
+    host.ok("block urn:model:plaim");
+    host.ok("block urn:agent:plaim");
+
+    assert_eq!(remove().1["code"], "subject.ambiguous");
+    for command in ["unblock plaim --json", "status plaim --json"] {
+        let failure = host.run(command).exits(2).json();
+        assert_eq!(failure["error"]["code"], "subject.ambiguous", "{command}");
+    }
+
+    host.ok("unblock urn:model:plaim");
+    let status = host.ok("status plaim --json").json();
+    assert_eq!(status["subject"], "urn:agent:plaim");
+    let (status, removed) = remove();
+    assert_eq!(status, 200);
+    assert_eq!(removed["subject"], "urn:agent:plaim");
+    assert_eq!(removed["changed"], true);
+}
+
+#[test]
 fn an_unhealthy_replica_shows_in_answers_metrics_pages_and_mail() {
     let replica = Machine::host().replica(&DEAD_HOST);
     let sendmail = replica.0.path(
