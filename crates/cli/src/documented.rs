@@ -70,9 +70,9 @@ fn every_kind_has_its_own_options() {
         ("renew", "grant version artifact duration expires"),
         ("emergency-freeze", "duration"),
         ("lift-freeze", ""),
-        ("add-node", "name weight role domain"),
-        ("change-node", MEMBER),
-        ("remove-node", ""),
+        ("add-member", "name weight role domain"),
+        ("change-member", MEMBER),
+        ("remove-member", ""),
         ("replace-key", "key"),
         ("update-policy", ""),
     ];

@@ -59,7 +59,7 @@ const GUESSES: &[(&str, &[&str], &str)] = &[
     (
         "",
         &["rename"],
-        "to rename a member: `althing propose change-node <NAME> --name NEW --title TEXT`",
+        "to rename a member: `althing propose change-member <NAME> --name NEW --title TEXT`",
     ),
     (
         "",

@@ -101,7 +101,7 @@ impl History {
             .filter(|member| member.status == "suspended")
         {
             notes.push(format!(
-                "Member {} was suspended and is left out; `propose add-node` readmits it.",
+                "Member {} was suspended and is left out; `propose add-member` readmits it.",
                 member.name
             ));
         }

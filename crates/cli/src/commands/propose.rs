@@ -21,7 +21,7 @@ use althing::rules::kind::GrantKind;
 use althing::values::label::{Prose, Title};
 
 use files::NamedFiles;
-use group::{AddNodeArgs, ChangeNodeArgs, RemoveNodeArgs, ReplaceKeyArgs, UpdatePolicyArgs};
+use group::{AddMemberArgs, ChangeMemberArgs, RemoveMemberArgs, ReplaceKeyArgs, UpdatePolicyArgs};
 use renewal::RenewalArgs;
 use terms::{DelegationArgs, FreezeArgs, GrantArgs, LiftArgs, RevocationArgs};
 
@@ -31,7 +31,7 @@ pub const EXAMPLES: &str = help!(
       --duration 90d --title 'Triage 1.2' --approve
   althing propose renew triage --approve
   althing propose revoke-model triage --grant 3f2a91c0 --title 'Too many errors' --approve
-  althing propose add-node newcomer.claim.json --weight 2 --title 'Admit the newcomer'
+  althing propose add-member newcomer.claim.json --weight 2 --title 'Admit the newcomer'
   althing propose update-policy policy.json --title 'Two doctors'"
 );
 
@@ -93,22 +93,22 @@ It takes effect as soon as more than a third of the weight approves."
     ))]
     LiftFreeze(Proposed<LiftArgs>),
     /// Admit a member.
-    #[command(visible_alias = "add-member", after_long_help = help!(
+    #[command(visible_alias = "add-node", after_long_help = help!(
         "  althing key claim newcomer --group c2fe1f… > newcomer.claim.json     (the newcomer)
-  althing propose add-node newcomer.claim.json --weight 2 --title 'Join' --as clinic"
+  althing propose add-member newcomer.claim.json --weight 2 --title 'Join' --as clinic"
     ))]
-    AddNode(Proposed<AddNodeArgs>),
+    AddMember(Proposed<AddMemberArgs>),
     /// Change a member's weight, name, roles or domain.
-    #[command(visible_alias = "change-member", after_long_help = help!(
-        "  althing propose change-node university --weight 2 --role doctor \\
+    #[command(visible_alias = "change-node", after_long_help = help!(
+        "  althing propose change-member university --weight 2 --role doctor \\
       --title 'A second ward' --as clinic"
     ))]
-    ChangeNode(Proposed<ChangeNodeArgs>),
+    ChangeMember(Proposed<ChangeMemberArgs>),
     /// Remove a member, or leave the group.
-    #[command(visible_alias = "remove-member", after_long_help = help!(
-        "  althing propose remove-node university --title 'It has closed' --as clinic"
+    #[command(visible_alias = "remove-node", after_long_help = help!(
+        "  althing propose remove-member university --title 'It has closed' --as clinic"
     ))]
-    RemoveNode(Proposed<RemoveNodeArgs>),
+    RemoveMember(Proposed<RemoveMemberArgs>),
     /// Replace a member's lost or compromised key.
     #[command(after_long_help = help!(
         "  althing key claim university-2 --for university > new.json            (the member)
@@ -186,9 +186,9 @@ pub fn run(
         }
         Kind::EmergencyFreeze(args) => desk.propose(args, FreezeArgs::action),
         Kind::LiftFreeze(args) => desk.propose(args, LiftArgs::action),
-        Kind::AddNode(it) => desk.propose(it, |it, state| it.action(state, session)),
-        Kind::ChangeNode(it) => desk.propose(it, ChangeNodeArgs::action),
-        Kind::RemoveNode(it) => desk.propose(it, RemoveNodeArgs::action),
+        Kind::AddMember(it) => desk.propose(it, |it, state| it.action(state, session)),
+        Kind::ChangeMember(it) => desk.propose(it, ChangeMemberArgs::action),
+        Kind::RemoveMember(it) => desk.propose(it, RemoveMemberArgs::action),
         Kind::ReplaceKey(it) => desk.propose(it, |it, state| it.action(state, session)),
         Kind::UpdatePolicy(it) => desk.propose(it, |it, _| it.action()),
     }

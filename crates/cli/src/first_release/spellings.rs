@@ -110,7 +110,7 @@ const RETIRED: &[(&str, &str, &str)] = &[
     (
         "propose reinstate-node",
         "",
-        "members are no longer suspended; use `althing propose replace-key` or `add-node`",
+        "members are no longer suspended; use `althing propose replace-key` or `add-member`",
     ),
     (
         "propose",

@@ -26,7 +26,7 @@ fn another_spelling_gives_the_same_answer() {
         ),
         (
             "propose remove-member dan --title T --as ada --dry-run",
-            "propose remove-node dan --title T --as ada --dry-run",
+            "propose remove-member dan --title T --as ada --dry-run",
         ),
     ] {
         let [guessed, expected] = [guess, command].map(|line| place.ok(&format!("{line} {now}")));
@@ -34,7 +34,7 @@ fn another_spelling_gives_the_same_answer() {
     }
 
     place.ok("key new eve");
-    let admission = place.propose("add-member eve");
+    let admission = place.propose("add-node eve");
     let shown = place.json(&format!("proposal show {admission}"));
     assert_eq!(shown["kind"], "add-node");
     place.ok(&format!(
@@ -72,7 +72,7 @@ fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() 
         ("check triage --at 2020-05-04 08:00 UTC", "needs quotes"),
         ("vote triage approve --yes", "--no-input"),
         ("proposal withdraw ID", "althing withdraw ID"),
-        ("propose rename dan daniel", "change-node dan --name"),
+        ("propose rename dan daniel", "change-member dan --name"),
         ("delegate a b", "--parent AGENT"),
         ("grants --all", "althing grants NAME"),
         // These are in no table.
@@ -84,7 +84,7 @@ fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() 
         ("propose delegation a --from b", "--parent"),
         ("log --tail", "--limit"),
         ("authorise-model a", "althing propose authorize-model"),
-        ("members add eve", "althing propose add-node"),
+        ("members add eve", "althing propose add-member"),
         ("token new", "create"),
     ] {
         let (guess, hint) = (guess.replace("ID", id), hint.replace("ID", id));
@@ -105,7 +105,7 @@ fn a_guess_that_would_mean_something_else_signs_nothing_and_names_the_command() 
 #[test]
 fn a_renamed_member_signs_under_its_new_name() {
     let place = Place::founded();
-    place.pass("change-node dan --name daniel");
+    place.pass("change-member dan --name daniel");
 
     let id = place.propose("authorize-model triage");
     place.ok(&format!("vote {id} approve --as daniel"));

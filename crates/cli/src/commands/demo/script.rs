@@ -65,7 +65,7 @@ pub(super) const STORY: &[DemoScene] = &[
     ),
     MakeKeys(&["pharmacy"]),
     Runs(
-        "propose add-node pharmacy --title 'Admit the pharmacy' --approve --as clinic",
+        "propose add-member pharmacy --title 'Admit the pharmacy' --approve --as clinic",
         Ok,
     ),
     CopiesKey("lab"),
@@ -81,7 +81,7 @@ pub(super) const STORY: &[DemoScene] = &[
     ),
     Runs("vote pharmacy approve --as university", Ok),
     Runs(
-        "propose remove-node lab --title 'Voted both ways' --approve --as clinic",
+        "propose remove-member lab --title 'Voted both ways' --approve --as clinic",
         Ok,
     ),
     Runs("vote lab approve --as university", Ok),

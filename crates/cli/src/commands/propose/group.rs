@@ -17,7 +17,7 @@ use althing_views::input;
 
 /// A newcomer.
 #[derive(Debug, Args)]
-pub struct AddNodeArgs {
+pub struct AddMemberArgs {
     /// The newcomer's key: what `althing key claim` printed for it, or a key of your own.
     #[arg(value_name = "FILE|NAME")]
     key: String,
@@ -35,7 +35,7 @@ pub struct AddNodeArgs {
     domain: Option<Slug>,
 }
 
-impl AddNodeArgs {
+impl AddMemberArgs {
     pub fn action(&self, state: &State, session: &CliSession) -> Result<Action, CliError> {
         let claim = claimed(&self.key, None, state, session)?;
         Ok(Action::AddNode(Box::new(NewMember {
@@ -50,7 +50,7 @@ impl AddNodeArgs {
 
 /// Changes of a member.
 #[derive(Debug, Args)]
-pub struct ChangeNodeArgs {
+pub struct ChangeMemberArgs {
     /// The member: its name, its id, or a prefix of its id.
     member: String,
     /// Its new weight.
@@ -70,7 +70,7 @@ pub struct ChangeNodeArgs {
     domain: Option<Slug>,
 }
 
-impl ChangeNodeArgs {
+impl ChangeMemberArgs {
     pub fn action(&self, state: &State) -> Result<Action, CliError> {
         let has_roles = self.no_roles || !self.roles.is_empty();
         Ok(Action::ChangeNode(MemberChange {
@@ -85,12 +85,12 @@ impl ChangeNodeArgs {
 
 /// The member that leaves.
 #[derive(Debug, Args)]
-pub struct RemoveNodeArgs {
+pub struct RemoveMemberArgs {
     /// The member: its name, its id, or a prefix of its id.
     member: String,
 }
 
-impl RemoveNodeArgs {
+impl RemoveMemberArgs {
     pub fn action(&self, state: &State) -> Result<Action, CliError> {
         let node = resolve::member(state, &self.member)?;
         Ok(Action::RemoveNode { node })
