@@ -7,7 +7,8 @@ use std::sync::Arc;
 use axum::Json;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
 use althing::LedgerError;
 use althing::ledger::past::{NoSuchPoint, TwoEntries};
@@ -99,19 +100,35 @@ impl HttpError {
             .then(|| Self::new(status, "request.malformed", "the request can't be read"))
     }
 
-    fn document(&self) -> Value {
-        let mut document = json!({
-            "type": format!("urn:althing:problem:{}", self.code),
-            "title": self.status.canonical_reason(),
-            "status": self.status.as_u16(),
-            "code": self.code,
-            "detail": self.detail,
-        });
-        if let Some(hint) = &self.hint {
-            document["hint"] = hint.as_str().into();
+    fn document(&self) -> Problem<'_> {
+        Problem {
+            code: self.code,
+            detail: &self.detail,
+            hint: self.hint.as_deref(),
+            status: self.status.as_u16(),
+            title: self.status.canonical_reason(),
+            kind: format!("urn:althing:problem:{}", self.code),
         }
-        document
     }
+}
+
+/// A problem document (RFC 9457).
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Problem<'a> {
+    /// The stable code.
+    code: &'static str,
+    /// What went wrong, for people.
+    detail: &'a str,
+    /// What to do about it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hint: Option<&'a str>,
+    /// The HTTP status.
+    status: u16,
+    /// The name of the HTTP status.
+    title: Option<&'static str>,
+    /// The code as a URN.
+    #[serde(rename = "type")]
+    kind: String,
 }
 
 impl IntoResponse for HttpError {

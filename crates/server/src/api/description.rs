@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 
 use crate::api::schemas::{self, Derive};
 use crate::auth::access::TokenScope;
+use crate::error::Problem;
 use crate::http::methods::{self, Responding};
 use crate::service::Service;
 use althing_views::View;
@@ -436,8 +437,7 @@ pub(crate) fn describe(endpoints: &[Endpoint]) -> Value {
         paths[endpoint.path][endpoint.method] = endpoint.describe(&mut generator);
     }
 
-    let problem =
-        object("type:string title:string? status:integer code:string detail:string hint:string?");
+    let problem = Problem::json_schema(&mut generator);
     json!({
         "openapi": "3.1.0",
         "info": {
