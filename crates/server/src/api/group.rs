@@ -272,7 +272,8 @@ pub(crate) async fn ledger(asker: Asker, mut parameters: Parameters) -> Answer {
 pub(crate) async fn policy(asker: Asker, mut parameters: Parameters) -> Answer {
     let moment = take_moment(&asker, &mut parameters).await?;
     parameters.end()?;
-    Ok(Json(json("althing.policy/1", &moment.settled().policy)))
+    let policy = serde_json::json!({"requirements": moment.settled().policy});
+    Ok(Json(json("althing.policy/1", &policy)))
 }
 
 /// Answers with the proposals.

@@ -1,7 +1,7 @@
 //! Decisions from the first word to the grant, through the service and beside it.
 
 use althing::testing::actions;
-use althing::{Command, Decision, ProposalId};
+use althing::{Action, Command, Decision, ProposalId};
 use althing_server::TokenScope;
 use serde_json::{Value, json};
 
@@ -119,4 +119,20 @@ fn of_several_statements_each_is_taken_as_if_it_had_come_alone() {
         "{problem}"
     );
     assert_eq!(server.get(CHECK)["allowed"], true);
+}
+
+#[test]
+fn the_policy_route_lists_the_requirements_in_force() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "");
+    assert_eq!(server.get("/v1/policy")["requirements"], json!([]));
+
+    let requirements = json!([{"name": "all", "kinds": ["authorize-model"], "approvers": 3}]);
+    let policy = serde_json::from_value(requirements.clone()).unwrap();
+    let vote = group.open(Action::UpdatePolicy { policy });
+    for member in 0..3 {
+        let ballot = group.ballot(member, vote, Decision::Approve);
+        group.ledger.submit(ballot).unwrap();
+    }
+    assert_eq!(server.get("/v1/policy")["requirements"], requirements);
 }
