@@ -44,7 +44,11 @@ def send_or_keep(target: str, line: str, problem: Exception | None = None, queue
             return record_hash
         except (Unreachable, Refused) as error:
             problem = error
-    _keep_for_later(target, line, queue)
+
+    try:
+        _keep_for_later(target, line, queue)
+    except OSError as error:
+        raise OSError(error.errno, _lost(problem, error)) from error
     log.warning("A record was spooled to disk: %s", problem)
     return None
 
@@ -57,8 +61,12 @@ def send_or_keep_and_raise(target: str, line: str) -> str | None:
         try:
             _keep_for_later(target, line, "waiting")
         except OSError as error:
-            raise type(problem)(f"{problem}; the record is lost, because it can't be saved either: {error}") from error
+            raise type(problem)(_lost(problem, error)) from error
         raise type(problem)(f"{problem}; the record waits in {spool_directory()}") from problem
+
+
+def _lost(problem: Exception, error: OSError) -> str:
+    return f"{problem}; the record is lost, because it can't be saved either: {error}"
 
 
 def _keep_for_later(target: str, line: str, queue: str) -> None:

@@ -216,12 +216,13 @@ def test_a_record_that_does_not_fit_on_the_ledgers_disk_is_raised_counted_and_de
     assert len(ledger.records("--request", "large")) == 1
 
 
-def test_a_record_that_cannot_be_spooled_either_is_reported_as_lost(machine, monkeypatch):
+@pytest.mark.parametrize("on_failure", ["raise", "spool"])
+def test_a_record_that_cannot_be_spooled_either_is_reported_as_lost(machine, monkeypatch, on_failure):
     althing.init_ledger("althing-ledger", model="forest")
     Path(".local/state/althing/spool").touch()
     monkeypatch.setattr(_spool, "ask", lambda *_: (_ for _ in ()).throw(althing.Unreachable("down")))
     with pytest.raises(althing.NotRecorded, match="down; the record is lost") as caught:
-        althing.audited("forest", on_failure="raise")(lambda: 0.93)()
+        althing.audited("forest", on_failure=on_failure)(lambda: 0.93)()
 
     # That is how a worker's exception reaches its parent.
     copy = pickle.loads(pickle.dumps(caught.value))
