@@ -327,7 +327,8 @@ impl Service {
         Situation::now(&self.node, authorizer).with_cache(&self.record_cache)
     }
 
-    /// The situation for pages and mail, which warn about software only if some is connected. This reads files.
+    /// The `Situation` that pages and mail are rendered from. It leaves out warnings about software unless the records
+    /// or a token with the `check` scope suggest that some software is connected. This reads files.
     pub(crate) fn board_situation<'a>(&'a self, authorizer: &'a Authorizer) -> Situation<'a> {
         let situation = self.situation(authorizer);
         // Software that only checks leaves no records, so its token is the only sign of it.

@@ -529,7 +529,7 @@ impl ProposalForm {
         Self::with(ProposalKind::UpdatePolicy, [("policy", policy)])
     }
 
-    /// The admission of a claim's holder, or the replacement of their key if they are a member.
+    /// A form that admits the holder of a key claim as a member, or replaces their key if they already are one.
     #[must_use]
     pub fn admit(state: &State, claim: &ClaimedKey) -> Self {
         let (kind, title) = match state.members.get(claim.keys.node) {

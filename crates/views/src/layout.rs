@@ -51,7 +51,7 @@ pub use table::{Column, Table, fields};
 pub use text::Text;
 pub use times::{duration, log_time, time};
 
-/// The width in a pipe, and the most that is used of a terminal.
+/// The line width when output goes to a pipe, and the maximum line width on a terminal.
 pub const FULL_WIDTH: usize = 100;
 
 /// Below this, indented text would have no room left.

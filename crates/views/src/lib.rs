@@ -60,7 +60,7 @@ pub use settled::SettledState;
 /// `state` is the one that the plan was made from, such as `Node::signing_state(plan.at)` in `althing-hosting`.
 #[must_use]
 pub fn plan_text(plan: &Plan, state: &State) -> String {
-    // The terms are about today, however long ago the last entry was.
+    // Describe the plan as of the time when it was made, because the state's last entry may be much older.
     let mut state = state.clone();
     state.now = state.now.max(plan.at);
 

@@ -117,7 +117,7 @@ impl Listener {
                 tracing::warn!(%error, "the status can't tell that this server is running");
             });
 
-        // It first catches up, which waits for the network.
+        // Starting the follower first catches up with the group, which blocks on the network.
         let follower = tokio::task::block_in_place(|| {
             let warn = |trouble: &str| tracing::warn!(trouble, "replication needs attention");
             service.node.follow_with(warn)
@@ -167,11 +167,12 @@ impl Listener {
         }
         drop(besides);
 
-        // Denials are records too, and a replica needs its follower to see the anchor recorded.
+        // Flush the denials first, so that the anchor covers them. Stop the follower only afterwards, because a replica
+        // needs it to learn that the host has recorded the anchor.
         service.denials.flush();
         anchors::at_shutdown(&service, grace.max(MIN_ANCHOR_TIME)).await;
         drop(follower);
-        // A thread that is still signing when the process exits can abort it.
+        // Wait for the watcher, because a thread that is still signing during exit can make the process abort.
         let _ = watcher.join();
         service.denials.flush();
         service.ledger.close();

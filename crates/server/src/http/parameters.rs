@@ -54,7 +54,7 @@ impl Parameters {
         self.0.iter().map(|(name, _)| name.as_str())
     }
 
-    /// Takes all that are left.
+    /// Removes and returns all parameters that have not been taken yet.
     pub(crate) fn rest(&mut self) -> Vec<(String, String)> {
         std::mem::take(&mut self.0)
     }

@@ -15,7 +15,7 @@ use althing::storage::LedgerFiles;
 use althing::{Checkpoint, LedgerId};
 use althing_views::pages::board::copy::{DOES_NOT_PROVE, PROVES};
 
-/// The archive is built in memory.
+/// The size limit for the download, because the archive is built in memory.
 const MAX_BYTES: u64 = 128 << 20;
 
 pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {

@@ -40,7 +40,8 @@ impl Checked {
     fn of(asker: &Asker, state: &SettledState<'_>, draft: &Draft, member: Option<NodeId>) -> Self {
         let plans = Plans::of(&asker.service.node);
         let proposals = draft.unsigned(state);
-        // Only an import is large enough to use up the signatures that a member needs in an incident.
+        // A member can sign only so many statements a day, and needs some in reserve for an incident. Only an import
+        // has enough proposals to use them up, so a draft with one proposal is exempt from the allowance.
         let allowance = match proposals.len() {
             1 => 1,
             _ => daily_allowance(state, member, state.at),
@@ -78,7 +79,7 @@ pub(super) fn waiting(source: &PageSource<'_>) -> Vec<Markup> {
     let drafts = match Drafts::new(&source.asker.service.dir, &source.state, source.state.at).list()
     {
         Ok(drafts) => drafts,
-        // Today must still show what is frozen.
+        // Report the problem in place of the drafts instead of failing, so that *Today* still shows what is frozen.
         Err(problem) => {
             return vec![markup::unreadable(&problem.detail)];
         }

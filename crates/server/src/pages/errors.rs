@@ -55,7 +55,7 @@ fn page(board: &Board, problem: &HttpError, path: &str, is_read: bool) -> Respon
         Some(words) => (words, None),
         None => (problem.detail.as_str(), problem.hint_for_people()),
     };
-    // Sending a form twice could sign twice, so only a read is offered again.
+    // Offer a retry link only for a GET request, because posting a form again could sign a statement twice.
     let may_pass =
         problem.status.is_server_error() || problem.status == StatusCode::TOO_MANY_REQUESTS;
     let mut page = ProblemPage::new(problem.status.as_u16(), problem.code, detail, hint);
@@ -65,7 +65,7 @@ fn page(board: &Board, problem: &HttpError, path: &str, is_read: bool) -> Respon
     named(board, page.title(), &page.body())
 }
 
-/// What a person reads in place of a message about routes, methods and bodies.
+/// Plain wording for the error page, in place of a technical message about routes, methods or request bodies.
 fn plain_words(code: &str) -> Option<&'static str> {
     Some(match code {
         "request.unknown-path" => {

@@ -81,7 +81,8 @@ impl Choice {
             .map_err(|problem| HttpError::bad_request("inventory.rows", problem))
     }
 
-    /// The rows that are still as they were previewed. Nothing else may be signed, even if the day has changed.
+    /// Plans the import again, and keeps only the rows whose token is among the preview's `tokens`. So a row that has
+    /// changed since the preview is never signed, even if only the passing of a day changed it.
     fn previewed(
         &self,
         authorizer: &Authorizer,

@@ -109,7 +109,8 @@ fn founders_salt(service: &Service) -> Result<Option<String>, HttpError> {
         .filter(|nonce| nonce.starts_with(SALT_PREFIX)))
 }
 
-/// Verifies a passkey's assertion, and returns the server's half of that passkey's key.
+/// Verifies a passkey's assertion, and returns the secret that the server stores for that passkey. The member's voting
+/// key is derived from both the passkey and this secret.
 pub(super) fn release(
     dir: &Path,
     url: &PublicUrl,

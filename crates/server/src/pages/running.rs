@@ -48,7 +48,8 @@ pub(super) fn of(source: &PageSource<'_>, vote: &ProposalState) -> Result<StopPa
     let confirmed = EnforcementPoints::of(&source.asker.service.node)
         .known_stops(source.authorizer, &[vote.id].into());
 
-    // Reloading would clear the form for a switch-off, so it happens only while a process may be ending.
+    // The page reloads itself while confirmations are missing. A reload would clear the form for confirming a manual
+    // switch-off, so a page with that form reloads only if a member has reported running processes.
     let is_awaited = |stop: &ConfirmedStop| {
         stop.members.needs_attention() && (by_hand.is_empty() || met_running_work(&stop.members))
     };

@@ -113,7 +113,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         }
     });
 
-    // The card already says what its own vote is waiting for.
+    // Skip the open vote's own pending stop while it is collecting approvals, because the vote's card shows that.
     let mut news = source.pending_stops.iter().filter(|stop| {
         stop.progress.state != StopState::Collecting
             || open.is_none_or(|open| open.id != stop.progress.proposal)

@@ -179,7 +179,7 @@ fn named_use(
 
 fn has_stopped(source: &PageSource<'_>, stop: &ConfirmedStop, own: &Use) -> bool {
     let Some(vote) = source.state.proposals.get(stop.proposal) else {
-        // The host has yet to record it, so it may be about any use.
+        // The stop's proposal is not in the ledger yet, so which uses it covers is unknown. Assume it covers this one.
         return true;
     };
     let stopped = StoppedUse::all(&source.state, &source.names, vote, Some(&own.subject));

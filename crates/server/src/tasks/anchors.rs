@@ -45,8 +45,8 @@ fn is_due(facts: Facts) -> bool {
         let last = facts.last_anchor;
         last.is_none_or(|last| last.saturating_add(period) <= facts.now)
     };
-    // Each anchor reveals a record count. An operator who sets a long interval wants few of those, so restarts must not
-    // add any.
+    // Each anchor reveals how many records there are. An operator who sets an interval of more than a day wants to
+    // reveal that rarely, so a shutdown alone then causes no anchor.
     let is_closing = facts.is_shutdown && facts.interval <= Seconds::DAY;
     let is_wanted =
         has_passed(facts.interval) || is_closing || facts.last_confirmation >= facts.last_anchor;

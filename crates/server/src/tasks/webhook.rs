@@ -156,7 +156,9 @@ impl Webhook {
             Some(term) if term != view.state.term => {
                 Some(last_of_term(service, &view, term)?.min(shared.unwrap_or(seq)))
             }
-            // A restored host may still get the entry back.
+            // Don't rewind if the cursor has no hash to compare, or if the ledger is only shorter than the cursor and
+            // is not known to have diverged: a host that was restored from a backup may still recover the missing
+            // entries.
             _ if is_here.is_none() || seq > view.head.seq && shared.is_none() => None,
             _ => Some(shared.filter(|shared| *shared < seq).unwrap_or(0)),
         };
@@ -170,7 +172,8 @@ impl Webhook {
         while taken.entry < view.head.seq {
             let entry = history::entry(&service.files, taken.entry + 1)?;
             let mut id = format!("{}-{}", view.state.ledger, entry.seq);
-            // After a failover a number can mean another entry, and receivers drop ids that they have seen.
+            // After a failover or a rewind, an entry number can be reused for a different entry. Receivers drop ids
+            // that they have seen, so add the entry's hash to the id.
             if view.state.term > 0 || taken.was_rewound {
                 id = format!("{id}-{}", entry.hash.short());
             }

@@ -135,7 +135,7 @@ impl ProposalForm {
         form
     }
 
-    /// The latest approval of the use that the form names, unless the form says itself what it replaces.
+    /// The latest approval of the use that the form names; `None` if the form's `replaces` field is filled in.
     fn latest_approval<'a>(
         &self,
         state: &'a State,

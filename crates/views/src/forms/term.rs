@@ -43,7 +43,8 @@ impl ProposalForm {
             (Some(Term::For(length)), _) => Ok((Some(length.nominal()), until)),
             (Some(Term::Until(end)), None) => Ok((None, Some(end))),
             (Some(Term::Until(end)), Some(until)) if end <= until => Ok((None, Some(end))),
-            // A review fills in "Until", where it is easily overlooked.
+            // A review form prefills "Until", which is easy to overlook under "More terms". Report the conflict rather
+            // than end the approval earlier than the user typed.
             (Some(_), Some(until)) => {
                 let problem = format!(
                     "“Until”, under “More terms”, ends it earlier, on {}; clear one of the two",

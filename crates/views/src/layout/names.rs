@@ -104,17 +104,19 @@ pub fn limits(scope: &Scope) -> String {
     }))
 }
 
-/// The folders or files that a scope allows: `d1992f76`. A layout belongs to its digest, and is left out.
+/// The short content digests of the folders or files that a scope allows, such as `d1992f76`. The scope's layout values
+/// (`layout:...`), which also pin the file names for one of those digests, are not shown.
 pub fn files(scope: &Scope) -> String {
     let digests = scope.artifact_digests();
     if digests.is_empty() && scope.dimensions().any(|(key, _)| key.as_str() == ARTIFACT) {
-        // Layouts without a digest match no files, so this must not read as unlimited.
+        // The scope limits `artifact` but lists no content digest, so no files match. An empty string would read as
+        // "any files".
         return "none".to_owned();
     }
     Vec::from_iter(digests.into_iter().map(digest)).join(" or ")
 }
 
-/// What a check states, in the form of a [`scope`].
+/// The context that a check supplies, formatted like a [`scope`].
 pub fn context(context: &Context) -> String {
     let mut stated = Vec::new();
     let mut files = String::new();

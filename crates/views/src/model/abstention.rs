@@ -1,5 +1,5 @@
-//! Whether the reason for an abstention is meant for the use's owner. It may be a conflict of interest, so by default
-//! it is not.
+//! Whether the reason for an abstention is meant for the use's owner. By default it is not, because the reason may
+//! disclose a member's conflict of interest.
 //!
 //! A member opts in with a prefix on the signed reason. So only that member can make the choice, every server sees it,
 //! and colleagues can read it on any release.

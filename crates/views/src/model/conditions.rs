@@ -82,7 +82,8 @@ pub(crate) fn conditions_with(
         return stated;
     }
 
-    // Deriving a use's past is slow, and a use without this fact today never had it.
+    // Reconstructing a use's earlier facts is slow, so skip it if the use's `conditions` are empty today. A later
+    // proposal can overwrite a fact but never empty it, so they were always empty.
     let own = index.use_of(action, parameters, vote);
     if own.is_none_or(|own| own.facts.conditions.is_empty()) {
         return String::new();

@@ -19,7 +19,7 @@ pub(crate) struct Settlement {
 }
 
 impl Settlement {
-    /// A vote's defeat, or else its end. `None` while it can still go either way.
+    /// When the vote became unable to pass, or otherwise when it ended. `None` while it is open and not defeated.
     pub(crate) fn of(state: &State, vote: &ProposalState) -> Option<Self> {
         Self::of_defeat(state, vote).or_else(|| {
             let end = vote.ended.as_ref()?;
@@ -57,7 +57,7 @@ impl Settlement {
         // Fewer rejections can defeat an open vote if the members or the rules have changed since it opened.
         let (cast, _) = decisive.or(rejections.last().filter(|_| vote.ended.is_none()))?;
 
-        // A voter's clock dates the ballot.
+        // The ballot's time comes from the voter's clock, which may be wrong, so clamp it to the voting period.
         let cast_at = cast.ballot.content().cast_at;
         Some(Self {
             at: cast_at.max(vote.opened_at).min(vote.deadline),
@@ -80,7 +80,7 @@ pub(crate) fn correction<'a>(
 ) -> Option<&'a ProposalState> {
     let (_, terms) = lost.content.action.grants()?;
     let defeat = Settlement::of_defeat(state, lost)?;
-    // A failed review is a verdict on the use, whatever follows it.
+    // A failed review rejects the use itself, so no later proposal counts as a corrected version of it.
     if has_failed(state, lost) {
         return None;
     }

@@ -179,7 +179,7 @@ impl<'a> System<'a> {
             Outcome::Lapsed => Status::Lapsed,
             _ => Status::Rejected,
         };
-        // Of rejected and lapsed votes, the latest counts.
+        // Rejected and lapsed votes rank equally here, so the later vote determines the row's status.
         let outranks = status.for_programs() <= self.status.for_programs();
         if outranks || status == Status::Pending {
             self.proposed = SystemFacts::of(&proposal.content.parameters);

@@ -76,7 +76,8 @@ impl Topic {
         self.words().1
     }
 
-    /// Whether a system is stopped, or runs although the group had doubts.
+    /// Whether the topic is one of the most urgent: a freeze, a revocation that has not passed, a vote that would undo
+    /// a decision, or a failed review.
     pub fn is_alarm(self) -> bool {
         self <= Self::ReviewFailed
     }

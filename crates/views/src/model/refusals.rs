@@ -46,7 +46,7 @@ pub enum Remedy {
     Rejected,
     Blocked,
     Frozen,
-    /// A stop that the ledger does not show denies it.
+    /// The request is denied by a pending freeze or revocation, which the ledger has not recorded yet.
     Stopped,
     NotYetValid,
     /// No suggestion: the subject is an agent or has had a grant, the context can't be written as a scope, or the

@@ -22,7 +22,8 @@ pub fn term(state: &State, mut id: GrantId) -> Option<Seconds> {
             return Some(term);
         }
 
-        // A change of facts or a review keeps the end, and with it the term. Only earlier grants can be replaced.
+        // A change of facts or a review replaces a grant but keeps its expiry, so use the replaced grant's term. The
+        // loop ends, because a grant can replace only earlier grants.
         let has_same_end = |old: &&GrantId| {
             state
                 .grants

@@ -111,8 +111,8 @@ fn is_limit(state: &State, proposal: &ProposalState) -> bool {
         || adds_condition(&earlier.conditions, &proposed.conditions)
 }
 
-/// Whether a proposal is a review that would let a system go on as it is. Members may reject a limit because the
-/// system is fine, so only the rejection of this kind is a failed review.
+/// Whether a proposal is a review that would let a system continue without new limits. Only the rejection of such a
+/// proposal is a failed review, because members may reject new limits simply because the system is fine as it is.
 pub(crate) fn would_continue(state: &State, proposal: &ProposalState) -> bool {
     is_review(state, proposal) && !is_limit(state, proposal)
 }
@@ -160,8 +160,8 @@ pub(crate) fn last_failure<'a>(
     None
 }
 
-/// The other approvals of a use that a limit replaces too. Grants add up, so any that overlaps the limited one would
-/// undo the limit.
+/// The use's other approvals whose scopes overlap that of `grant`. A review that narrows `grant` must replace these
+/// too, because they would otherwise still allow what the review removes.
 pub(crate) fn overlapping(state: &State, of: &Use, grant: GrantId, now: Timestamp) -> Vec<GrantId> {
     let mut found = of.approvals(state, now);
     found.retain(|id| *id != grant);

@@ -1,4 +1,4 @@
-//! The library's standings, in the categories that lists and charts show. Nothing is decided here.
+//! Maps the library's `GrantStanding` to the statuses that lists and charts show. Nothing is decided here.
 
 use super::system_uses::was_live;
 use althing::authorization::{DenialCause, GrantStanding, LocalDenial, Permission, Standings};
@@ -63,7 +63,8 @@ pub(crate) const KINDS: [GrantKind; 2] = [GrantKind::Model, GrantKind::Agent];
 /// The scope key of a model's weights.
 pub(crate) const ARTIFACT: &str = "artifact";
 
-/// Whether `wide` allows everything that `narrow` does. A scope without weights denies a check that names any.
+/// Whether `wide` allows everything that `narrow` does. Both or neither must list model weights (`artifact`), because a
+/// scope that lists none denies any check that supplies a digest of weights.
 pub(crate) fn covers(wide: &Scope, narrow: &Scope) -> bool {
     let names_weights = |scope: &Scope| scope.dimensions().any(|(key, _)| key.as_str() == ARTIFACT);
     narrow.is_within(wide) && names_weights(wide) == names_weights(narrow)

@@ -60,7 +60,7 @@ pub fn subject_for(name: &str, kind: GrantKind) -> Result<Subject, String> {
     })
 }
 
-/// The name without the prefix that bare names get.
+/// A subject's id without its `urn:model:` or `urn:agent:` prefix.
 pub fn short_name(id: &str) -> &str {
     let bare = id.strip_prefix("urn:model:");
     bare.or_else(|| id.strip_prefix("urn:agent:")).unwrap_or(id)

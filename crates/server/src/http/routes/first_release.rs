@@ -23,7 +23,7 @@ use althing_views::proposals::ProposalView;
 
 const MAX_PREDICTIONS: usize = 1000;
 
-/// Opened by the first prediction.
+/// The prediction log; `None` until the first request that logs a prediction opens it.
 type SharedLog = Arc<Mutex<Option<PredictionLog>>>;
 
 pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {

@@ -51,7 +51,7 @@ pub(super) struct Recipient {
     pub(super) gets_alerts: bool,
 }
 
-/// Where an item stands in a letter and its subject line.
+/// An item's priority, which determines its position in a letter and how the subject line mentions it.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Rank {
     Urgent,
@@ -140,7 +140,7 @@ impl Letter {
             .iter_mut()
             .find(|(known, _)| *known == heading)
         {
-            // An owner can be on record for two proposals of one use.
+            // Skip a duplicate item, which arises if the owner is the contact for two proposals about the same use.
             Some((_, items)) if is_for_owner && items.iter().any(|(_, it)| *it == text) => {}
             Some((_, items)) => items.push((rank, text)),
             None => self.sections.push((heading, vec![(rank, text)])),
@@ -227,7 +227,8 @@ impl News<'_> {
                 Topic::Objection if is_own(notice) => "A colleague objects to what you approved",
                 topic => topic.heading(),
             };
-            // A card has all of a vote's objections, so one is enough.
+            // Add one item per topic and proposal. For example, the text for one objection lists all of that vote's
+            // objections.
             if shown.insert((notice.topic, notice.proposal_id)) {
                 let alarm = self.alarm(notice);
                 let rank = Rank::of(alarm.is_some(), notice.topic == Topic::ReviewDue);

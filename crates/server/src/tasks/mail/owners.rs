@@ -1,4 +1,5 @@
-//! Mail to the owners of uses. None is sent before a member has signed, so a link can't be used to mail strangers.
+//! Mail to the owners of uses. An owner gets mail only after a member has signed the proposal, so that someone with a
+//! team's request link can't make the server mail arbitrary addresses.
 
 use std::collections::BTreeMap;
 
