@@ -33,9 +33,10 @@ use althing_views::model::switch_off::sign_in_use;
 use althing_views::text::{escaped, plural};
 use althing_views::wording::words::shortened;
 
-/// Daily statements that an import leaves unused, so that the member can still act in an incident.
+/// How much of a member's daily limit of signed statements an import leaves unused, so that the member can still act in
+/// an incident.
 const RESERVE: u32 = 20;
-/// A member's daily statements, for an import whose signer is not known yet.
+/// The daily limit of signed statements to assume while the import's signer is not known yet.
 const DAILY_STATEMENTS: u32 = 100;
 
 /// How many proposals an import may make today, if `member` signs them.
@@ -332,7 +333,9 @@ impl ImportPlan {
         ]
     }
 
-    /// What to know before signing. Under an unknown heading such as "Type", agents would silently become models.
+    /// The notice to show before signing: what the proposals would do, and which columns were read or ignored. The
+    /// columns matter because if one with an unknown heading, such as "Type", is ignored, agents are imported as
+    /// models.
     pub fn notice(&self, terms: &ImportTerms, may_have_software: bool) -> String {
         let changes = [Change::New, Change::Again, Change::Facts, Change::Retired].into_iter();
         let present = changes.filter(|change| self.has(*change));

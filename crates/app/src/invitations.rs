@@ -173,7 +173,8 @@ impl<'a> Invitations<'a> {
         }
     }
 
-    /// Accepted invitations never expire: they also say which members belong to this server.
+    /// Lists the invitations, without those that expired unused. Accepted invitations never expire, because they also
+    /// record which members belong to this server.
     pub fn list(&self) -> Result<Vec<Invitation>, InvitationError> {
         Ok(self.content()?.invitations)
     }

@@ -27,7 +27,7 @@ pub struct MailFailure {
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MailLog {
-    /// `None` until every listed address has had its first mail.
+    /// The keys of the items that every listed address has been sent. `None` until each has had its first mail.
     sent_to_all: Option<BTreeSet<String>>,
     /// The listed addresses that have been sent more than the others.
     ahead: BTreeMap<String, BTreeSet<String>>,

@@ -1,4 +1,5 @@
-//! A side file of the board, in one ledger directory.
+//! Reads, writes and locks a file that is kept in the ledger directory but is not part of the ledger, such as the
+//! invitations or the passkeys.
 
 use std::io;
 use std::path::{Path, PathBuf};

@@ -63,7 +63,7 @@ impl<'a> Situation<'a> {
         }
     }
 
-    /// Uses the names that people type.
+    /// Words names and sentences for a terminal instead of a web page.
     #[must_use]
     pub fn for_terminal(mut self) -> Self {
         self.names = self.names.for_terminal();

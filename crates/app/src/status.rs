@@ -188,7 +188,8 @@ impl<'a> Status<'a> {
         self.pending_stops.iter().any(|stop| stop.is_ahead_of(vote))
     }
 
-    /// Whether the unrecorded statements are merely waiting. Otherwise the host has answered and left them out.
+    /// Whether signed statements that are not in the ledger are only waiting to be delivered or recorded. If false, the
+    /// host has answered and left them out.
     fn is_keeping(&self) -> bool {
         self.is_out_of_touch
             || self.health.problem().is_some()

@@ -11,13 +11,15 @@ use althing_hosting::internal::{ConfirmedStop, EnforcementPoints};
 use althing_views::model::facts::SYSTEM;
 use althing_views::model::switch_off::StoppedUse;
 
-/// Whether any proposal has described a system, as a board's do.
+/// Whether the group keeps an inventory, which means that some proposal has a `SYSTEM` parameter describing a system. A
+/// review board's proposals have one.
 fn keeps_inventory(state: &State) -> bool {
     state.proposals.with_parameter(SYSTEM).next().is_some()
 }
 
 impl Situation<'_> {
-    /// For each use, the latest ending that is in force but not known to be enforced. `only` selects one subject.
+    /// The uses that the group has stopped, but that are not known to be switched off. Each is listed once, with the
+    /// latest reason that still applies, such as a revocation or an expiry. `only` selects one subject.
     pub fn unenforced(&self, only: Option<&Subject>) -> Vec<StoppedUse> {
         self.keep_unenforced(StoppedUse::in_force(&self.state, &self.names, only))
     }
@@ -102,8 +104,9 @@ impl Situation<'_> {
         unenforced.collect()
     }
 
-    /// Whether models may run under wrappers at another member, because one of its installations has enrolled or
-    /// reported. Members don't share their records, and without an inventory nothing suggests a vendor's product.
+    /// Whether another member may be enforcing the stop with its own wrappers, because one of its installations has
+    /// enrolled or reported. That would not show here, since members don't share their records. Always false for a
+    /// group with an inventory, whose systems may be vendors' products that no wrapper controls.
     fn may_run_unseen(&self, stop: ProposalId) -> bool {
         if keeps_inventory(&self.state) {
             return false;

@@ -21,7 +21,8 @@ pub struct WebhookCursor {
     pub term: Option<u64>,
     /// The entry's hash. Absent in files from earlier releases.
     pub hash: Option<Digest>,
-    /// True once a history was replaced within a term.
+    /// True once delivered entries were replaced without a change of term. From then on, an entry's delivery id
+    /// includes its hash, so that the receiver does not drop a replacement as a duplicate.
     #[serde(default)]
     pub was_rewound: bool,
     /// The keys of the current notices. Absent in files from earlier releases.

@@ -38,7 +38,7 @@ fn stop_latency(fault: &str, signal: Option<&str>) -> Outcome {
     let dir = new_dir()?;
     let nodes = start(dir.path(), signal.is_none())?;
     let at = |node: usize, line: &str| command(&dir.path().join(format!("node{node}")), line);
-    // A node may not have decided the last height yet.
+    // Retry the vote, because this node may not have committed the block with the proposal yet.
     let approve = |node, id: &str| until(|| output(&mut at(node, &format!("vote {id} approve"))?));
 
     let propose = |action: String| -> Outcome<String> {
@@ -62,7 +62,8 @@ fn stop_latency(fault: &str, signal: Option<&str>) -> Outcome {
         output(Command::new("kill").args([signal, &node.0.id().to_string()]))?;
     }
 
-    // Each deciding vote is one height, so the fourth node is the first proposer of every fourth.
+    // Each deciding vote takes one consensus height, and the nodes take turns to propose. The fourth node is therefore
+    // the first proposer for one vote in four.
     let (mut stopped, mut recorded) = (Vec::new(), Vec::new());
     for (model, id) in revocations.iter().enumerate() {
         let wrappers = (0..WRAPPERS).map(|_| wrapper(&dir.path().join("node1"), None, model));

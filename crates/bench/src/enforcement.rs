@@ -101,7 +101,7 @@ impl Running {
     }
 }
 
-/// Starts a server whose next argument is its address.
+/// Appends a free address to `command` as its last argument, starts the server, and waits until it listens.
 pub fn listening(command: &mut Command) -> Outcome<(Running, SocketAddr)> {
     let address = TcpListener::bind("127.0.0.1:0")?.local_addr()?;
     let mut server = Running::start(command.arg(address.to_string()))?;

@@ -14,7 +14,8 @@ use crate::program::{command, peak_memory, with_grant};
 use crate::{Outcome, compare, output, pages, records, served, timed};
 use fixture::{Dimension, Fixture, per_check, question};
 
-/// Makes this part open the named ledger and exit, so that its peak memory can be read.
+/// If this environment variable is set, the benchmark only opens the ledger that it names and exits, so that the peak
+/// memory of opening can be measured.
 const OPEN_ONLY: &str = "ALTHING_BENCH_OPEN";
 
 type Measure = fn(&mut Fixture) -> Outcome<f64>;

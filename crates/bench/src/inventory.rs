@@ -28,7 +28,8 @@ const ONE_STATUS: &str = "status urn:model:2";
 /// A board's ledger, and the build of the program that reads it.
 struct Installed {
     dir: TempDir,
-    /// The time of the last entry, at which the votes of 30 days are still recent.
+    /// The time of the last entry. Commands run at this time, so that the votes of the 30 days before it count as
+    /// recent.
     now: Timestamp,
     /// `None` for this build.
     build: Option<PathBuf>,
@@ -92,7 +93,8 @@ pub fn show() -> Outcome {
     status_among_other_systems()
 }
 
-/// Every `status` also confirms the stops of the last 30 days. These groups have none, so only the systems differ.
+/// Times one system's `status` in a large and a small inventory. Neither group has any stops, because `status` also
+/// confirms the stops of the last 30 days, which would distort the comparison.
 fn status_among_other_systems() -> Outcome {
     let few = Installed::new(&approved(FEW_USES)?, None)?;
     let many = Installed::new(&approved(MANY_USES)?, None)?;
@@ -182,7 +184,8 @@ fn board(uses: usize) -> Outcome<TestGroup> {
     for number in 0..uses {
         let model = (number / USES_PER_MODEL).to_string();
         let grant = approve(&mut group, number, &model)?;
-        // Never a model's first use, because the next request would then continue that use.
+        // This never revokes a model's first use. Otherwise the next proposal for that model would continue the revoked
+        // use instead of adding another.
         if number % REVOKED_ONE_IN == REVOKED_ONE_IN - 1 {
             let revocation = RevocationTerms {
                 grant_id: Some(grant),

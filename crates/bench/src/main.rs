@@ -69,7 +69,7 @@ const VOTES: usize = 5 * MEMBERS;
 
 type Outcome<T = ()> = Result<T, Box<dyn Error + Send + Sync>>;
 
-/// A part of the table, by its name.
+/// A benchmark's name, and the function that runs it.
 type Part = (&'static str, fn() -> Outcome);
 
 /// A named workload that returns how many seconds it took.

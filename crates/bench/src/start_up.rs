@@ -25,10 +25,10 @@ use crate::members::{Server, free_address, import_key};
 use crate::program::{self, command, peak_memory, take_cpu_time};
 use crate::{Outcome, compare, new_dir, output, timed};
 
-/// Makes this part open the named directory as a node and exit.
+/// If this environment variable is set, the benchmark only opens the directory that it names as a node, and exits.
 const OPEN_ONLY: &str = "ALTHING_BENCH_NODE";
 
-/// The first member revokes alone, and grants together with the second.
+/// The members' voting weights. The first member can pass a revocation alone, and a grant together with the second.
 const WEIGHTS: [u64; 10] = [100, 1, 1, 1, 1, 1, 1, 1, 1, 1];
 
 /// The entries of a grant, its revocation and a renewal.

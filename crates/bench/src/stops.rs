@@ -80,7 +80,8 @@ impl fmt::Display for Delays {
     }
 }
 
-/// Measures every path, and those among 20 replicas also for the program that the command line names.
+/// Measures every path that a stop can take. If the command line names another build, the measurements with 20 replicas
+/// are repeated for that build.
 pub fn by_path() -> Outcome {
     let among_twenty = with_and_without_host(None, WITH_PEERS.entries)?;
     if let Some(other) = std::env::args_os().nth(2).map(PathBuf::from) {

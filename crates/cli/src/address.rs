@@ -23,7 +23,8 @@ pub fn url<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
     parsed.map_err(|error| error.to_string())
 }
 
-/// Parses an address to listen on. Other host names are refused, since DNS would decide who can connect.
+/// Parses an address to listen on. `localhost` is the only host name accepted, because with any other, DNS would decide
+/// who can connect.
 pub fn listen(text: &str) -> Result<SocketAddr, &'static str> {
     let address = match text.trim().strip_prefix("localhost:") {
         Some(port) => format!("127.0.0.1:{port}").parse(),

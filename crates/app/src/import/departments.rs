@@ -20,7 +20,7 @@ pub(super) struct Departments(BTreeMap<String, Listing>);
 struct Listing {
     /// The subject as the first row spells it.
     subject: Subject,
-    /// The owners under each name.
+    /// The owners that the rows list, keyed by the system's name. Both are slugs.
     owners: BTreeMap<String, BTreeSet<String>>,
     /// The names and owners of the rows that are in use. A retired row next to a current one is history, not a second
     /// use.
@@ -54,7 +54,8 @@ impl Departments {
             return row;
         };
         let uses = history.known.uses(row.kind, &row.subject);
-        // Earlier imports signed an owner together with the address.
+        // Earlier imports left the mail address in the owner's name. If the ledger has this owner in that form, use the
+        // same text, so that it does not count as a different owner.
         let mut owners = uses.all().iter().map(|known| &known.facts.owner);
         if let Some(owner) = owners.find(|owner| mailbox(owner).label() == row.facts.owner) {
             row.facts.owner.clone_from(owner);

@@ -186,7 +186,8 @@ impl Header {
 
     fn by_own_heading(&self, field: Field) -> Option<Match> {
         field.known_headings().find_map(|usual| {
-            // Under another heading, a common word such as "Team" may be one of several answers.
+            // A common word such as "Team" counts only if it has no group heading above it. Below a group heading, it
+            // may just label one of several answers to a question.
             let is_clear = |it: &Heading| field.is_usual(usual) || it.groups().is_empty();
             Match::among(
                 self.columns(|it| it.is(usual) && is_clear(it) && !it.is_about_someone_else(field)),
@@ -263,7 +264,8 @@ fn fields_in(cells: &[String], mapping: &Mapping) -> BTreeMap<Field, usize> {
     found.collect()
 }
 
-/// Whether the row just above the main row names groups of its columns. A title has one cell, at the start.
+/// Whether a row holds group headings for the columns of the `main` row. It must be directly above that row, and not
+/// look like a title, which is a single cell that starts no further right than the main row.
 fn is_group_row((number, cells): &(u64, Vec<String>), main: &(u64, Vec<String>)) -> bool {
     let start = |cells: &[String]| cells.iter().position(|cell| !cell.is_empty());
     number + 1 == main.0 && (filled(cells) > 1 || start(cells) > start(&main.1))

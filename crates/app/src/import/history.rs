@@ -22,7 +22,7 @@ use althing_views::model::system_uses::{Identity, Use, is_same_name};
 use althing_views::wording::names::{Names, appearance};
 use althing_views::wording::words;
 
-/// The owner of a row that needs no proposal.
+/// For a row that needs no proposal, the approved use or open vote that its owner's mail address belongs to.
 #[derive(Debug)]
 pub enum KnownOwner {
     OfUse(GrantId),
@@ -32,7 +32,7 @@ pub enum KnownOwner {
 
 /// What the import does with a row.
 pub(super) enum Outcome {
-    /// Only a retired use can take several proposals.
+    /// Propose these actions. There is exactly one, except for a retired use, which may need several revocations.
     Propose(Change, Vec<Action>, Vec<FactChange>),
     Known,
     /// The group has not approved the use. Holds the reason and the proposal.
@@ -169,7 +169,8 @@ impl<'a> History<'a> {
         notes.collect()
     }
 
-    /// The rules refuse a grant that would end before its vote does.
+    /// Whether the grant in `action` would still be valid after a vote that opens now has ended. The rules refuse a
+    /// grant that would expire earlier.
     fn outlasts_vote(&self, action: &Action) -> bool {
         let rules = self.state.constitution.rules(&self.state.policy, action);
         let end = action.grants().and_then(|(_, terms)| terms.expires_at);

@@ -164,7 +164,8 @@ impl Row {
             id => subject_of(id, kind),
         };
 
-        // 60 characters fit a title in any script.
+        // A title can be up to 256 bytes. A name that is too long is cut to 60 characters, which fit even at four bytes
+        // each.
         let title = facts
             .name
             .parse()

@@ -77,7 +77,8 @@ impl Stage {
 
     /// Returns a stage if the whole cell is one of its known names.
     pub(super) fn named(cell: &str) -> Option<Self> {
-        // A form's lettered option explains itself after a dash: "c) Deployed – The use case is …".
+        // An answer from a multiple-choice form may have an explanation after a dash, which is dropped: "c) Deployed –
+        // The use case is …".
         let option = cell
             .split_once(" – ")
             .filter(|_| cell.get(1..2) == Some(")"));

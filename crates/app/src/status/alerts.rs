@@ -143,7 +143,7 @@ impl Status<'_> {
         alerts.extend(own.unauthorized.iter().map(Alert::Unauthorized));
         alerts.extend(own.unjudged.iter().map(Alert::Unjudged));
 
-        // The group's business.
+        // Alerts about the group itself, rather than this installation.
         alerts.extend(self.conflicts.iter().map(Alert::Conflict));
         let notices = self.notices.iter().filter(|it| !self.is_moot(it));
         alerts.extend(notices.map(Alert::Notice));

@@ -24,8 +24,8 @@ impl PendingStop {
             return Vec::new();
         }
 
-        // Only this state has the proposals that came from peers while the host was down. A stop is listed even
-        // while the ledger can't be read.
+        // Unlike the ledger's state, the signing state includes the stops that peers proposed while the host was down.
+        // If the ledger can't be read, the stops are still listed, but without their votes.
         let state = node.signing_state(node.ledger().now()).ok();
         let stops = report.pending_stops.iter().map(|progress| Self {
             progress: progress.clone(),

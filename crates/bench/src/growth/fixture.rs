@@ -17,7 +17,8 @@ use tempfile::TempDir;
 
 use crate::{Outcome, new_dir, timed};
 
-/// The first two members decide early; the first and third decide at the deadline.
+/// The members' voting weights. Approvals from the first two members pass a proposal early, while approvals from the
+/// first and third pass it only at the deadline.
 const WEIGHTS: [u64; 8] = [10_000, 10_000, 5_000, 1, 1, 1, 1, 1];
 
 const CHECKS: u32 = 5_000;

@@ -102,7 +102,7 @@ pub fn run(
     }
     disable(session)
         .and_then(|()| back_up(args, is_piped, session, output))
-        // Without an archive, nothing can take this installation's place.
+        // If the backup fails, enable this installation again, because there is no archive to restore elsewhere.
         .inspect_err(|_| local.clear(Fault::Moved))
 }
 

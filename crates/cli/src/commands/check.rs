@@ -256,7 +256,8 @@ pub fn run(
     )?;
     let exit = exit(answer.allowed);
 
-    // The grant that is listed first may differ in its files, even if the answer's own grant does not.
+    // Compare the files whichever part of the context caused the denial: another of the subject's grants may differ in
+    // its files, even if the grant that the answer names does not.
     let mut denial = FilesDenial::default();
     if let Some(artifact) = &artifact
         && !answer.outside.is_empty()
@@ -273,7 +274,7 @@ pub fn run(
     let hint = restated.map(|arguments| hint_to_state(&format!("althing check {arguments}")));
     let mut text = verdict.text(hint.unwrap_or_default());
 
-    // In JSON, a mismatch is always about the answer's own grant.
+    // The JSON output reports a file mismatch only if the grant that the answer names differs in its files.
     if !decision.outside.contains("artifact") {
         denial = FilesDenial::default();
     }
@@ -333,7 +334,8 @@ fn ask_receipt(
     let subject = asked.subject.subject(kind);
 
     let (receipt, _) = receipt::read(file)?;
-    // Having once verified a stranger's receipt must not let that group authorize anything here.
+    // Trust only a group that the user names, or whose ledger has a pinned head here. Merely having verified one of a
+    // group's receipts before must not let that group authorize anything.
     let is_named = asked.group.is_some() || asked.members.is_some();
     if !is_named && session.memory().of_ledger(receipt.ledger())?.is_none() {
         return Err(NoAnswer::NoTrust.into());

@@ -25,7 +25,7 @@ const POLL: Duration = Duration::from_millis(20);
 /// The program with the consensus engine. It is separate because the engine takes longer to build than everything else.
 const PROGRAM: &str = "althing-cluster";
 
-/// Arguments of `cluster`, which are the other program's to read.
+/// Arguments of `cluster`. They are passed on to `althing-cluster`, which parses them.
 #[derive(Debug, Args)]
 pub struct ClusterArgs {
     #[arg(

@@ -140,7 +140,8 @@ struct Printed {
 }
 
 impl Printed {
-    /// The first line of the result. An error or a note follows the plan on standard error.
+    /// The first line of standard output. If there is none, the first line of standard error that starts with "error"
+    /// or "Wrote", which skips the plan that is printed before it.
     fn result(&self) -> &str {
         let is_result = |line: &&str| {
             let plain = strip_str(line).to_string();

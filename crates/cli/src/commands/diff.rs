@@ -268,7 +268,7 @@ pub fn states_table(states: &StateDifferences, a: &str, b: &str) -> Table {
     } = states;
     let mut table = Table::new(["what", "which", a, b].map(Column::wrapped));
 
-    // A proposal's name is its title, which proves nothing about its effect.
+    // Identify a proposal by its id. Its name is only its title, which need not match what the proposal does.
     add_rows(
         &mut table,
         "proposal",

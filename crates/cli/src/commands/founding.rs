@@ -316,7 +316,8 @@ pub fn run(
     match command {
         FoundingCommand::Show(show) => output.show(&FoundingFile::read(&show.file)?.report())?,
         FoundingCommand::Sign(sign) => {
-            // A key that another group has replaced can still be a founder's.
+            // Prefer the key with exactly this name. `key_name` would look the name up as a member of an existing
+            // ledger, where that member may have rotated to another key.
             let name = match sign.signer.as_deref() {
                 Some(name) if session.keys().public(name).is_ok() => name.to_owned(),
                 given => session.key_name(given)?,

@@ -137,7 +137,8 @@ pub fn run(
 ) -> Result<ExitReason, CliError> {
     if init.if_missing {
         if session.upstream().is_some() {
-            // A database without a ledger is not set up yet, and founding reports any other failure.
+            // Ignore errors. If the database has no ledger yet, one is founded below, and any other failure is reported
+            // by that step.
             let _ = session.catch_up();
         }
         if let Some(existing) = super::if_missing::existing(session, None)? {

@@ -232,7 +232,8 @@ pub fn run(
 
 fn ask_for_passphrase(session: &CliSession) -> Result<Zeroizing<String>, CliError> {
     let given = session.passphrase("New passphrase: ")?;
-    // A typo would leave a key that nobody can open. A file is not read twice, because it may be a pipe.
+    // Ask twice, because a typo would leave a key that nobody can unlock. A passphrase file is read only once, because
+    // it may be a pipe.
     if !session.has_passphrase_file()
         && given != session.passphrase("Repeat the new passphrase: ")?
     {

@@ -43,7 +43,7 @@ struct LeasesReport {
     #[serde(skip_serializing_if = "Option::is_none")]
     this_machine: Option<Uuid>,
     machines: Vec<OtherMachine>,
-    /// The machines that sign for themselves.
+    /// The ids of the `machines` that have the member's machine key, and so sign their own confirmations.
     other_installations: Vec<Uuid>,
     confirms: bool,
     cleared: usize,

@@ -94,7 +94,7 @@ pub fn run(
     })?;
 
     if entries.is_empty() {
-        // A misspelt filter looks like an empty history.
+        // Without this note, a misspelt filter would look like an empty history.
         output.note("no entry matches");
     } else if !output.is_json() {
         output.text(&headings())?;

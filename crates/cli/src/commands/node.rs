@@ -105,7 +105,7 @@ fn warn_of_unreached(reach: &Reach, session: &CliSession) {
         return;
     };
     let mut warning = format!("if the host is down, a stop would not reach {members}");
-    // A member whose server has failed is a peer already.
+    // Suggest a server only if some unreached member has none. Those in `problems` have one, but it has failed.
     if reach.not_reached.len() > reach.problems.len() {
         warning += ". If they run models, they need a server: althing serve --url URL";
     }

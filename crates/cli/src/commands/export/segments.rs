@@ -37,7 +37,8 @@ pub(super) fn write(dir: &Path, session: &CliSession, output: &CliOutput) -> Res
     let source = session.reader()?;
     let mut copy = open_copy(dir, OpenOptions::default())?;
 
-    // Marked first, so that an interrupted export can't pass for the host's ledger.
+    // Mark the directory as a copy before writing entries, so that an interrupted export can't be mistaken for the
+    // host's ledger.
     let state = session.view().ok().map(|view| view.state);
     if !session.mark_copy(dir, state.as_deref())? {
         let entries = source.tip().map_or(0, |tip| tip.head.seq);
