@@ -95,7 +95,7 @@ impl<'a> Verdict<'a> {
             Some(state) if decision.local_denial.is_none() && !decision.is_out_of_scope() => {
                 self.group_denial(state)
             }
-            // A server's sentence would give the files as digests and layouts, in full.
+            // Don't use the server's sentence here, because it would print every digest of the files in full.
             None if decision.outside.contains("artifact") && self.files.hint.is_some() => {
                 let stated = layout::context(self.context);
                 format!("{may_not} with {stated}: {}.", self.reason())
@@ -171,7 +171,8 @@ impl<'a> Verdict<'a> {
         format!("grant {grant} {problem}")
     }
 
-    /// If the closest grant only has limits that were not stated: the typed arguments, completed with those limits.
+    /// Returns the user's arguments plus the options that the closest grant needs. `None` unless the check only left
+    /// those values out, rather than contradicting them.
     pub fn restated(
         &self,
         name: &SubjectName,

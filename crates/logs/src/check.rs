@@ -59,8 +59,8 @@ impl Checker {
     pub(crate) fn new(importer: &Importer) -> Result<Self> {
         let (options, now) = (Arc::clone(&importer.options), importer.ledger.now());
         let state = importer.ledger.state().map_err(RecordsError::Ledger)?;
-        // If the authorizer is unhealthy, a file can be imported later. Only judging its calls shows whether they are
-        // affected.
+        // If the authorizer is unhealthy, check the file by judging its calls in a dry run. Only that shows whether the
+        // problem affects them, and a refused file can be imported later.
         if let Ok(authorizer) = importer.ledger.authorizer_or_last()
             && authorizer.health().problem().is_some()
         {

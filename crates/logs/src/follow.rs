@@ -267,7 +267,7 @@ fn await_ancestors(
                 continue;
             }
 
-            // Counting from the last write keeps a restart from waiting again.
+            // Measure the wait from the file's last write, so that a restarted follower does not wait all over again.
             if !modified.elapsed().is_ok_and(|age| age < MAX_WAIT) {
                 break;
             }

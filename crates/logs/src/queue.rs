@@ -15,7 +15,8 @@ use crate::{CHUNK_BYTES, Importer, LogError, Result};
 const MAX_ROWS: u64 = 1_024;
 const WAITING_BYTES: usize = 4 << 20;
 
-/// This many of a file's already recorded rows are matched with their records before the first new row is matched.
+/// How many already recorded rows, just before a file's first new row, are passed to duplicate detection along with the
+/// new rows.
 const RECALLED_ROWS: u64 = 1_024;
 
 struct Submitted {

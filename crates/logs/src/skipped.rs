@@ -27,7 +27,8 @@ impl Importer {
         if new > 0
             && let Some(lock) = positions.lock(&name)?
         {
-            // In this order, a crash counts a row twice rather than never.
+            // Record the rows before saving the count, so that a crash in between counts them twice instead of losing
+            // them.
             self.record_skipped(new)?;
             lock.set(notes.unreadable.to_string())?;
         }

@@ -74,7 +74,8 @@ const METADATA: [&str; 4] = [
     "attributes.traceloop.association.properties.",
     "metadata.",
 ];
-/// The group may know an agent by its process, and not by the name that it shows.
+/// Resource attributes that give an agent another name. The group may know the agent by its process's name or id,
+/// rather than by the name in its spans.
 const AGENT_ALIASES: &[&str] = &[
     "resource.attributes.gen_ai.agent.name",
     "resource.attributes.gen_ai.agent.id",
@@ -178,7 +179,7 @@ pub(crate) struct Span {
     pub(crate) start: Option<Value>,
     pub(crate) request: Option<Value>,
     pub(crate) input: Option<Value>,
-    /// The row in which options look for their fields.
+    /// The span as a JSON row, in which the fields that the import options name are looked up.
     pub(crate) row: Value,
 }
 

@@ -11,7 +11,8 @@ use althing::{Ballot, Decision, NodeId, ProposalKind, ProposalStatus, Signed, Ti
 
 use crate::{Member, Model, Vote};
 
-/// How long after passing a small freeze a member's approval counts toward another one (CON-23).
+/// The cooldown after a member's approval has passed a small freeze (one with at most half of the weight). Until it is
+/// over, that member's approval does not count toward another small freeze (CON-23).
 const BETWEEN_SMALL_FREEZES: Seconds = Seconds::days(30);
 
 /// A member's latest ballot on a proposal.

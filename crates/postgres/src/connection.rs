@@ -184,7 +184,7 @@ impl Drop for Driver {
             self.wait(GOODBYE, task);
         }
         if let Some(runtime) = self.runtime.take() {
-            // Dropping it would wait for a name lookup that hangs.
+            // Dropping the runtime would block until any hung DNS lookup returns.
             runtime.shutdown_background();
         }
     }

@@ -330,7 +330,7 @@ impl Slot {
 
 impl Upstream for PostgresTable {
     fn set_up(&self) -> Result<(), UpstreamError> {
-        // It ends with a commit, which may have to wait for a standby.
+        // Creating the schema ends with a commit, which may have to wait for a standby.
         let limit = self.patience.max(self.address.silence_timeout());
         self.ask(|Connection { client, driver, .. }| {
             driver.run_within(limit, schema::create(client, &self.address.schema))

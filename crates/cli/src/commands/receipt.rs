@@ -527,7 +527,7 @@ impl From<NoAnswer> for CliError {
             NoAnswer::FromTheFuture { .. } => "set this machine's clock",
             NoAnswer::TooOld { .. } => "ask for a newer one, or allow more with --max-age",
         };
-        // The grant may have ended since an old receipt was made, so that exits like a denial from the ledger.
+        // A receipt that is too old gets the same exit code as a denial, because its grant may have ended since.
         let exit = match error {
             NoAnswer::TooOld { .. } => ExitReason::Refused,
             _ => ExitReason::Mismatch,

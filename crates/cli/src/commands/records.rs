@@ -72,7 +72,7 @@ pub enum RecordsCommand {
     },
 }
 
-/// Arguments that say which anchor in the ledger the records are held to.
+/// Arguments that select the anchor in the ledger that the records are verified against.
 #[derive(Debug, Default, Args)]
 pub struct RecordsOwnerArgs {
     /// The member that owns these records. [default: the one whose key is here]

@@ -241,7 +241,8 @@ pub fn sign(
     let mut signer = session.signer(&signing.key_name(session)?)?;
     let node = signing.node(session)?;
     let now = match signing.out {
-        // The host's clock is judged when the file is submitted.
+        // Skip the check of the host's clock for a statement that goes to a file. The clock is checked when the file is
+        // submitted.
         Some(_) if node.is_host() => session.now(),
         _ => node.signing_time()?,
     };

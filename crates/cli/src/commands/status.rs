@@ -45,7 +45,7 @@ pub fn run(
     if status.name.is_none() && !output.is_json() {
         session.leave_trouble_to_report();
     }
-    // The installation's health reports a database that can't be read.
+    // Go on if the database can't be read: the status shows that as part of the installation's health.
     let node = session
         .fetch_database_if_reachable()
         .and_then(|_| session.confirming_node())

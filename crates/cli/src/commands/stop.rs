@@ -238,7 +238,7 @@ pub fn run(
         }
         is_stopped = outcome.stopped;
         let target = outcome.subject.clone();
-        // The stop has been sent, so a ledger that can't be read only makes the text shorter.
+        // The stop has already been sent, so don't fail if the ledger can't be read. The report then has less detail.
         let node = session.unsynced_node().ok();
         let state = node.and_then(|node| Plans::of(node).known_votes(session.now()).ok());
         let text = result(&outcome, stop.revoke, state.as_ref());

@@ -161,7 +161,7 @@ impl Authority {
         } = decision;
         match self {
             Self::Local { node, .. } => {
-                // The denial stands without an explanation.
+                // If the ledger can't be read, the files are still denied, only without a comparison to explain why.
                 let Ok(authorizer) = node.authorizer() else {
                     return FilesDenial::default();
                 };

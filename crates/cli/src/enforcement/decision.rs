@@ -59,7 +59,8 @@ impl Decision {
         self.local_denial.is_none() && self.reason == CheckReason::OutOfScope
     }
 
-    /// The age that freshness limits are compared with. Older servers state only that of the host's signature.
+    /// The age that freshness limits are compared with. Older servers don't report it, so this falls back to the age of
+    /// the host's signature.
     pub fn staleness(&self) -> Option<Seconds> {
         self.staleness_seconds.or(self.host_age_seconds)
     }

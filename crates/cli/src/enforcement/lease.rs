@@ -53,8 +53,8 @@ impl Holder {
     /// Takes a lease on the grant in `decision`. The caller must check again before it starts its work, and must end
     /// that work within `term` if decisions stop arriving.
     ///
-    /// This fails only on a replica that the group would not wait for. Any other failure is a warning, so that
-    /// enforcement works on a full disk.
+    /// This fails only on a replica that is not known to run models, because the group could then confirm a stop
+    /// without waiting for that replica. Any other failure is a warning, so that enforcement works on a full disk.
     pub fn take(
         authority: &Arc<Authority>,
         point: Point,

@@ -207,7 +207,8 @@ impl<'a> Supervised<'a> {
     /// Ends whatever is left of the command: SIGTERM, then SIGKILL after `grace`.
     pub fn stop(mut self, grace: Duration) -> Result<(), CliError> {
         let is_gone = self.signal_and_wait(Signal::TERM, grace) || {
-            // Waiting for a command that may not be signaled would hide that it still runs.
+            // Without permission to signal the command, SIGKILL can't work. Wait only briefly then, so that the error
+            // that it is still running is not delayed.
             let is_refused = test_kill_process_group(self.leader) == Err(rustix::io::Errno::PERM);
             self.signal_and_wait(Signal::KILL, if is_refused { TICK } else { KILL_TIMEOUT })
         };

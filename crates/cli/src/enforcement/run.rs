@@ -95,7 +95,7 @@ enum News {
     Decided(Decision),
     /// Why there is no decision, and since when.
     Outage(CliError, Instant),
-    /// There is no decision, and the last one is too old for its grant.
+    /// The latest check failed, and the previous decision is older than the grant's or the operator's freshness limit.
     Stale(CliError),
 }
 
@@ -320,7 +320,8 @@ impl Wrapper<'_> {
         let Some(artifact) = &self.artifact else {
             return FilesDenial::default();
         };
-        // A local ledger also explains the other grants, but a server only the one in its answer.
+        // With a local ledger, the files can be compared with the subject's other grants too. A server's answer
+        // describes only one grant.
         let is_local = matches!(**self.authority, Authority::Local { .. });
         let has_other_grants = is_local && decision.is_out_of_scope();
         if !has_other_grants && !decision.outside.contains("artifact") {

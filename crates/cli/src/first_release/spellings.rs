@@ -236,7 +236,7 @@ impl CommandLine {
                 "" => (index + 1, self.words.get(index + 1)?.to_str()?),
                 joined => (index, joined.strip_prefix('=')?),
             };
-            // Parameter values were JSON.
+            // The first release took parameter values as JSON, so strip the quotes around a string.
             Some((
                 index..=last,
                 format!("{new}{}", value.strip_prefix(start)?.trim_matches('"')),

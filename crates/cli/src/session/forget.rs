@@ -50,7 +50,8 @@ impl CliSession {
         };
         match local_data::id_at(upstream) {
             Ok(found) if found == Some(cached) => {}
-            // The cache then stays with its own ledger, and is compared again if that ledger returns.
+            // The database holds a different ledger, or none. The cache is kept for its own ledger, and is compared
+            // again if that ledger returns.
             Ok(_) => return Ok(()),
             Err(_) if upstream.check().is_err() => return Ok(()),
             Err(error) => return Err(error),

@@ -95,7 +95,8 @@ impl From<CopyError> for CliError {
             CopyError::Sign(error) => error.into(),
             CopyError::Key(error) => error.into(),
             CopyError::Host(HostError::Refused { hint, detail, code, url }) => {
-                // Without an address it is a local finding, not the host's refusal.
+                // An empty URL means that this machine found the problem itself, so don't report it as a refusal by the
+                // host.
                 let exit = if url.is_empty() { exit } else { ExitReason::Refused };
                 let mut refused = Self::new(exit, code, detail);
                 refused.hint = hint;

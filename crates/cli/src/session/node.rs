@@ -86,13 +86,14 @@ impl CliSession {
     pub fn confirming_node(&self) -> Result<&Arc<Node>, CliError> {
         let lacks_database = self.cache.get() == CacheState::Stale;
         self.sync_once(SyncOptions {
-            // A full sync would try to deliver the kept statements.
+            // While the database is unreachable, sync only briefly: a full sync would try to deliver the queued
+            // statements.
             is_brief: lacks_database,
             asks_everyone: true,
         })?;
         let node = self.node()?;
         if lacks_database && node.is_host() {
-            // The failure then shows in the node's health.
+            // Try to read the database, only so that the failure is recorded in the node's health.
             let _ = node.ledger().read_database();
         }
 
@@ -299,7 +300,8 @@ impl CliSession {
     }
 }
 
-/// Whether a sync has failed in a way that the member's usual environment would prevent.
+/// Returns whether a failed sync suggests that this process lacks settings: the host's certificate was rejected, or the
+/// login was refused and this process has no credentials.
 fn may_lack_settings(node: &Node, error: &NodeError) -> bool {
     let NodeError::Copy(CopyError::Host(error)) = error else {
         return false;

@@ -11,7 +11,7 @@ use althing::ledger::Moment;
 use althing::ledger::clock::system_time;
 use althing::ledger::past::{AsOf, HistoryPoint, NoSuchPoint, PastReplay};
 
-/// The past that is asked for: arguments of every command that shows what holds.
+/// Arguments that make a command show the state at an earlier point in the ledger's history.
 #[derive(Debug, Clone, Copy, Default, Args)]
 pub struct PastArgs {
     /// As of an entry number or a time, instead of now.

@@ -72,7 +72,8 @@ pub fn attach(upstream: &dyn Upstream, dir: &Path) -> Result<Vec<String>, CliErr
 pub fn discard_cache(upstream: &dyn Upstream, dir: &Path) -> Result<PathBuf, CliError> {
     attach(upstream, dir)?;
     let link = parent_of(dir);
-    // A database that was dropped on purpose has no id either.
+    // A database whose id can't be read counts as holding a different ledger, because it may have been dropped on
+    // purpose.
     let is_same =
         id_in(dir).is_none_or(|cached| id_at(upstream).is_ok_and(|id| id == Some(cached)));
 

@@ -29,7 +29,8 @@ impl Shortfall {
         let live = standings.live_grants(decision.kind, &decision.subject, decision.at);
         let mut all = Vec::from_iter(live.map(|grant| Self::of(state, grant.id, context)));
         all.retain(|shortfall| !shortfall.allowed.is_empty());
-        // Other files for this environment are closer than these files for another environment.
+        // Sort by the mismatched keys other than the files first. A grant for this environment but other files is a
+        // closer match than a grant for these files in another environment.
         all.sort_by_cached_key(|it| {
             let keys = it.allowed.keys().filter(|key| key.as_str() != ARTIFACT);
             (

@@ -35,7 +35,8 @@ pub(super) fn spans_of(trace: &Value) -> Option<Vec<Span>> {
     spans.iter().any(Span::is_call).then_some(spans)
 }
 
-/// Makes exported spans equal to those of a saved trace, as far as they carry its `info`.
+/// Gives spans exported over OTLP the shape of those in a saved trace. Of the trace's `info`, only the id and the time
+/// can be rebuilt from them.
 pub(super) fn complete_exported(spans: &mut [Span]) {
     leave_out_wrappers(spans);
     for span in spans {

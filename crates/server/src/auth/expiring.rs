@@ -15,7 +15,8 @@ const NOTICE: Seconds = Seconds::days(14);
 /// Returns whether a token or a certificate expires soon enough for a warning.
 pub(crate) fn ends_soon(from: Timestamp, until: Timestamp, now: Timestamp) -> bool {
     let left = until.as_micros().saturating_sub(now.as_micros());
-    // Automatic renewal usually leaves a third of the lifetime, however short that is.
+    // Automatic renewal usually happens with a third of the lifetime left. Warn only in the last fifth, so that a
+    // short-lived credential that is renewed on time causes no warning.
     let lifetime = until.as_micros().saturating_sub(from.as_micros());
     left <= (lifetime / 5).min(NOTICE.get() * 1_000_000)
 }
@@ -31,7 +32,7 @@ impl TokenFile {
     #[doc(hidden)]
     #[must_use]
     pub fn expiring(&self, now: Timestamp) -> Vec<ExpiringToken> {
-        // `token list` and every request with a token report a file that can't be read.
+        // Ignore an unreadable file here, because `token list` and every request with a token already report it.
         let (Ok(tokens), Ok(uses)) = (self.list(), self.last_uses()) else {
             return Vec::new();
         };

@@ -18,7 +18,8 @@ pub(crate) fn create(keys: &KeyStore) -> io::Result<PublicKey> {
         .key)
 }
 
-/// Deletes this group's hosted keys except those of `kept`. A server that collected them could elect a host alone.
+/// Deletes this group's hosted keys, except those of the members in `kept`. A server that accumulated enough members'
+/// keys could elect a host on its own.
 pub(crate) fn prune(keys: &KeyStore, state: &State, kept: &[NodeId]) -> io::Result<()> {
     let store = keys.machine_keys();
     for stored in store.list().map_err(io::Error::other)? {

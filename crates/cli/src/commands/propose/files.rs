@@ -63,7 +63,7 @@ impl NamedFiles {
         Ok(())
     }
 
-    /// The parameters that tell voters which files stand behind the digests of `action`.
+    /// The proposal parameters that show voters which files the digests in `action` were computed from.
     pub fn parameters(
         &self,
         action: &Action,
@@ -74,7 +74,8 @@ impl NamedFiles {
         for (path, artifact) in &self.read {
             let is_folder = artifact.layout().is_some();
             let files = artifact.model_files();
-            // A bare digest has no files, and a delegation may be unable to sign their names.
+            // List the files only if they match the scope's digests. A bare digest has no files to list, and a
+            // delegation's scope may lack the layout (the digest that also covers file names).
             let is_proven = action
                 .grants()
                 .is_some_and(|(_, terms)| files.is_proven_by(&terms.scope));
@@ -97,7 +98,8 @@ impl NamedFiles {
     }
 }
 
-/// The only digest in the ledger that begins with `prefix`, and the values that bind its file names.
+/// Returns the only digest in the ledger that begins with `prefix`, together with its layouts: the scope values that
+/// also cover the file names.
 fn known_values<'a>(state: &'a State, prefix: &str) -> Result<BTreeSet<&'a str>, CliError> {
     // Later scopes overwrite earlier ones, so the newest grant supplies the layout. A proposal that has not passed
     // supplies it only if there is no grant.

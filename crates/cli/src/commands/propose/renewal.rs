@@ -135,7 +135,8 @@ impl RenewalArgs {
         let not_before = old.terms.not_before.filter(|start| *start > state.now);
         let (duration_seconds, expires_at) = match (self.duration, self.expires, not_before) {
             (None, None, None) => (lasted, None),
-            // A duration would run from the decision, and could be over before the start.
+            // The old grant has not started yet, so keep its end date. A duration counts from the decision, and could
+            // run out before the grant starts.
             (None, None, Some(_)) => (None, old.expires_at),
             (duration, end, _) => (duration, end),
         };

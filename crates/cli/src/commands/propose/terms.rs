@@ -114,7 +114,8 @@ impl DelegationArgs {
         let mut dimensions = scope.into_iter().flat_map(Scope::dimensions);
         let listed = dimensions.find(|(key, _)| key.as_str() == ARTIFACT);
 
-        // A delegation may list only values that its parent lists, and the parent may have no layout.
+        // A delegation may list only values that its parent lists. If the parent does not list this folder's layout
+        // (the digest that also covers file names), use the content digest alone.
         let mut files = files.clone();
         for (_, artifact) in &mut files.read {
             if let (Some((_, ScopeDimension::Values(values))), Some(layout)) =

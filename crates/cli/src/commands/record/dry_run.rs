@@ -90,7 +90,8 @@ impl CommandReport for CallPreview {
             for Total { group, calls } in totals {
                 let mut subject = match group.subject.as_str() {
                     "" => "(not found)".to_owned(),
-                    // The whole name shows what the mapping has made of the log's name.
+                    // Print the subject in full, so that the user sees what the mapping turned the name in the log
+                    // into.
                     subject => escaped(subject),
                 };
                 if !group.why.is_empty() {

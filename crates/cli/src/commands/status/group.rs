@@ -63,7 +63,7 @@ pub(super) struct StatusReport<'a> {
     pub(super) seen: Option<SeenHead>,
     /// Why the replica is not up to date, or why its host can't be trusted.
     pub(super) trouble: Option<String>,
-    /// On a cluster node that is running.
+    /// The cluster's status, if this installation is a running cluster node.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) cluster: Option<ClusterStatus>,
 }

@@ -384,7 +384,7 @@ fn largest(values: BTreeSet<String>) -> Option<String> {
     let size = |value: &str| {
         let size = value.parse().ok().filter(|size: &f64| *size >= 0.0);
         let size = size.unwrap_or(f64::INFINITY);
-        // A float cannot tell 100 from 100.000000000000000001, but a scope can.
+        // Break ties with a scope's exact comparison, because 100 and 100.000000000000000001 are the same float.
         let (mut scope, mut context) = (Scope::unrestricted(), Context::default());
         let is_whole = scope.allow("max_n", &size.to_string()).is_ok()
             && context.set("n", value).is_ok()

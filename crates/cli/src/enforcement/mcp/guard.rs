@@ -115,7 +115,8 @@ impl Guard {
                 input.declared = declared();
             }
 
-            // The listing does not reveal the limits of a grant that needs a mapped value.
+            // `warn_of_unreached_limits` checks each tool without arguments, so it misses the limits of a grant that
+            // needs a value from `--map`. Warn about those limits here, where the call's arguments are known.
             if input.arguments.is_some() && input.declared.is_some() {
                 for limit in decision.obligations.keys() {
                     self.warn_if_unreached(limit, lock(&self.tools).values());

@@ -302,7 +302,8 @@ impl Requests {
     }
 
     fn list_tools(&mut self, params: &Object<'_>) -> Option<()> {
-        // A server that ignores listings delays only the first call.
+        // If an earlier listing request is still unanswered, don't send another. A server that never answers them then
+        // delays only the first call.
         if self.is_awaiting_page {
             self.pages.try_recv().ok()?;
         }

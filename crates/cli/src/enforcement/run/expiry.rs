@@ -15,7 +15,8 @@ use althing_hosting::internal::EnforcementPoints;
 /// The longest delay. It is short because a supervisor is waiting for the wrapper's exit code.
 const LONGEST: Duration = Duration::from_secs(60);
 
-/// Returns once no counted lease is about to expire, or at a signal.
+/// Waits while a recent stop can't be confirmed until a silent wrapper's lease expires, if that happens within
+/// `LONGEST`. A signal ends the wait early.
 pub(super) fn await_expiry(authority: &Authority, signals: &Signals) {
     let (Authority::Local { node, .. }, Some(longest)) =
         (authority, Seconds::new(LONGEST.as_secs()))

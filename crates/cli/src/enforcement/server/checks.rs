@@ -105,7 +105,8 @@ impl Server {
         let header = token
             .as_ref()
             .map(|token| ("x-althing-token", token.as_str()));
-        // The gate's denial arrives as an error, and a lost count must not hide the denial itself.
+        // Ignore the result. The gate answers a denied check with an HTTP error, so an error is expected. If the
+        // request itself fails, the denial goes uncounted, but the caller must still report it.
         let _ = self
             .client
             .request("/v1/gate", &decision.query, header, None);

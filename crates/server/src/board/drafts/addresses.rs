@@ -65,7 +65,8 @@ impl OwnerAddress {
             Key::Grant(id) => return state.proposals.get(*id),
             Key::Proposal(stored) => stored,
         };
-        // An import proposes the same again after a vote has lapsed.
+        // Ignore votes that ended before the address was stored, because an import may submit an identical proposal
+        // after an earlier vote has lapsed.
         let is_current =
             |vote: &ProposalState| vote.ended.as_ref().is_none_or(|end| end.at >= self.since);
         let votes = state.proposals.described_about(self.subject.as_str());

@@ -28,7 +28,7 @@ pub(crate) struct Request {
     /// The hash of the link's secret; `None` once it is revoked.
     pub(crate) link: Option<Digest>,
     created_at: Timestamp,
-    /// The submissions within a day of the last one.
+    /// The times of the latest submission and of those in the day before it, for the daily submission limit.
     submitted_at: Vec<Timestamp>,
     pub(crate) form: RequestForm,
     /// `None` until it is submitted, and after the board has discarded it.
