@@ -28,7 +28,7 @@ const ONE_STATUS: &str = "status urn:model:2";
 /// A board's ledger, and the build of the program that reads it.
 struct Installed {
     dir: TempDir,
-    /// The time of the last entry. Commands run at this time, so that the votes of the 30 days before it count as
+    /// The time of the last entry. `status` runs at this time, so that the votes of the 30 days before it count as
     /// recent.
     now: Timestamp,
     /// `None` for this build.
