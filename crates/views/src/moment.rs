@@ -38,7 +38,8 @@ impl MomentViews for Moment {
 }
 
 impl SettledState<'_> {
-    /// Shows the grants that `authorizer` denies by a block or an unrecorded stop as denied.
+    /// Makes the views show a grant as denied if `authorizer` denies it locally, because of a block or of a stop that
+    /// the ledger has not recorded.
     #[doc(hidden)]
     #[must_use]
     pub fn with_denials(mut self, authorizer: &Authorizer) -> Self {

@@ -121,7 +121,8 @@ struct Notifier<'a> {
     standings: Standings<'a>,
     successors: BTreeMap<GrantId, ProposalId>,
     reversals: BTreeMap<ProposalId, reversals::Reversal<'a>>,
-    /// Maps each grant that still allows what a replacement was meant to end to that replacement.
+    /// The keys are grants that still allow something that a replacement was meant to end. Each value is the proposal
+    /// for that replacement.
     outlasting: BTreeMap<GrantId, ProposalId>,
     names: &'a Names<'a>,
     /// The use that the reader is looking at. If it is set, the system's other uses are ignored.

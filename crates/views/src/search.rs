@@ -46,7 +46,7 @@ pub struct FoundItem {
 pub struct Hit {
     pub(crate) item: FoundItem,
     pub(crate) decision: Option<(Effect, Outcome)>,
-    /// The searched texts, with those that people wrote before identifiers.
+    /// The texts that were searched. Free text, such as a description, comes before identifiers.
     fields: Vec<Field>,
 }
 

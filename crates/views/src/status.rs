@@ -317,7 +317,8 @@ impl StatusView {
     ) -> Vec<StatusSection> {
         let member = self.node.as_ref().map(|node| node.id);
 
-        // A list that is always current needs no reminders, and shows an objection with its vote.
+        // Drop reminders and objections. The status always lists the open votes, and shows each objection with its
+        // vote.
         notices.retain(|notice| {
             !matches!(notice.topic, Topic::Reminder | Topic::Objection)
                 && notice.is_shown_to(member)

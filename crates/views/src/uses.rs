@@ -71,7 +71,8 @@ impl UnauthorizedUse {
 
         for (name, daily) in &uses.names {
             let (merged, _) = recent.entry(name).or_default();
-            // These days already include their backfilled uses, so they replace them.
+            // The counts in `daily` already include backfilled uses, so overwrite the backfilled counts for the same
+            // days instead of adding to them.
             merged.days.extend(
                 daily
                     .days

@@ -43,7 +43,7 @@ pub enum Ending {
 }
 
 impl Ending {
-    /// Whether a freeze or revocation names the use. Members confirm only those.
+    /// Whether the ending is a freeze or a revocation. These are the only endings that members confirm.
     pub const fn is_stop(self) -> bool {
         matches!(self, Self::Freeze | Self::Revocation)
     }
@@ -150,7 +150,7 @@ fn expiry(
     (Some(at) > last_decided_end).then_some((id, cause, at))
 }
 
-/// Each [`expiry`] that has left a use without an approval, for good or until its next one.
+/// Each [`expiry`] that has left a use without an approval, either until it was approved again or to this day.
 fn gaps(
     state: &SettledState<'_>,
     standings: &Standings<'_>,
@@ -289,7 +289,8 @@ impl StoppedUse {
         let stopped = stops
             .into_iter()
             .flat_map(|stop| Self::all(state, index, stop, only));
-        // No stop applies to a use that has expired, so an expiry is always the latest.
+        // Only the first ending of each use is kept below. Expiries go first: a use that has expired can't be frozen or
+        // revoked afterwards, so its expiry is its latest ending.
         let mut endings = Self::expired(state, index, only);
         endings.extend(stopped);
         endings.extend(Self::unapproved(state, index, only));
@@ -390,7 +391,7 @@ impl StoppedUse {
         let is_freeze = action.revokes().is_none();
         let is_frozen = is_freeze && is_frozen_by(state, stop);
         let standings = Standings::of(state);
-        // A later grant has no standing yet at the time of the stop.
+        // A grant that was issued after the stop has no standing at that time, so it does not count as ended.
         let had_ended = |id: &GrantId| {
             standings
                 .grant(*id, end.at)

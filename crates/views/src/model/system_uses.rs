@@ -153,7 +153,8 @@ impl Uses {
             let vote = described.get(&id).copied();
             let parameters = vote.map_or(&no_parameters, |vote| &vote.content.parameters);
 
-            // Ended grants take time to read, and with a single name there is nothing to tell apart.
+            // Reading the proposal of an ended grant is slow. Skip that if the subject can have only one use, because
+            // every grant then belongs to the first use.
             let mut index = 0;
             if may_be_several
                 && !uses.all.is_empty()

@@ -265,7 +265,8 @@ impl Notifier<'_> {
         Some(notice)
     }
 
-    /// The grants that the group keeps in force. A freeze or a block changes nothing about renewing or reviewing them.
+    /// The subject's grants that the group's decisions leave in force at `at`. Frozen and blocked grants are included,
+    /// because they still have to be renewed and reviewed.
     pub(super) fn approved(
         &self,
         subject: &Subject,

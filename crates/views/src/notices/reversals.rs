@@ -19,8 +19,8 @@ pub(super) struct Reversal<'a> {
     decision: &'a ProposalState,
 }
 
-/// Finds the decisions that have passed or will pass, and that another vote can still undo. Each is keyed by that vote,
-/// or by the decision if the vote has already ended.
+/// Finds the decisions that have passed or will pass, and that another vote can still undo. The key is the id of the
+/// undoing vote while that is open, and otherwise the id of the decision.
 pub(super) fn by_open_vote<'a>(state: &'a SettledState<'_>) -> BTreeMap<ProposalId, Reversal<'a>> {
     let mut found = BTreeMap::new();
     for (vote, decision) in reversals(state) {
@@ -126,7 +126,8 @@ impl Notifier<'_> {
         format!("{name} was revoked, but an open vote would approve it again")
     }
 
-    /// A replacement ends only the grants that it names, so a grant that passed while it waited outlasts it.
+    /// Warns that a newer grant will go on allowing what a vote is meant to replace. A replacement ends only the grants
+    /// that it names, so it misses a grant that passed while the replacement was still being voted on.
     fn outlasting(&self, event: &Event<'_>, grant: &ProposalState) -> Option<Notice> {
         let id = layout::id(self.state, grant.id);
         let noun = self.names.grant_noun();
@@ -192,8 +193,8 @@ impl Notifier<'_> {
         })
     }
 
-    /// The revoked system that a vote is going to bring back without undoing a recorded decision: the revocation is
-    /// still pending, or the vote is on a new version.
+    /// The revoked system that `vote` would allow again, in the cases where `vote` does not count as undoing a recorded
+    /// decision: the revocation is still pending, or `vote` is on a new version of the system.
     fn revived_system(&self, vote: &ProposalState) -> Option<&Subject> {
         let subject = &self.timeline.grant(vote.id)?.terms.subject;
         let is_revived = match self.status(subject, self.now) {

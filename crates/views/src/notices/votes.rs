@@ -17,7 +17,8 @@ use althing::values::time::Seconds;
 impl Notifier<'_> {
     pub(super) fn open_vote(&self, event: &Event<'_>) -> Vec<Notice> {
         let (state, proposal) = (self.state, event.proposal);
-        // Of a dormant vote, only those who still approve it hear anything: the objections.
+        // A dormant vote is still open, but is not going to pass. Only the members who still approve it are notified,
+        // and only of the objections to it.
         let is_dormant = is_dormant(state, proposal);
         if outgrown::can_be_proposed_again(state, proposal)
             || is_dormant && state.tally(proposal).approving.is_empty()

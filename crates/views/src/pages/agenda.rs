@@ -383,7 +383,7 @@ fn heading(title: &str, count: usize, link: &Markup) -> Markup {
     html! { div.label { h3 { (title) } " " span.count { (count) } (link) } }
 }
 
-/// The link to the rest of a list, if its total of `all` rows is more than is shown.
+/// The "3 more" link below a list that has `all` rows in total. Empty if every row is shown.
 fn more(all: usize, link: &str) -> Markup {
     html! { @if all > MOST { p.foot { a.link href=(link) { (all - MOST) " more" } } } }
 }

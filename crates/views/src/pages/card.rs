@@ -192,12 +192,14 @@ impl Card {
         found
     }
 
-    /// A shared system's freeze is headed by an identifier, so whom it stops must not be folded away.
+    /// Whether the effect's notes are shown in the card's header, rather than among the warnings, which may be
+    /// collapsed. For a freeze of a system with several uses, the heading is only an identifier, so voters need the
+    /// notes to see which uses would stop.
     fn has_notes_in_head(&self) -> bool {
         self.outline.verb == Verb::Freeze
     }
 
-    /// For a proposal that has no page, because it is not recorded yet.
+    /// Replaces the card's link. Use this for a proposal that is not recorded yet, and so has no page of its own.
     pub fn linking_to(self, link: String) -> Self {
         Self { link, ..self }
     }
@@ -311,7 +313,7 @@ impl Card {
         }
     }
 
-    /// The outlook, if the count alone suggests that the vote should be over.
+    /// Explains why the vote is still open although it has enough approvals. `None` if it has too few, or has ended.
     pub(super) fn why_still_open(&self) -> Option<&str> {
         let has_enough = self.view.summary.approve_weight >= self.needed;
         self.outlook.as_deref().filter(|_| has_enough)

@@ -32,7 +32,7 @@ pub struct Extras {
     pub details: Markup,
     /// The link to its system.
     pub system_link: Markup,
-    /// Who had this server sign.
+    /// Notes on who asked this server to sign on behalf of its member, and when.
     pub signatures: Markup,
     /// Every ballot on the proposal, including replaced ones, the oldest first.
     pub ballots: Vec<Ballot>,

@@ -27,7 +27,7 @@ const LABEL: u64 = 2 * LINE + 4;
 const DRAWN: usize = 200;
 const LABELLED: usize = 4;
 
-/// The start of a new standing.
+/// A change of the system's standing, such as from allowed to frozen.
 pub(crate) struct Change {
     pub(crate) at: Timestamp,
     pub(crate) standing: DayStanding,
@@ -82,7 +82,7 @@ pub(crate) fn figure(
 
     html! {
         figure.uses {
-            // The history and the caption say the same in words.
+            // Hidden from screen readers, because the history and the caption give the same information as text.
             svg.strip width="100%" height=(top + STRIP + lines.max(1) * LABEL + 4) aria-hidden="true" {
                 (bars(&axis, &days))
                 (strip(&axis, changes, top, may_be_running))

@@ -63,7 +63,7 @@ pub fn kinds() -> Markup {
 #[derive(Debug)]
 pub struct ProposalDesk<'a> {
     form: &'a ProposalForm,
-    /// The form as it is signed.
+    /// The form with its duration and review date resolved against the current time. These are the values to sign.
     dated: ProposalForm,
     inputs: Markup,
     /// The draft, or what is wrong with it. `None` until the form has its title and any limit that it needs.

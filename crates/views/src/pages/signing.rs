@@ -20,7 +20,7 @@ pub struct ServerSigner {
     pub is_reader: bool,
 }
 
-/// What `signing.js` needs to know. Ballots describe themselves among the form's fields.
+/// The data that `signing.js` needs to sign in the browser. The data for ballots is in the form's fields instead.
 #[doc(hidden)]
 #[derive(Debug, Serialize)]
 pub struct Signing {
@@ -117,7 +117,7 @@ impl Signing {
         })
     }
 
-    /// As [`form`](Self::form) for votes, with everything about signing behind one link.
+    /// Like [`form`](Self::form), but for a ballot. The notes on signing and any other ways to sign are collapsed.
     pub(super) fn ballot(&self, path: &str, fields: &Markup) -> Markup {
         self.panel(&match self.signer_for_reader() {
             Some(name) => html! {

@@ -228,7 +228,7 @@ impl<'a> Story<'a> {
         }
     }
 
-    /// What an event that changes the standing does to the system.
+    /// The label for an event that changes the system's standing, such as "Frozen" or "Expired".
     fn verb(&self, event: &Event<'_>) -> &'static str {
         let action = &event.proposal.content.action;
         match (event.kind, action) {
@@ -285,7 +285,8 @@ impl<'a> Story<'a> {
     /// The past events, latest first, below a `figure`. The `link` is shown next to the heading.
     pub fn history(&self, heading: &str, link: &Markup, figure: &Markup) -> Markup {
         let mut events = Vec::from_iter(self.events.iter().filter(|event| event.is_past));
-        // A lost vote comes before whatever else happened at the instant of its defeat.
+        // A lost vote is dated at its defeat, which can be earlier than its formal end. Such a vote sorts before other
+        // events with the same timestamp.
         events.sort_by_cached_key(|event| (self.date(event), event.at == self.date(event)));
         events.reverse();
         html! {

@@ -99,7 +99,8 @@ pub fn names(uses: &UseCounts, links: LinkStyle) -> Markup {
     }
 }
 
-/// The unjudged calls and the retracted imports. Empty if there are none.
+/// Lists the calls that count as neither allowed nor denied: those with an uncertain name or value, and those from
+/// retracted imports. Empty if there are none.
 pub(crate) fn set_aside(uses: &UseCounts) -> Markup {
     let sentences = crate::uses::set_aside(uses);
     html! { @if !sentences.is_empty() {

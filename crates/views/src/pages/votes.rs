@@ -100,7 +100,7 @@ impl Votes<'_> {
     }
 }
 
-/// Green is for results, so an approving vote is blue.
+/// The badge for one member's vote. An approval is blue, because green is reserved for results.
 fn badge(decision: Decision, label: &str) -> Markup {
     match decision {
         Decision::Approve => parts::marked("allows", Icon::Passed, label),

@@ -60,7 +60,8 @@ pub fn effect(
         Action::LiftFreeze { target } => {
             format!("Lift the freeze on {}.", frozen(state, target, detail))
         }
-        // Changes of members and of the policy name no subject, time or digest.
+        // The remaining actions change the members or the policy. They have no subject, time or digest to format for a
+        // terminal, so the library's sentence is used as it is.
         _ => {
             let preview = vote.map_or_else(|| state.preview(action), |it| state.preview_of(it));
             escaped(&preview.sentence)

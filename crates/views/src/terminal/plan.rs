@@ -91,7 +91,8 @@ fn signed(plan: &Plan, step: &PlanStep, state: &State, names: &Names<'_>) -> Tex
 
     let mut text = Text::of(heading);
     text.indented(terms);
-    // The plan lists the grants that a revocation ends, and a decided vote changes nothing more.
+    // Skip the table of changes for a stop, whose affected grants the plan lists anyway, and for a vote that is already
+    // decided, which changes nothing more.
     if !action.is_stop() && step.consequences.is_some() {
         let table = changes(&state.preview(action).changes);
         if !table.is_empty() {

@@ -243,7 +243,8 @@ pub(super) fn warnings(
         .filter_map(|id| state.proposals.get(*id));
     if let Some(votes) = listed(superseded.map(|vote| cited(names, vote))) {
         sentences.push(match action.matter() {
-            // An older vote on the group has the earlier deadline, so it comes first if both have to wait.
+            // An older vote on the members or the policy has an earlier deadline. If both votes run until their
+            // deadlines, the older one is decided first, so the sentence has to say "if".
             Matter::Order => format!("If this passes first, it ends the voting on {votes}."),
             _ => format!("Passing this also ends the voting on {votes}."),
         });
@@ -509,7 +510,8 @@ pub(super) fn gap(
     ))
 }
 
-/// When a grant ends without another taking its place, if that is between `now` and `deadline`.
+/// When the permission that a grant gives runs out, after following any grants that take its place without a gap.
+/// `None` unless that happens between `now` and `deadline`.
 fn end_with_successors(
     future: &State,
     mut id: GrantId,

@@ -126,14 +126,14 @@ pub fn of_the_past(state: &State, names: &Names<'_>, action: &Action) -> Vec<Str
         .collect()
 }
 
-/// Whether a rejection was only of a version that has been corrected, and so is nothing to warn of.
+/// Whether a corrected version of this rejected proposal has passed. If so, the rejection needs no warning.
 pub(super) fn is_corrected(names: &Names<'_>, vote: &VoteBrief) -> bool {
     let state = names.state();
     let vote = state.proposals.get(vote.proposal);
     vote.is_some_and(|vote| correction(state, names, vote).is_some())
 }
 
-/// That a lost proposal was corrected and then approved, if it was.
+/// A sentence saying that a corrected version of the `lost` proposal has passed. `None` if none has.
 pub(crate) fn of_correction(
     state: &State,
     names: &Names<'_>,
@@ -265,7 +265,7 @@ pub fn of_failure(
     }
 
     let unchanged = unchanged(state, names, action, parameters, now);
-    // Nobody meant to stop anything by letting a renewal or an upgrade lapse.
+    // Omit "This vote stopped nothing" for a renewal or upgrade that lapsed, because nobody meant it to stop anything.
     if action.grants().is_some() && Outcome::of(proposal) == Outcome::Lapsed {
         return Some(unchanged);
     }

@@ -248,7 +248,7 @@ impl Effect {
         let parameters = &vote.content.parameters;
         let verb = verb_of_approval(state, vote, terms);
         let own = names.use_of_vote(vote).map(|own| own.at_vote(state, vote));
-        // A use that was approved only later had no facts yet.
+        // If the use was first approved after this vote, it had no facts at the time, so the proposal's name is used.
         let existed = |own: &&Use| {
             own.facts != SystemFacts::default() || Settlement::of(state, vote).is_none()
         };

@@ -111,7 +111,8 @@ pub fn remarks(state: &State, names: &Names<'_>) -> Vec<String> {
 
 pub(crate) const BOARD_SERVER: &str = "the board's server";
 
-/// The outcome with the names that readers know. A board with only passkeys has one row, for its server.
+/// The members' confirmations of a stop, under their display names. Outside a terminal, a board whose members have only
+/// passkeys gets a single row, for its server.
 pub(crate) fn as_shown(names: &Names<'_>, outcome: &GroupOutcome) -> GroupOutcome {
     if let Some(server) = sole_server(outcome)
         && !names.is_for_terminal()

@@ -131,7 +131,8 @@ pub fn changed_files(found: &Differences) -> String {
     lists(found, "missing")
 }
 
-/// `absent` is the label of the files that only the approved folder has.
+/// Lists the missing, added and changed files. `absent` is the label for the missing files, which only the approved
+/// folder has.
 fn lists(found: &Differences, absent: &str) -> String {
     let mut lists = Vec::new();
     for (label, files) in [

@@ -66,7 +66,8 @@ impl PersonName {
             .map_or(self.name.as_str(), Name::as_str)
     }
 
-    /// Whether someone who is shown as `other` is this person, rather than a namesake without the accents.
+    /// Whether the display name `other` is this person's. Case and look-alike letters are ignored, but accents are not:
+    /// "Asa Lind" is a different person from "Åsa Lind".
     pub fn is_shown_as(&self, other: &str) -> bool {
         let [own, other] = [self.shown(), other].map(|name| name.replace(' ', "-"));
         own.to_lowercase() == other.to_lowercase() || appearance(&own) == appearance(&other)
@@ -133,7 +134,7 @@ pub struct Names<'a> {
     people: BTreeMap<NodeId, String>,
     /// The display names that members had before they were renamed.
     former: FormerNames,
-    /// The fingerprints of keys that no longer stand for the person who was invited.
+    /// The fingerprints of the keys whose invitations were cancelled.
     cancelled_keys: BTreeSet<Digest>,
     is_for_terminal: bool,
     /// False only if the installation knows that no software is connected.

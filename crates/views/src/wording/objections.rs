@@ -23,7 +23,7 @@ pub(crate) struct Reason {
 pub(crate) enum Occasion {
     InTime,
     Late,
-    /// In a vote on the same terms that had too few voters.
+    /// The reason was given in an earlier vote on the same terms, in which too few members voted.
     Earlier,
 }
 

@@ -337,7 +337,7 @@ impl<'a> Ownership<'a> {
 
     fn of_decision(&self, vote: &ProposalState) -> Option<OwnerNews> {
         vote.ended.as_ref()?;
-        // The owner has heard that the corrected version passed.
+        // Don't report a lost vote whose corrected version has passed. The owner is told about that version instead.
         if correction(self.state, self.names, vote).is_some() {
             return None;
         }

@@ -132,12 +132,14 @@ impl WordedPlan {
         };
         let action = &step.action;
         let now = self.plan.at;
-        // The other steps of a stop end the grants of the other kinds.
+        // A stop can have one step for each kind of grant. The grants that this step leaves unchanged are ended by the
+        // other steps, so don't warn that they stay in force.
         if self.plan.steps.len() > 1 {
             found.unchanged.clear();
         }
 
-        // For a stop, the preview warns only that the subject has no grants, which may be intended if it was proposed.
+        // The preview's only warning for a stop is that the subject has no grants. It is omitted below if a grant has
+        // been proposed for the subject, because the stop may then be deliberate.
         let is_proposed = action
             .subject()
             .is_some_and(|subject| state.proposals.has_grant_proposal(&subject));

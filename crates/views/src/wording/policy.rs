@@ -113,7 +113,7 @@ impl Part {
         }
     }
 
-    /// What a requirement asks in this part, of a group with `total` votes.
+    /// Describes this part of `requirement`, for a group with `total` votes.
     fn of(self, requirement: &Requirement, total: u64) -> Option<String> {
         match self {
             Self::Systems => {

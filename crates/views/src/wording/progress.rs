@@ -106,7 +106,7 @@ pub fn outlook(state: &SettledState<'_>, names: &Names<'_>, proposal: &ProposalS
         Prospect::DecidesNow | Prospect::PassesAtDeadline { .. } if has_enough_today => {
             by_count(state, proposal)
         }
-        // Another decision comes first, so today's count would mislead.
+        // Another vote will be decided before this one and affects its outcome, so today's count would mislead.
         Prospect::PassesAtDeadline { .. } | Prospect::Lapses { .. } => {
             needs(state, names, proposal)
         }
@@ -243,7 +243,7 @@ fn worded(state: &State, names: &Names<'_>, vote: &ProposalState, expected: &Pro
     prospect(expected, &Margin::of(state, vote), names)
 }
 
-/// As [`needs`], also for a vote as it would be after a signature.
+/// Like [`needs`], but takes a forecast, so it can also describe a vote as it would be after a planned signature.
 pub(crate) fn prospect(prospect: &Prospect, margin: &Margin, names: &Names<'_>) -> String {
     match prospect {
         Prospect::DecidesNow => "It has enough approvals.".to_owned(),

@@ -6,7 +6,7 @@ use crate::layout;
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, State, Subject};
 
-/// The warning in a plan whose decision the vote `other` undoes.
+/// Warns the signer of a plan that the vote `other` undoes, or may undo, the plan's decision.
 pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
     let vote = other_vote(state, names, other.id);
     match (other.content.action.grants(), &other.ended) {
@@ -25,7 +25,7 @@ pub(super) fn undone_by(state: &State, names: &Names<'_>, other: &ProposalState)
     }
 }
 
-/// The warning in a plan whose decision undoes the vote `other`.
+/// Warns the signer of a plan that the plan's decision undoes, or may undo, the vote `other`.
 pub(super) fn undoes(state: &State, names: &Names<'_>, other: &ProposalState) -> String {
     let vote = other_vote(state, names, other.id);
     match (other.content.action.grants(), &other.ended) {
@@ -46,7 +46,7 @@ pub(super) fn undoes(state: &State, names: &Names<'_>, other: &ProposalState) ->
     }
 }
 
-/// What a vote on the group changes.
+/// Names what a vote on the members or the policy changes, such as "the keys of bea" or "the policy".
 pub(crate) fn changed(names: &Names<'_>, vote: &ProposalState) -> String {
     match &vote.content.action {
         Action::ChangeNode(change) => format!("the details of {}", names.person(change.node)),

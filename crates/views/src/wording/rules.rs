@@ -13,7 +13,7 @@ pub struct UsualRule {
     /// The votes that decide it at once.
     pub at_once: u64,
     pub total: u64,
-    /// What follows "3 of 5".
+    /// The explanation that is shown after the vote count, such as after "3 of 5".
     pub text: String,
 }
 
@@ -71,7 +71,7 @@ pub(crate) fn needs(state: &State, rule: &Rule) -> String {
     sentences.join(" ")
 }
 
-/// How to approve, revoke and freeze.
+/// The rules for approving, revoking and freezing, with the number of votes that each takes in this group.
 pub fn usual(state: &State) -> [UsualRule; 3] {
     let total = state.members.total_weight();
     let members = state.members.iter().count();

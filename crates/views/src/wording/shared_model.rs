@@ -29,7 +29,8 @@ pub(crate) fn every_use(
         .unwrap_or_default()
 }
 
-/// The sentence that names the owners of those uses, where their names don't.
+/// A sentence that names the owners of the uses that a stop affects. Empty if each use's name already includes its
+/// owner.
 pub(crate) fn owners(
     state: &State,
     names: &Names<'_>,
@@ -46,7 +47,8 @@ pub(crate) fn owners(
         .unwrap_or_default()
 }
 
-/// The uses that stood at a vote, if their subject has several.
+/// The subject's uses that had a live grant just before `vote` ended, or that have one now if it has not ended. Empty
+/// unless the subject has several uses.
 fn shared_uses(
     state: &State,
     names: &Names<'_>,
@@ -130,7 +132,7 @@ pub(crate) fn overlap_with_open_votes(
             continue;
         }
 
-        // A vote with another name may only rename this use. Also skip a use that `overlap` already names.
+        // Skip a vote that only renames this same use, and a vote on a use that `overlap` already warns about.
         let is_told = names.use_of_vote(other).is_some_and(|found| {
             let is_own = own.as_ref().is_some_and(|own| own.id == found.id);
             is_own && !other_terms.replaces.is_empty()

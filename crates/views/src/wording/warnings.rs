@@ -1,4 +1,5 @@
-//! Warnings before signing that a forecast of the consequences can't find, such as revoked files or a likely mistake.
+//! Warnings to show before signing, such as about revoked files or a likely mistake. They cover the problems that
+//! forecasting a vote's consequences does not reveal.
 
 use std::collections::BTreeSet;
 

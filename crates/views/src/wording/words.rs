@@ -108,7 +108,7 @@ pub(crate) fn suggested_title(subject: &str, title: &str) -> Option<&'static str
     if end != subject {
         return None;
     }
-    // The library's builders begin with the kind of proposal.
+    // The titles that the library's builders generate begin with the name of the proposal's kind.
     let kinds = ProposalKind::ALL.iter().map(|kind| kind.name());
     kinds
         .chain(SUGGESTED_TITLES)

@@ -40,7 +40,8 @@ struct Failure<'a> {
 impl<'a> Failure<'a> {
     fn of(state: &SettledState<'_>, vote: &'a ProposalState) -> Option<Self> {
         let cause = match Outcome::of(vote) {
-            // The rules keep a lost vote open until its deadline, and meanwhile nobody is asked to vote on it.
+            // A vote that has too many rejections to pass stays open until its deadline. Treat it as rejected already,
+            // because members are not asked to vote on it in the meantime.
             Outcome::Open if is_defeated(state, vote) => Ending::Rejection,
             Outcome::Open | Outcome::Passed => return None,
             Outcome::Rejected => Ending::Rejection,
@@ -168,7 +169,8 @@ impl<'a> Attempts<'a> {
                 grants: Vec::new(),
                 facts: facts.clone(),
             };
-            // What was switched off stays off, until a proposal says again that it is running.
+            // If the use was switched off after an earlier failed vote, it still counts as off, unless a later proposal
+            // has said that it is running again.
             let related = failures.iter().skip(last_said_in_use);
             endings.push(StoppedUse {
                 is_in_force,
@@ -182,8 +184,11 @@ impl<'a> Attempts<'a> {
 }
 
 impl StoppedUse {
-    /// Every vote that left a running use without its first approval, or `only` those of one subject. At most one for
-    /// each use is in force.
+    /// The endings of uses that were already running when they were proposed, and whose vote for a first approval did
+    /// not pass. `only` restricts the result to one subject.
+    ///
+    /// A use has several such endings if several of its proposals failed, but at most one of them has `is_in_force`
+    /// set.
     pub fn unapproved(
         state: &SettledState<'_>,
         index: &UseIndex<'_>,

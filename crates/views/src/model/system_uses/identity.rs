@@ -97,7 +97,8 @@ impl UseIndex<'_> {
         let qualified = format!("{plain} ({owner})");
 
         let is_available = |found: &&Use| may_be_same_owner(&found.facts.owner, owner);
-        // A team that names a use of its own must not replace an approval that may serve everybody.
+        // An approval with neither a name nor an owner may serve every team. A request that gives its use a name of its
+        // own, rather than the subject's, must not match that approval and so replace it.
         let names_the_subject = is_same_name(plain, short_name(subject.as_str()));
         let lacks_a_name = |found: &&Use| {
             name.is_empty()

@@ -117,7 +117,8 @@ impl UseIndex<'_> {
             .last()
     }
 
-    /// Refuses a draft if its use has gained an approval since the draft was prepared, which it would not replace.
+    /// Refuses a stale draft: its use has been approved since the draft was prepared, and the draft would not replace
+    /// that new approval.
     ///
     /// # Errors
     /// A message for the user that asks them to prepare the draft again.

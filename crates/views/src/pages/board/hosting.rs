@@ -85,7 +85,7 @@ fn support(state: &State, names: &Names<'_>, round: &Candidacy<'_>, visitor: &Vi
     }
 }
 
-/// The call for signatures on *Today*.
+/// The notice on *Today* that `candidate` wants to become the host, and needs the members' signatures.
 pub fn notice(candidate: &str) -> Markup {
     html! {
         p.notice.open { a href="/hosting" { (parts::said(candidate)) " wants to take over hosting" } ", which needs the members' signatures." }

@@ -194,7 +194,7 @@ pub fn differences(heading: &str, uses: &[(String, String)]) -> Markup {
     }
 }
 
-/// The last step if nothing has to be signed.
+/// The last step of an import that has no proposals to sign: a form that saves the spreadsheet's mail addresses.
 pub fn only_addresses(path: &str, count: usize) -> Markup {
     html! {
         @if count > 0 {

@@ -24,7 +24,7 @@ pub fn link(path: &str, subject: &Subject) -> String {
     links::query(path, [("subject", subject.as_str())])
 }
 
-/// A stop with statements that the ledger does not show.
+/// A freeze or revocation with signed statements that the ledger has not recorded.
 pub struct PendingStop {
     /// `None` for a freeze of everything.
     pub subject: Option<Subject>,

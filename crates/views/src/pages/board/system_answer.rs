@@ -84,7 +84,8 @@ fn answer(page: &SystemPage<'_>, names: &Names<'_>, question: Question<'_>) -> M
     }
 }
 
-/// A yes is green only if the page's own use is approved now. Otherwise it may apply to another use or another day.
+/// The "yes" or "no" badge. "Yes" is green only if the page's own use is approved now, because otherwise the answer may
+/// be due to another use, or be about another day.
 fn yes_or_no(page: &SystemPage<'_>, is_allowed: bool) -> Markup {
     match (is_allowed, page.status()) {
         (true, Status::Approved) => parts::badge("good", "yes"),

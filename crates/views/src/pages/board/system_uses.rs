@@ -233,7 +233,7 @@ pub(super) fn stops(state: &SettledState<'_>, names: &Names<'_>, page: &SystemPa
 
     html! {
         p.foot {
-            // A use that can itself be stopped has the button beside its title.
+            // If this use can be stopped, the Stop button is already next to the page's title.
             @if system.status.can_be_stopped() && !page.status().can_be_stopped() {
                 a.link.stop href=(stop::link("/stop", page.subject)) { "Stop " (what) }
             }

@@ -74,7 +74,7 @@ impl Names<'_> {
             .map(|found| found.facts.name.as_str())
             .or(stated);
         match name {
-            // An import's "Copilot (Finance)" spells its subject already.
+            // A name such as "Copilot (Finance)" from an import already shows the identifier, so don't append it.
             Some(name)
                 if name != short_name(&id)
                     && shows_identifier(name, short_name(&id))
