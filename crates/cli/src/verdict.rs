@@ -26,7 +26,7 @@ const SHOWN_GRANTS: usize = 10;
 pub struct Verdict<'a> {
     decision: &'a Decision,
     context: &'a Context,
-    /// `None` if a server or a receipt has answered.
+    /// The state that the decision is based on. `None` if the decision came from a server or a receipt.
     state: Option<&'a SettledState<'a>>,
     files: &'a FilesDenial,
     /// If the context is outside every grant, what each of them needs, closest first.
