@@ -29,6 +29,8 @@ pub struct SubjectStatus<'a> {
     attention: Vec<AlertView>,
     #[serde(flatten)]
     pub details: AlertDetails<'a>,
+    /// What the members have confirmed of its recent stops. A member without a server raises no alert by its silence.
+    pub confirmations: Vec<ConfirmedStop>,
     pub refused: Vec<RefusalView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     waiting_wrappers: Vec<&'a WaitingWrapper>,
@@ -46,7 +48,7 @@ pub struct AlertDetails<'a> {
     blocks: Vec<&'a Block>,
     not_switched_off: Vec<&'a StoppedUse>,
     /// Its recent stops for which a process is still running, or has lost contact.
-    pub unfinished_stops: Vec<ConfirmedStop>,
+    unfinished_stops: Vec<ConfirmedStop>,
 }
 
 impl View for SubjectStatus<'_> {
@@ -83,6 +85,9 @@ impl Status<'_> {
             }
         }
 
+        let mut confirmations = self.confirmations.clone();
+        confirmations.retain(|stop| holders.iter().any(|it| stop.subject.covers(it)));
+
         let mut notices = Vec::from_iter(&self.notices);
         notices.retain(|notice| notice.subject.as_ref() == Some(subject));
 
@@ -94,6 +99,7 @@ impl Status<'_> {
             attention: self.views_of(&alerts),
             alerts,
             details,
+            confirmations,
             refused: self.refusal_views(Some(subject)),
             waiting_wrappers: Vec::from_iter(
                 self.own.waiting.iter().filter(|it| it.subject == *subject),

@@ -1,7 +1,5 @@
 //! `althing status NAME`: one model or agent.
 
-use std::collections::BTreeSet;
-
 use serde::Serialize;
 
 use super::items::{self, SHOWN_ITEMS, Stops};
@@ -98,10 +96,13 @@ impl CommandReport for SubjectReport<'_> {
         }
         text.gap().append(self.grants());
 
+        let unenforced = group.situation.unenforced_decisions(&status.confirmations);
+        let mut stops = Stops::new(state, names, &status.confirmations, &unenforced);
         let mut freezes = Text::new();
         for freeze in &status.standing.freezes {
             if let Some(vote) = state.proposals.get(freeze.vote.proposal) {
-                let item = items::freeze(names, vote, freeze.until, "");
+                let mut item = items::freeze(names, vote, freeze.until, "");
+                item.append(stops.take(vote.id));
                 freezes.hanging(items::id_label(state, vote.id), item);
             }
         }
@@ -127,8 +128,6 @@ impl CommandReport for SubjectReport<'_> {
             text.heading("Open votes").indented(votes);
         }
 
-        let unenforced = BTreeSet::new();
-        let stops = Stops::new(state, names, &status.details.unfinished_stops, &unenforced);
         text.gap().append(stops.rest());
         text.gap().append(items::refused(state, &status.refused));
         text.to_string()

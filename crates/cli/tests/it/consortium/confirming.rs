@@ -332,6 +332,20 @@ fn the_laptop_that_decides_a_stop_confirms_it_with_that_command() {
 }
 
 #[test]
+fn the_status_of_a_model_names_a_member_without_a_server_that_has_not_confirmed() {
+    for stop in ["revoke-model urn:m:x", "emergency-freeze urn:m:x"] {
+        let group = super::following::group();
+        group.decide(stop, &["b", "c"]);
+
+        let text = group.ok("a", "status urn:m:x").stdout;
+        assert!(text.says("No confirmation from b"), "{text}");
+        let standing = group.json("a", "status urn:m:x");
+        assert_eq!(standing["confirmations"], json!([group.latest_stop("a")]));
+        assert_eq!(standing["unfinished_stops"], json!([]));
+    }
+}
+
+#[test]
 fn a_report_does_not_call_a_model_unenforced_that_ran_at_another_member() {
     let group = super::following::group();
     let is_called_unenforced = || {
