@@ -124,8 +124,7 @@ fn plans_for(asker: &Asker) -> Plans<'_> {
     }
 }
 
-/// Returns the drafts for each intent, or the reason why planning refused it. One refusal does not affect the other
-/// intents.
+/// Returns the drafts for each intent, or the reason why it was refused. One refusal does not affect the other intents.
 pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
     let PlanRequest { member, intents } = body.parse()?;
     if intents.len() > MAX_INTENTS {
@@ -142,8 +141,9 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
         let now = service.ledger.now();
         let recorded = node.signing_state(now)?;
         let uses = UseIndex::of(&recorded);
-        let intents = intents.into_iter().map(|intent| intent.read(&recorded, &uses, now));
-        let plans = plans_for(&reader).prepare_each(member, &intents.collect::<Result<Vec<_>, _>>()?)?;
+        let intents = Vec::from_iter(intents.into_iter().map(|it| it.read(&recorded, &uses, now)));
+        let valid = Vec::from_iter(intents.iter().flatten().cloned());
+        let plans = plans_for(&reader).prepare_each(member, &valid)?;
 
         // Read the state after planning, so that it contains every vote that the plans refer to.
         let state = plans_for(&reader).known_votes(now)?;
@@ -160,8 +160,12 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
             }))
         };
         let refusal = |error: NodeError| json!({"code": error.code(), "detail": error.to_string(), "hint": error.hint()});
-        let plans = plans.into_iter().map(|plan| describe(plan).unwrap_or_else(refusal));
-        Ok(json!({"plans": Vec::from_iter(plans)}))
+        let mut plans = plans.into_iter().map(|plan| describe(plan).unwrap_or_else(refusal));
+        let answers = intents.into_iter().filter_map(|intent| match intent {
+            Ok(_) => plans.next(),
+            Err(error) => Some(json!({"code": error.code, "detail": error.detail, "hint": error.hint_for_people()})),
+        });
+        Ok(json!({"plans": Vec::from_iter(answers)}))
     });
     Ok(Json(found.await?))
 }

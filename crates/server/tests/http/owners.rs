@@ -440,8 +440,49 @@ fn an_abstention_s_reason_reaches_the_owner_only_if_the_member_sends_it() {
     }
 }
 
+#[test]
+fn an_intent_that_is_refused_before_planning_does_not_fail_the_others() {
+    let mut group = Group::new();
+    let rows = ["Coder", "Scribe", "Triage"].map(|name| [name, name, "IT", "", ""]);
+    let [outdated, current, other] = imported_drafts(&group, &rows).try_into().unwrap();
+    let approved = open(&group, outdated.clone());
+    decide(&mut group, approved, Decision::Approve);
+    let vote = open(&group, other);
+    let server = Server::start(&group, "tokens");
+    let chair = member(&server, &group, 0);
+
+    let view = group.ledger.view().unwrap();
+    let vote = view.state.proposals.get(vote).unwrap();
+    let ballot = |rationale: &str| json!({"vote": {"proposal": vote.hash, "decision": "abstain", "rationale": rationale, "to_owner": true}});
+    let intents = json!([
+        {"propose": {"draft": outdated}},
+        {"propose": {"draft": current}},
+        // This leaves no room for the words that address it to the owner.
+        ballot(&"x".repeat(16 * 1024)),
+        ballot("Why?"),
+    ]);
+    let body = json!({"member": vote.content.proposer, "intents": intents});
+    let answer = chair.post("/plan", &body.to_string()).is(200).json();
+
+    let plans = answer["plans"].as_array().unwrap();
+    assert_eq!(
+        json!(Vec::from_iter(plans.iter().map(|plan| &plan["code"]))),
+        json!(["draft.outdated", null, "request.query", null])
+    );
+    assert_eq!(
+        plans[1]["drafts"][0]["content"]["title"],
+        json!(current.title)
+    );
+    assert_eq!(plans[3]["drafts"][0]["decision"], "abstain");
+}
+
 /// Proposes the rows of a spreadsheet as an import does, and keeps their owners' addresses.
 fn import(group: &mut Group, rows: &[[&str; 5]]) -> Vec<ProposalId> {
+    let drafts = imported_drafts(group, rows).into_iter();
+    drafts.map(|draft| open(group, draft)).collect()
+}
+
+fn imported_drafts(group: &Group, rows: &[[&str; 5]]) -> Vec<ProposalDraft> {
     let header = ["Name", "Subject", "Owner", "Owner email", "Review date"];
     let rows = [&header].into_iter().chain(rows);
     let rows = rows.map(|row| row.map(str::to_owned).to_vec());
@@ -452,8 +493,7 @@ fn import(group: &mut Group, rows: &[[&str; 5]]) -> Vec<ProposalId> {
     let plan = ImportPlan::new(&view.state, None, now, &register, &ImportTerms::usual(now));
     let state = SettledState::new(&view.state, now);
     keep_imported_addresses(&group.dir.join("ledger"), &state, &plan).unwrap();
-    let drafts = plan.today.into_iter().map(|row| row.draft);
-    drafts.map(|draft| open(group, draft)).collect()
+    plan.today.into_iter().map(|row| row.draft).collect()
 }
 
 fn open(group: &Group, draft: ProposalDraft) -> ProposalId {
