@@ -249,7 +249,10 @@ impl Report<'_> {
         let mut ballots = Vec::new();
         for (_, proposal) in decided {
             if let Some(seat) = proposal.electorate.get(&node) {
-                ballots.push((self.names.voter(proposal.id, node), seat.vote.is_some()));
+                ballots.push((
+                    self.names.voter(proposal.id, node),
+                    seat.last_vote().is_some(),
+                ));
             }
         }
         let count = |ballots: &[(String, bool)]| {

@@ -102,6 +102,20 @@ fn old_votes_keep_the_name_of_the_time() {
 }
 
 #[test]
+fn the_report_counts_a_vote_that_came_after_the_decision() {
+    let place = Place::founded();
+    let id = place.pass("authorize-model triage");
+    let members_who_voted = || {
+        let report = place.ok("report --since 2020-01-01 --out -").stdout;
+        report.matches("1 of 1 decision").count()
+    };
+    assert_eq!(members_who_voted(), 3);
+
+    place.ok(&format!("vote {id} reject --reason Untested --as cid"));
+    assert_eq!(members_who_voted(), 4);
+}
+
+#[test]
 fn a_name_that_was_reused_selects_nobody() {
     let place = Place::founded();
     let first = place.json("members")["nodes"][2]["id"].take();
