@@ -1,5 +1,7 @@
 //! `althing verify --explain`: every hash of one entry, with shell commands that recompute it.
 
+use std::path::Path;
+
 use serde::Serialize;
 
 use crate::error::CliError;
@@ -161,24 +163,19 @@ fn explain(reader: &LedgerReader, scan: Scan, seq: u64) -> Result<ExplainReport,
         ));
     };
 
-    let place = Place {
-        file: shell_quoted(&file.display().to_string()),
-        line: seq - first + 1,
-    };
+    let place = Place::in_segment(file, first, seq);
     let decoded = Line::decode(&raw).ok();
     let hashed_bytes = raw.len().saturating_sub(UNCOVERED_BYTES);
     let computed = Digest::of(raw.get(..hashed_bytes).unwrap_or_default());
 
     let mut steps = own_steps(&place, &raw, computed);
     steps.extend(link_steps(&place, &scan.previous, &decoded));
-    if let Some(next) = scan.next {
+    if let Some(next) = scan.next
+        && let Some((file, first)) = reader.segment_of(seq + 1)
+    {
         steps.push(Step::new(
             "the next line has this hash as its prev_hash",
-            format!(
-                "sed -n {}p {} | jq -r .prev_hash",
-                place.line + 1,
-                place.file
-            ),
+            Place::in_segment(file, first, seq + 1).prev_hash_command(),
             Some(computed.to_string()),
             Some(next.to_string()),
         ));
@@ -208,6 +205,20 @@ fn explain(reader: &LedgerReader, scan: Scan, seq: u64) -> Result<ExplainReport,
 struct Place {
     file: String,
     line: u64,
+}
+
+impl Place {
+    /// The place of entry `seq` in a segment that begins with entry `first`.
+    fn in_segment(file: &Path, first: u64, seq: u64) -> Self {
+        Self {
+            file: shell_quoted(&file.display().to_string()),
+            line: seq - first + 1,
+        }
+    }
+
+    fn prev_hash_command(&self) -> String {
+        format!("sed -n {}p {} | jq -r .prev_hash", self.line, self.file)
+    }
 }
 
 impl Step {
@@ -255,8 +266,7 @@ fn link_steps(place: &Place, previous: &Option<Digest>, line: &Option<Line<'_>>)
     } else {
         "prev_hash is the entry_hash of the line before"
     };
-    let command = format!("sed -n {}p {} | jq -r .prev_hash", place.line, place.file);
-    vec![Step::new(what, command, expected, found)]
+    vec![Step::new(what, place.prev_hash_command(), expected, found)]
 }
 
 /// Adds the steps from the entry's hash to the root of the Merkle tree over all intact entries.

@@ -18,6 +18,7 @@ mod daily;
 #[cfg(target_os = "linux")]
 mod demo_board;
 mod enforcement;
+mod explain;
 mod first_release;
 mod gate;
 mod guesses;
