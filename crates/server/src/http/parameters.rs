@@ -8,6 +8,7 @@ use axum::body::{HttpBody as _, to_bytes};
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
+use http_body_util::LengthLimitError;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
@@ -181,9 +182,9 @@ impl RawBody {
 
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         let expected = format!("expected a whole body of at most {max_bytes} bytes");
+        let too_long = || HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", &expected);
         if announced > max_bytes {
-            let status = StatusCode::PAYLOAD_TOO_LARGE;
-            return Err(HttpError::new(status, "body.too-long", expected));
+            return Err(too_long());
         }
 
         let length = if body.size_hint().exact().is_some() {
@@ -201,7 +202,14 @@ impl RawBody {
             );
             HttpError::new(StatusCode::REQUEST_TIMEOUT, "body.slow", message)
         })?;
-        let bytes = received.map_err(|_| HttpError::bad_request("body.incomplete", expected))?;
+        let bytes = received.map_err(|error| {
+            // A chunked body announces no length, so it meets the limit only here.
+            if error.into_inner().is::<LengthLimitError>() {
+                too_long()
+            } else {
+                HttpError::bad_request("body.incomplete", &expected)
+            }
+        })?;
         Ok(Self {
             bytes: bytes.into(),
             room,

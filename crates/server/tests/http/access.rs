@@ -121,12 +121,7 @@ fn hostile_requests_have_clear_answers() {
     );
     for (name, request, status, code) in [
         ("too long", post(json, "", &long), 413, "body.too-long"),
-        (
-            "too long without saying so",
-            endless,
-            400,
-            "body.incomplete",
-        ),
+        ("too long without saying so", endless, 413, "body.too-long"),
         (
             "deep",
             post(json, "", &"[".repeat(200_000)),
