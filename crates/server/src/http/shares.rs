@@ -139,13 +139,14 @@ impl Places {
         Some((client, next))
     }
 
-    /// Assigns places to a client, unless its total would exceed the number of places that are free now.
+    /// Assigns places to a client, unless it would then hold more than remain free. A newcomer may take the last ones.
     fn give(&mut self, client: &Arc<str>, count: usize) -> Option<()> {
         let has = self.taken.get(client).copied().unwrap_or(0);
-        if has + count > self.free {
+        let left = self.free.checked_sub(count)?;
+        if has > 0 && has + count > left {
             return None;
         }
-        self.free -= count;
+        self.free = left;
         self.taken.insert(Arc::clone(client), has + count);
         Some(())
     }
@@ -215,6 +216,17 @@ mod tests {
             let places = shares.lock();
             assert_eq!(places.free, all);
             assert!(places.taken.is_empty());
+        }
+    }
+
+    #[tokio::test]
+    async fn requests_of_different_sizes_add_up_to_half_at_most() {
+        for (first, second, is_given) in [(25, 25, true), (25, 26, false), (25, 50, false)] {
+            let shares = FairShares::new(100);
+            let client = "a".into();
+            let _first = shares.take(&client, first, Duration::ZERO).await.unwrap();
+            let given = shares.take(&client, second, Duration::ZERO).await;
+            assert_eq!(given.is_some(), is_given, "{first} {second}");
         }
     }
 
