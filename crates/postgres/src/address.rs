@@ -4,6 +4,7 @@ use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
+use std::time::Duration;
 
 use percent_encoding::percent_decode_str;
 use tokio_postgres::Config;
@@ -14,6 +15,10 @@ const SCHEMA: &str = "althing";
 
 /// The maximum length of a schema name. PostgreSQL truncates longer names.
 const MAX_SCHEMA_BYTES: usize = 63;
+
+/// How long a connection may be idle before the kernel checks that the server's machine is still there, unless the URL
+/// has a `keepalives_idle`.
+const KEEPALIVE: Duration = Duration::from_secs(10);
 
 /// A database, and the schema in it that holds one ledger.
 ///
@@ -89,6 +94,7 @@ impl FromStr for DatabaseAddress {
         let mut schema = SCHEMA.to_owned();
         let mut root_certificates = None;
         let mut is_mode_given = false;
+        let mut is_keepalive_given = false;
         let (base, query) = text.split_once('?').unwrap_or((text, ""));
         let mut left = Vec::new();
         for parameter in query.split('&').filter(|parameter| !parameter.is_empty()) {
@@ -103,6 +109,10 @@ impl FromStr for DatabaseAddress {
                         _ => value,
                     };
                     left.push(format!("sslmode={mode}"));
+                }
+                "keepalives_idle" => {
+                    is_keepalive_given = true;
+                    left.push(parameter.to_owned());
                 }
                 _ => left.push(parameter.to_owned()),
             }
@@ -131,6 +141,9 @@ impl FromStr for DatabaseAddress {
 
         // Connect only to a primary: a standby accepts no writes, and may lack acknowledged commits.
         config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+        if !is_keepalive_given {
+            config.keepalives_idle(KEEPALIVE);
+        }
         if !is_mode_given {
             config.ssl_mode(if is_local(&config) && !uses_system_roots {
                 SslMode::Disable

@@ -25,9 +25,6 @@ const DEFAULT_PORT: u16 = 5432;
 /// The time for one server's handshake, unless the URL has a `connect_timeout`.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a connection may be idle before the kernel checks that the server's machine is still there.
-const KEEPALIVE: Duration = Duration::from_secs(10);
-
 /// How long the server's machine may leave sent data unacknowledged.
 const TCP_USER_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -88,7 +85,7 @@ impl DatabaseAddress {
             .channel_binding(given.get_channel_binding())
             .target_session_attrs(given.get_target_session_attrs())
             .keepalives(given.get_keepalives())
-            .keepalives_idle(KEEPALIVE)
+            .keepalives_idle(given.get_keepalives_idle())
             .tcp_user_timeout(user_timeout.unwrap_or(TCP_USER_TIMEOUT));
 
         if let Some(user) = given.get_user() {
@@ -151,4 +148,19 @@ fn client_config(roots: Option<&Path>) -> io::Result<ClientConfig> {
         .with_root_certificates(store)
         .with_no_client_auth();
     Ok(config)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_url_overrides_the_default_keepalive_time() {
+        for (query, seconds) in [("", 10), ("?keepalives_idle=45", 45)] {
+            let url = format!("postgres://localhost/db{query}");
+            let address: DatabaseAddress = url.parse().unwrap();
+            let idle = address.common_settings().get_keepalives_idle();
+            assert_eq!(idle, Duration::from_secs(seconds), "{url}");
+        }
+    }
 }
