@@ -34,7 +34,7 @@ fn listed(
         let model = known.iter().find(|it| it.digest.to_string() == digest);
         let contents = model.map(|model| &model.contents);
         let short = shell_word(digest.get(..8).unwrap_or(digest));
-        let heading = match contents {
+        let mut heading = match contents {
             Some(ModelContents::Folder { files }) => {
                 format!("Folder {short} has {}.", plural(files.iter().len(), "file"))
             }
@@ -45,10 +45,15 @@ fn listed(
             _ => format!("The files behind {short} are not known."),
         };
 
+        let layouts = layouts(&terms.scope, &short);
+        if !layouts.is_empty() {
+            heading += " The digest covers their contents, and the layout also their names.";
+        }
+
         text.gap().line(format!(
             "{heading} To compare your own copy, run `althing artifact PATH`."
         ));
-        for value in [digest].into_iter().chain(layouts(&terms.scope, &short)) {
+        for value in [digest].into_iter().chain(layouts) {
             text.verbatim(format!("  {}", shell_word(value)));
         }
         if let Some(changes) = model.and_then(&changes_of) {
