@@ -100,7 +100,7 @@ fn a_browser_gets_every_error_as_a_page_with_a_way_back() {
         check(method, path, body, status, words);
     }
     fs::write(group.dir.join("ledger/invitations.json"), "{").unwrap();
-    check("GET", "/nodes", "", 500, "tell whoever runs this server");
+    check("GET", "/nodes", "", 500, "tell this server's operator");
 }
 
 #[test]

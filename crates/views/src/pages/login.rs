@@ -44,7 +44,7 @@ fn token_form(has_problem: bool, to: &str) -> Markup {
             p { button type="submit" { "Log in" } }
         }
         p.soft {
-            "Whoever runs this server creates one with " code { "althing token create NAME --scope read" } ". Add "
+            "This server's operator creates one with " code { "althing token create NAME --scope read" } ". Add "
             code { "--scope submit" } " to vote with your own key, or " code { "--scope sign" } " to have this server sign for its member."
         }
     }

@@ -56,7 +56,7 @@ impl<'a> ProblemPage<'a> {
             div.card #problem {
                 p { (sentence(self.detail)) }
                 @if let Some(hint) = self.hint { p { (sentence(hint)) } }
-                @if self.status >= 500 { p { "If this continues, tell whoever runs this server." } }
+                @if self.status >= 500 { p { "If this continues, tell this server's operator." } }
                 p.propose {
                     @if let Some(path) = self.retry { a.button href=(path) { "Try again" } }
                     // The browser's history keeps what was typed into a form, which a link would lose.
@@ -65,7 +65,7 @@ impl<'a> ProblemPage<'a> {
                 }
             }
             details.more {
-                summary { "For whoever runs this server" }
+                summary { "For this server's operator" }
                 p.soft { "Status " (self.status) ", code " code { (self.code) } "." }
             }
         }
