@@ -90,6 +90,7 @@ impl Card {
 
         view.summary.preview = words::for_board(
             state,
+            names,
             action,
             view.summary.preview,
             view.summary.total_weight,

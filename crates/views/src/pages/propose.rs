@@ -224,7 +224,13 @@ fn describe_with(
     preview.sentence = words::drafted(state, &names, &draft.action, &draft.parameters);
 
     preview.warnings = warnings(&names);
-    let preview = words::for_board(state, &draft.action, preview, state.members.total_weight());
+    let preview = words::for_board(
+        state,
+        &names,
+        &draft.action,
+        preview,
+        state.members.total_weight(),
+    );
     let case = html! {
         (decision::fact_changes(&changes.unwrap_or_default()))
         (decision::case(draft.description.as_str(), &draft.parameters, LinkStyle::Anchors))

@@ -224,6 +224,35 @@ fn only_a_board_with_software_or_replicas_is_warned_about_them() {
 }
 
 #[test]
+fn a_board_without_software_hears_nothing_of_callers_and_requests() {
+    let mut group = TestGroup::of(&[1; 5]);
+    let mut terms = GrantTerms::unlimited("urn:model:scribe".parse().unwrap());
+    terms.scope.allow("max_letters", "40").unwrap();
+    let id = group.propose(0, Action::AuthorizeModel(terms));
+    for has_software in [true, false] {
+        let names = Names::of(&group.state).with_software(has_software);
+        let page = ballot(&card(&group, &names, id), Markup::default());
+        assert!(
+            page.contains("does not count or add up max_letters"),
+            "{page}"
+        );
+        assert_eq!(page.contains("the caller states"), has_software, "{page}");
+    }
+}
+
+#[test]
+fn an_admission_s_ballot_counts_votes_instead_of_weight() {
+    let mut group = TestGroup::of(&[1; 5]);
+    let newcomer = group.add(9);
+    let admission = group.propose(0, newcomer);
+    let page = page_of(&group, admission);
+    for row in [">votes in total<", ">its votes<"] {
+        assert!(page.contains(row), "{page}");
+    }
+    assert!(!page.contains("weight<"), "{page}");
+}
+
+#[test]
 fn a_policy_s_ballot_shows_only_what_changes_in_everyday_words() {
     let requirements = |share: &str, seconds: u32| {
         policy(json!([

@@ -280,6 +280,7 @@ pub(super) fn replacements(
 /// An action's preview in a board's words, for a group with `total` votes.
 pub(crate) fn for_board(
     state: &State,
+    names: &Names<'_>,
     action: &Action,
     mut preview: Preview,
     total: u64,
@@ -293,9 +294,32 @@ pub(crate) fn for_board(
             .replace("every grant ", "every approval ")
             .replace("No grant ", "No approval ");
     }
+    // A limit must not look enforced, but callers and requests mean nothing to a board without software.
+    if let Some((_, terms)) = action.grants()
+        && !names.may_have_software()
+    {
+        for (key, _) in terms.scope.obligations() {
+            let uncounted = format!("Althing does not count or add up {key}.");
+            if let Some(warning) = preview
+                .warnings
+                .iter_mut()
+                .find(|it| it.starts_with(&uncounted))
+            {
+                *warning = format!("{uncounted} The system's owner has to keep to this limit.");
+            }
+        }
+    }
     // A revocation's only row counts grants, which a board calls approvals.
     if let (Some(_), [count]) = (action.revokes(), &mut preview.changes[..]) {
         count.what = "its approvals".to_owned();
+    }
+    // A board calls a member's weight its votes.
+    for change in &mut preview.changes {
+        match change.what.as_str() {
+            "total weight" => change.what = "votes in total".to_owned(),
+            "its weight" => change.what = "its votes".to_owned(),
+            _ => {}
+        }
     }
     preview
 }
