@@ -20,6 +20,7 @@ use crate::values::time::Timestamp;
 /// A revocation or freeze that this installation verified and the ledger lacks, because a failover dropped it or it
 /// is not recorded yet. It denies here until the ledger decides it, it ends, or the operator dismisses it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct DroppedDecision {
     /// The proposal that had passed.
     pub proposal: ProposalId,

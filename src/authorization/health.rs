@@ -17,13 +17,22 @@ const ISOLATION: Seconds = Seconds::MINUTE;
 
 /// How well an installation is following the group.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct Health {
+    /// How the installation gets its entries.
+    #[cfg_attr(feature = "schemars", schemars(with = "String", extend("examples" = Role::ALL)))]
     role: Role,
+    /// `ok`, or the stable name of what is wrong.
     state: &'static str,
+    /// Whether the installation should receive traffic.
     ready: bool,
+    /// The age of the host's last signature, if the installation follows one.
     host_age_seconds: Option<Seconds>,
+    /// How many entries the installation is known to lack.
     lag_entries: u64,
+    /// When the operator's override ends, if one is in force.
     override_until: Option<Timestamp>,
+    /// What people should be told, if anything is wrong.
     warning: Option<String>,
     #[serde(skip)]
     problem: Option<Unavailable>,

@@ -62,6 +62,7 @@ impl Role {
 ///
 /// A block that was set on a full disk has no time, author or reason.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Block {
     /// The subject; `None` if it was blocked on a full disk and has never had a grant.

@@ -93,7 +93,7 @@ pub struct ProposalDraft {
     /// The reasons for the proposal.
     #[serde(default)]
     pub description: Prose,
-    /// Anything else that voters should know.
+    /// Anything else that voters should know, as free-form JSON.
     #[serde(default)]
     pub parameters: Map<String, Value>,
 }

@@ -9,13 +9,18 @@ use crate::values::digest::Digest;
 
 /// The relative path and SHA-256 of each file in a model's folder.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(from = "Vec<ListedFile>", into = "Vec<ListedFile>")]
 pub struct FileList(pub(crate) BTreeMap<String, Digest>);
 
-/// Names are values and not keys in JSON, because canonical JSON sorts keys differently than the digest sorts paths.
+/// A file in a model's folder.
+// Names are values and not keys in JSON, because canonical JSON sorts keys differently than the digest sorts paths.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 struct ListedFile {
+    /// Its path, relative to the folder.
     name: String,
+    /// The SHA-256 of its content.
     sha256: Digest,
 }
 

@@ -22,6 +22,7 @@ const MAX_COMPARED: usize = 32;
 
 /// Files that a grant allows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct ApprovedFiles {
     /// The grant.

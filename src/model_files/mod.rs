@@ -31,6 +31,7 @@ pub const MAX_LIST_BYTES: usize = 64 << 10;
 
 /// A model's digest, and what is known about the files behind it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct ModelFiles {
     /// The value of `artifact` in a scope.
@@ -42,6 +43,7 @@ pub struct ModelFiles {
 
 /// What a digest was computed from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum ModelContents {

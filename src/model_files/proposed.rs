@@ -13,6 +13,7 @@ use crate::values::scope::Scope;
 
 /// The model files of a proposal, and the doubts about them.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct ProposedFiles {
     /// The files behind each digest in its scope. Only proven lists are here.

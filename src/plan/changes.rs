@@ -20,6 +20,7 @@ use crate::values::time::Timestamp;
 
 /// What changes if a vote passes and nobody signs anything else.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Consequences {
     /// The time of the decision that this assumes: the deadline if the vote waits for that, and otherwise the earliest
@@ -41,6 +42,7 @@ pub struct Consequences {
 
 /// When one grant allows, with and without a decision.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct GrantChange {
     /// The grant, or the open vote on it; `None` for the one that the decision issues.

@@ -57,6 +57,7 @@ pub const ADDED_TERM: &str = "term_seconds";
 
 /// What a member would sign, and what follows from it.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Plan {
     /// What the member asked for.
@@ -86,6 +87,7 @@ pub struct Plan {
 
 /// The member's part in one vote.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct PlanStep {
     /// What to sign; `None` if the member has signed it before.
@@ -104,6 +106,7 @@ pub struct PlanStep {
 
 /// A statement without its date and signature.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "statement", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum StatementDraft {
@@ -132,6 +135,7 @@ pub enum StatementDraft {
 
 /// A step that the member did not ask for by name.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct ExtraStep {
     /// Why it is needed.
@@ -143,6 +147,7 @@ pub struct ExtraStep {
 
 /// Why a plan has an extra step.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Purpose {
@@ -158,6 +163,7 @@ pub enum Purpose {
 
 /// Something that a member should know, and that no comparison of futures shows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "kind", content = "about", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Caution {

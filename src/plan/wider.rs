@@ -13,6 +13,7 @@ use crate::values::time::Timestamp;
 
 /// Another open vote on the same subject, which would allow something that this one does not.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct WiderVote {
     /// That vote.

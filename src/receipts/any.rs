@@ -37,12 +37,29 @@ enum Claim {
 }
 
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 struct Text<'a> {
+    /// The name and version of the format.
     format: &'a str,
+    /// How the members changed.
     history: History,
+    /// The receipt, in the first version of the format.
     #[serde(borrow)]
+    #[cfg_attr(feature = "schemars", schemars(with = "super::file::Text"))]
     receipt: &'a RawValue,
+}
+
+/// The JSON Schemas of a grant's receipt, in each version of the format.
+#[cfg(feature = "schemars")]
+#[doc(hidden)]
+pub fn grant_receipt_schemas(generator: &mut schemars::SchemaGenerator) -> [schemars::Schema; 2] {
+    use schemars::JsonSchema as _;
+
+    [
+        super::file::Text::json_schema(generator),
+        Text::json_schema(generator),
+    ]
 }
 
 /// A receipt that has been verified from a trust anchor.

@@ -30,11 +30,13 @@ pub const COVERAGE: &str = "It covers the processes that were reported to the me
 /// installations can't confirm later stops without it, and withdraws its reports on pending stops. With neither, it
 /// retires the installation (CONF-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Confirmation {
     /// When it was signed. It replaces the installation's earlier statements on the same matter.
     pub at: Timestamp,
     /// A random id, which says nothing about the machine.
+    #[cfg_attr(feature = "schemars", schemars(with = "String"))]
     pub installation: Uuid,
     /// The ledger.
     pub ledger: LedgerId,
@@ -50,6 +52,7 @@ pub struct Confirmation {
 
 /// The enforcement points that one stop applied to at one installation.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PointCount {
     /// The time of the stop's entry, or while it is pending the date of the deciding ballot.
@@ -60,6 +63,7 @@ pub struct PointCount {
     /// The number of points that have not stopped and no longer renew their leases.
     pub lost: u32,
     /// The member's other installations, which have to confirm too.
+    #[cfg_attr(feature = "schemars", schemars(with = "BTreeSet<String>"))]
     pub others: BTreeSet<Uuid>,
     /// The number of points that kept running until the subject was allowed again.
     pub outlasted: u32,
@@ -182,13 +186,16 @@ pub struct Confirmer {
 
 /// The confirmations of one member, added up.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct MemberOutcome {
     /// The member's name.
     pub member: String,
     /// The outcome across all of its installations.
+    #[cfg_attr(feature = "schemars", schemars(with = "String", extend("examples" = Outcome::ALL)))]
     pub outcome: Outcome,
     /// Why it cannot confirm, if that is the outcome.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemars", schemars(with = "Option<String>", extend("examples" = Obstacle::ALL)))]
     pub obstacle: Option<Obstacle>,
     /// The points that were running.
     pub running: u64,
@@ -336,6 +343,7 @@ fn longest(times: impl Iterator<Item = Option<u64>>) -> Option<u64> {
 
 /// What is known of one stop across the group. It displays as the sentence that every interface shows.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct GroupOutcome(pub Vec<MemberOutcome>);
 

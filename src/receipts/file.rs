@@ -38,6 +38,7 @@ pub struct Receipt {
 
 /// One line of the ledger, with its inclusion proof for the checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReceiptEntry {
     /// The raw line, without its line feed.
@@ -48,6 +49,7 @@ pub struct ReceiptEntry {
 
 /// A grant that was valid when the state was recorded, with its inclusion proof for the record's `grants`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct ReceiptGrant {
     /// The grant.
@@ -80,15 +82,25 @@ pub enum MalformedReceipt {
     Checkpoint(#[from] CheckpointError),
 }
 
+/// A receipt for a grant, in the first version of the format.
 #[derive(Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(rename = "GrantReceipt"))]
 #[serde(deny_unknown_fields)]
-struct Text {
+pub(super) struct Text {
+    /// The checkpoint that the members signed, as a signed note.
     checkpoint: String,
+    /// The founding, the entries about the grant, and finally the state record.
     entries: Vec<ReceiptEntry>,
+    /// The name and version of the format.
     format: String,
+    /// The grant.
     grant: GrantId,
+    /// The members and freezes that the state record commits to.
     group: GroupSummary,
+    /// The grant and its parents, if they were valid.
     held: Vec<ReceiptGrant>,
+    /// A usage record under the grant, with its inclusion proof for an anchor.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     record: Option<ReceiptEntry>,
 }

@@ -54,21 +54,28 @@ pub(super) fn registered_keys(event: &Event) -> Option<&MemberKeys> {
 
 /// The history as it is written, not verified yet.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(rename = "MemberHistory"))]
 #[serde(deny_unknown_fields)]
 pub(super) struct History {
+    /// Earlier checkpoints that members signed.
     checkpoints: Vec<EarlierCheckpoint>,
+    /// The entries that changed the members or their keys.
     entries: Vec<ReceiptEntry>,
 }
 
 /// A checkpoint that covers a state record.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 struct EarlierCheckpoint {
+    /// The checkpoint, as a signed note.
     checkpoint: String,
     /// Proves that the receipt's checkpoint extends this one.
     consistency: Vec<Digest>,
     /// The number of the state record.
     entry: u64,
+    /// The members and freezes that its state record commits to.
     group: GroupSummary,
 }
 

@@ -38,6 +38,9 @@ use crate::values::scope::Context;
 use crate::values::time::{Seconds, Timestamp};
 
 pub use anchoring::{Caveat, Trust};
+#[cfg(feature = "schemars")]
+#[doc(hidden)]
+pub use any::grant_receipt_schemas;
 pub use any::{ReceiptFile, ReceiptFileError, VerifiedReceiptFile};
 use file::{Receipt, ReceiptEntry};
 pub use group::{KnownGroup, TrustAnchor};

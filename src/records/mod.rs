@@ -90,6 +90,8 @@ impl RecordKind {
 
 /// The counts for the lines of a log that were recorded.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(transform = describe_tag))]
 #[serde(tag = "schema", rename = "althing.recorded/1")]
 pub struct RecordedLog {
     /// The number of records that were written.
@@ -98,6 +100,7 @@ pub struct RecordedLog {
     /// also counts unjudged calls here.
     pub denied: u64,
     /// The number of denied calls for each reason.
+    #[cfg_attr(feature = "schemars", schemars(with = "BTreeMap<String, u64>"))]
     pub reasons: BTreeMap<CheckReason, u64>,
     /// The number of records that were written more than five minutes after their call.
     pub late: u64,
@@ -111,6 +114,14 @@ pub struct RecordedLog {
     pub cut: u64,
     /// The number of lines with invalid UTF-8, which was read as Latin-1.
     pub latin1: u64,
+}
+
+/// Adds the field `schema` to the JSON Schema of [`RecordedLog`]. The derive macro overlooks the tag of a struct.
+#[cfg(feature = "schemars")]
+fn describe_tag(schema: &mut schemars::Schema) {
+    if let Some(properties) = schema.get_mut("properties") {
+        properties["schema"] = serde_json::json!({"type": "string", "const": "althing.recorded/1"});
+    }
 }
 
 impl RecordedLog {

@@ -38,6 +38,7 @@ pub struct DatedEvent {
 /// Its JSON can be stored anywhere and reformatted, and the signatures still verify. A ledger line is stricter: see
 /// [`read`](Self::read).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "operation", content = "data", rename_all = "snake_case")]
 pub enum Event {
     /// A group was founded.
@@ -372,6 +373,7 @@ impl Event {
 
 /// The result of a vote (EVENT-2).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Consensus {
     /// The weight that approved.

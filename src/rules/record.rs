@@ -19,6 +19,7 @@ use crate::values::weight::Weight;
 
 /// The hashes that receipts are verified against.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct StateRecord {
     /// The Merkle root of the [current and future grants](HeldGrant), oldest first.
@@ -31,6 +32,7 @@ pub struct StateRecord {
 
 /// The members who can cosign a checkpoint, and the freezes in force.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct GroupSummary {
     /// The freezes in force, with their expiry times.
@@ -41,6 +43,7 @@ pub struct GroupSummary {
 
 /// A member who can cosign a checkpoint.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HeadSigner {
     /// The key that it signs checkpoints with.
@@ -55,6 +58,7 @@ pub struct HeadSigner {
 
 /// A grant that is valid now or will become valid.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct HeldGrant {
     /// When it expires (exclusive).

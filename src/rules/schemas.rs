@@ -14,7 +14,7 @@ use crate::values::MAX_INTEGER;
 use crate::values::digest::Digest;
 use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
 use crate::values::key::{KeyAlgorithm, PublicKey, Signature};
-use crate::values::label::{Label, Prose, Title};
+use crate::values::label::{Label, Name, Prose, Title};
 use crate::values::scope::{Scope, ScopeKey};
 use crate::values::share::Share;
 use crate::values::slug::Slug;
@@ -46,6 +46,7 @@ schemas! {
     Label => {"type": "string"}
     LedgerId => {"type": "string", "pattern": "^[0-9a-f]{64}$"}
     LedgerOrigin => {"type": "string"}
+    Name => {"type": "string"}
     NodeId => {"type": "string", "pattern": "^did:pqaid:[0-9a-f]{64}$"}
     ProposalId => {"type": "string"}
     Prose => {"type": "string"}

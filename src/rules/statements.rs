@@ -19,6 +19,7 @@ use crate::values::weight::Weight;
 
 /// The founding of a group. Every founder signs it, and SHA-256 of its bytes is the ledger's id.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Founding {
     /// When it was created.
@@ -37,6 +38,7 @@ pub struct Founding {
 
 /// A founding member. Its id is the hash of its voting key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Founder {
     /// The domain at which it publishes checkpoints.
@@ -66,6 +68,7 @@ impl Founder {
 
 /// A founding with the signatures of all founders.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Genesis {
     /// The signatures, in the order of the founders.
@@ -100,7 +103,7 @@ pub struct Proposal {
     pub description: Prose,
     /// The ledger that it is for.
     pub ledger: LedgerId,
-    /// Additional information for voters, which the rules ignore.
+    /// Additional, free-form information for voters, which the rules ignore.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub parameters: Map<String, Value>,
     /// The proposing member.

@@ -46,6 +46,7 @@ pub enum OtherVotes {
 
 /// A condition that a vote does not meet.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "condition", rename_all = "snake_case", deny_unknown_fields)]
 pub enum Shortfall {
     /// Too little of the weight approves.

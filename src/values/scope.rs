@@ -124,6 +124,7 @@ pub struct Scope(BTreeMap<ScopeKey, ScopeDimension>);
 
 /// The context of a request, with one value per key.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(transparent)]
 pub struct Context(BTreeMap<ScopeKey, String>);
 

@@ -11,7 +11,7 @@ use althing::names::NameError;
 use althing::records::{EventKind, RecordEvent, RecordsError};
 use althing::storage::LockTimeout;
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
-use althing_views::layout;
+use althing_views::{View, layout};
 
 /// An operator's request to set or remove a block.
 pub struct BlockOrder<'a> {
@@ -22,21 +22,30 @@ pub struct BlockOrder<'a> {
     pub at: Timestamp,
 }
 
-#[derive(Serialize)]
+/// The result of setting or removing a block.
+#[derive(Serialize, schemars::JsonSchema)]
+#[schemars(inline)]
 pub struct BlockChange {
+    /// The model or agent.
     pub subject: Subject,
+    /// Whether it is blocked now.
     pub blocked: bool,
+    /// False if it was in that state already.
     pub changed: bool,
+    /// Whether the change is in the member's records.
     pub recorded: bool,
+    /// Likely mistakes and failures, in sentences.
     pub warnings: Vec<String>,
     /// Why the change could not be recorded. It is in force regardless.
     #[serde(skip)]
     pub record_error: Option<RecordsError>,
 }
 
-impl BlockChange {
-    pub const SCHEMA: &'static str = "althing.block/1";
+impl View for BlockChange {
+    const SCHEMA: &'static str = "althing.block/1";
+}
 
+impl BlockChange {
     /// Warns if the blocked subject has never had a grant, which suggests a typo. The block stays in force, because it
     /// may be intended.
     pub fn check_name(&mut self, state: &State) {

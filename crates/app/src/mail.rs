@@ -16,8 +16,9 @@ use althing::side_files::MAIL;
 const BACKLOG: &str = "backlog/1:";
 
 /// An address to which mail could not be delivered.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct MailFailure {
+    /// The recipient's address.
     pub address: String,
     /// The time of the first failed attempt.
     pub since: Timestamp,

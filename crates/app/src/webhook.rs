@@ -32,7 +32,8 @@ pub struct WebhookCursor {
     pub failure: Option<WebhookFailure>,
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// Why the webhook takes no deliveries.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 pub struct WebhookFailure {
     /// The time of the first failed attempt.
     pub since: Timestamp,
@@ -70,10 +71,11 @@ impl WebhookCursor {
 }
 
 /// A failure, as the status reports it.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct StuckWebhook {
     #[serde(flatten)]
     pub failure: WebhookFailure,
+    /// The number of entries that wait for delivery.
     pub waiting_entries: u64,
 }
 

@@ -28,7 +28,10 @@ pub(crate) const REPLY_BYTES: usize = 1 << 20;
 
 /// Entries with the proof that the host signed them, for a host that lost them or a peer that lacks them.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 pub struct RestoredEntries {
+    /// A checkpoint that the host signed, as a signed note.
     checkpoint: String,
     /// Whole batches after the host's last entry. Empty to ask where that is.
     lines: String,
@@ -89,13 +92,20 @@ impl RestoredEntries {
 
 /// A point that the ledger is known to have reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(rename = "SeenPoint"))]
 pub(crate) struct Seen {
+    /// The number of failovers up to that point.
     pub(crate) term: u64,
+    /// The number of entries at that point.
     pub(crate) entries: u64,
+    /// The hash at that point.
     pub(crate) hash: SeenHash,
 }
 
+/// The hash that identifies a point in the ledger.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum SeenHash {
     LastEntry(Digest),

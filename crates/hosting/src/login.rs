@@ -17,6 +17,8 @@ const HOST_TIME: &str = "here it is ";
 
 /// A login that proves possession of a member's machine key, valid for one host and time (SIGN-9).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 #[serde(deny_unknown_fields)]
 pub struct HostLogin {
     /// When it was signed.

@@ -24,6 +24,8 @@ pub(crate) const OTHER_KIND: &str = "record.other-kind";
 
 /// The result of recording one or more logs.
 #[derive(Debug, Clone, Default, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 #[non_exhaustive]
 pub struct ImportReport {
     /// The counts for the rows that were recorded.
@@ -60,6 +62,10 @@ pub struct ImportReport {
     /// The numbers of the records that the previous import of the last file wrote. That import may have been
     /// interrupted before it could report them.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(
+        feature = "schemars",
+        schemars(default, schema_with = "RangeInclusive::<u64>::json_schema")
+    )]
     pub previous_records: Option<RangeInclusive<u64>>,
     #[serde(skip)]
     has_skipped: bool,

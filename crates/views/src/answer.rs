@@ -16,7 +16,8 @@ use althing::values::time::{Seconds, Timestamp};
 use althing::{Digest, GrantKind};
 
 /// A [`CheckView`] or [`WhyView`], with what the installation adds to the group's verdict.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "{V}")]
 #[non_exhaustive]
 pub struct AnswerView<V = CheckView> {
     /// The verdict.
@@ -25,11 +26,13 @@ pub struct AnswerView<V = CheckView> {
     /// The age of the host's last signature; `None` on the host and for questions about the history.
     pub host_age_seconds: Option<Seconds>,
     /// The local fact that caused a denial.
+    #[schemars(with = "Option<String>", extend("examples" = LocalDenial::ALL))]
     pub local_denial: Option<LocalDenial>,
     /// True if the answer would be unavailable without the operator's override.
     pub overridden: bool,
     /// True if the reason is `no-grant`, and this model's name is also revoked, frozen or blocked. Left out if false.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schemars(default)]
     pub name_stopped: bool,
     /// The age that freshness limits are compared with. Left out if the installation can't have missed a decision.
     #[serde(skip_serializing_if = "Option::is_none")]

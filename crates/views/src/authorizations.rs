@@ -85,11 +85,13 @@ pub struct GrantList {
 }
 
 #[doc(hidden)]
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 #[non_exhaustive]
 pub struct ListedGrant {
     #[serde(flatten)]
     pub grant: GrantView,
+    /// The local fact for which this installation denies the grant.
+    #[schemars(with = "Option<String>", extend("examples" = LocalDenial::ALL))]
     pub local_denial: Option<LocalDenial>,
 }
 

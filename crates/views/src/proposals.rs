@@ -105,7 +105,7 @@ pub struct ProposalView {
     pub description: String,
     /// The signed terms.
     pub action: Action,
-    /// Anything else that the proposer signed.
+    /// Anything else that the proposer signed, as free-form JSON.
     pub parameters: Map<String, Value>,
     /// The hash of the statement, which every ballot names.
     pub proposal_hash: Digest,

@@ -13,7 +13,7 @@ use althing::records::{Enforcement, EventKind, UseCounts};
 use althing::{GrantKind, Subject, Timestamp};
 
 /// When a subject lost its permission, when it stopped, and how often it has been denied since.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[non_exhaustive]
 pub struct StopReport {
     /// The model or agent.

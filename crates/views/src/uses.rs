@@ -160,7 +160,7 @@ impl UnauthorizedUse {
 }
 
 /// Calls of one model or agent that count as neither allowed nor denied, because a name or value was uncertain.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 #[non_exhaustive]
 pub struct UnjudgedCalls {
     /// The subject, or the name in the log.

@@ -79,11 +79,13 @@ impl GrantStanding {
 
 /// One reason for which a grant allows nothing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct DenialCause {
     /// Its reason code.
     pub reason: CheckReason,
     /// The local fact that causes it; `None` for a decision in the ledger.
+    #[cfg_attr(feature = "schemars", schemars(with = "Option<String>", extend("examples" = LocalDenial::ALL)))]
     pub local: Option<LocalDenial>,
     /// The grant's own subject, or an agent that delegated to it.
     pub subject: Subject,
@@ -113,6 +115,7 @@ impl DenialCause {
 
 /// A time during which a grant allows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Period {
     /// Its start.

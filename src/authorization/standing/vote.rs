@@ -10,6 +10,7 @@ use crate::values::time::Timestamp;
 
 /// A vote, with the reasons that people gave.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct VoteBrief {
     /// The proposal.
@@ -32,6 +33,7 @@ pub struct VoteBrief {
 
 /// What one member said in a vote.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct VoterComment {
     /// The member.

@@ -22,6 +22,7 @@ use crate::values::time::Timestamp;
 
 /// The nodes that one node hears from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct RunningNodes {
     /// The fingerprints of the voting keys that those nodes have recently signed with.
     pub keys: BTreeSet<Digest>,
@@ -31,6 +32,8 @@ pub struct RunningNodes {
 
 /// How much of the validators' weight is running.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 pub struct QuorumCount {
     /// The weight of the validators with a running node.
     pub running: u64,
@@ -67,6 +70,7 @@ impl fmt::Display for QuorumCount {
 
 /// What a change of members would do to a cluster. Each count is the one after the change.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(tag = "risk", rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum ClusterRisk {

@@ -85,10 +85,15 @@ impl Problem {
 
 /// A problem in one or more rows. Its text describes the first of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct LogWarning {
+    /// The stable code.
     code: &'static str,
+    /// The problem in the first of the rows.
     message: String,
+    /// The number of the first row with the problem.
     first_row: u64,
+    /// How many rows have it.
     rows: u64,
 }
 

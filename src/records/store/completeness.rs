@@ -22,6 +22,7 @@ use crate::values::time::Timestamp;
 
 /// How many records a log has, and how many it is known to lack.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Completeness {
     /// Records that an anchor in the ledger covers.

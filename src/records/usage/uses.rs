@@ -87,6 +87,7 @@ pub struct UseCounts {
 
 /// Batches of spans that the server refused, and that their exporters have therefore dropped.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct RefusedBatches {
     /// The number of batches.

@@ -64,9 +64,11 @@ pub enum Alert<'a> {
 }
 
 /// An alert in JSON. Other fields of the status have its details.
-#[derive(Serialize)]
+#[derive(Serialize, schemars::JsonSchema)]
 pub(super) struct AlertView {
+    /// The kind of alert, as a stable name.
     kind: &'static str,
+    /// The alert, for people.
     sentence: String,
 }
 

@@ -24,14 +24,19 @@ use althing_views::stops::StopReport;
 use althing_views::uses::UnjudgedCalls;
 use althing_views::wording::refusals;
 
-#[derive(Serialize)]
+/// The status of the group and of this installation.
+#[derive(Serialize, schemars::JsonSchema)]
+#[schemars(rename = "Status")]
 pub struct StatusDocument<'a> {
     #[serde(skip)]
     situation: &'a Situation<'a>,
     #[serde(flatten)]
     view: StatusView,
+    /// Whether `attention` has any item.
     needs_attention: bool,
+    /// What someone has to act on.
     attention: Vec<AlertView>,
+    /// The requests that this installation has denied recently.
     pub refused: Vec<RefusalView>,
     /// Statements that were sent in time and are not recorded.
     missing: Vec<String>,
@@ -39,29 +44,47 @@ pub struct StatusDocument<'a> {
     kept: Vec<String>,
     #[serde(flatten)]
     node: &'a NodeReport,
+    /// How well this installation is following the group.
     health: &'a Health,
+    /// The operator's blocks.
     blocks: &'a [Block],
+    /// The stops that this installation still enforces although its ledger has lost them.
     dropped: &'a [DroppedDecision],
+    /// What the current stops have done on this installation, according to its records.
     pub stops: Vec<StopReport>,
+    /// The recent stops, with what each member has confirmed.
     confirmations: &'a [ConfirmedStop],
+    /// The running work that the reader may see.
     pub leases: Vec<OpenLease>,
+    /// The wrappers that wait for a grant before they start. Left out if there are none.
     #[serde(skip_serializing_if = "<[_]>::is_empty")]
+    #[schemars(default)]
     waiting_wrappers: &'a [WaitingWrapper],
+    /// The tokens that expire soon.
     expiring_tokens: &'a [ExpiringToken],
+    /// The addresses to which mail fails.
     mail_failures: &'a [MailFailure],
+    /// Why the webhook takes no deliveries, if it is failing.
     webhook_failure: Option<&'a StuckWebhook>,
+    /// What people should know about votes and grants.
     notices: Vec<Notice>,
+    /// The recorded calls that count as neither allowed nor denied.
     unjudged: &'a [UnjudgedCalls],
+    /// The stopped uses that nobody has declared switched off.
     not_switched_off: &'a [StoppedUse],
+    /// How complete this member's records are.
     completeness: Option<&'a Completeness>,
+    /// The batches of spans that the server has refused. Left out if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     refused_batches: Option<&'a RefusedBatches>,
 }
 
-#[derive(Serialize)]
+/// Denied requests, with the command that would allow them.
+#[derive(Serialize, schemars::JsonSchema)]
 pub struct RefusalView {
     #[serde(flatten)]
     pub refusal: Refusal,
+    /// The command that would allow them, if there is one.
     pub command: Option<String>,
 }
 

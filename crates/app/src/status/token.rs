@@ -7,10 +7,13 @@ use althing::values::label::Label;
 use althing_views::layout::time;
 
 /// A token that is in use and expires soon.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct ExpiringToken {
+    /// The token's id.
     pub id: String,
+    /// The token's name.
     pub name: Label,
+    /// When it expires.
     pub expires_at: Timestamp,
 }
 

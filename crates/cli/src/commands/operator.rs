@@ -92,7 +92,7 @@ impl BlockReport {
 }
 
 impl CommandReport for BlockReport {
-    const SCHEMA: &'static str = BlockChange::SCHEMA;
+    const SCHEMA: &'static str = <BlockChange as althing_views::View>::SCHEMA;
 
     fn text(&self) -> String {
         let state = match (self.change.blocked, self.change.changed) {

@@ -20,6 +20,7 @@ use althing::{GrantId, Subject, Timestamp};
 
 /// An enforcement point that has not ended.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct OpenLease {
     /// The start of its id. The whole id would let a reader end it.
     pub id: String,

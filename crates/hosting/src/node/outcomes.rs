@@ -26,6 +26,7 @@ const COMPARED: usize = 2_000;
 
 /// A freeze or revocation, and what the members have confirmed.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ConfirmedStop {
     /// The decision.
     pub proposal: ProposalId,

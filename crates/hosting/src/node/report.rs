@@ -24,6 +24,7 @@ use althing::{Checkpoint, Command, Digest, GrantId, GrantKind, Head, State, Subj
 
 /// The statements and peers of an installation.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct NodeReport {
     /// Signed statements that the ledger does not show, except evidence.
@@ -48,6 +49,7 @@ pub struct NodeReport {
 
 /// The members other than the host that a stop signed here would reach if the host were down.
 #[derive(Debug, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct Reach {
     /// The names of those that it would reach.

@@ -16,10 +16,14 @@ use althing::{Command, Digest, LedgerId, MlDsaVerifier, NodeId, Signed, State, T
 
 /// The address of a member's server. It is signed with the member's machine key.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Announcement {
+    /// When it was signed.
     pub(crate) at: Timestamp,
+    /// The ledger.
     pub(crate) ledger: LedgerId,
+    /// The member.
     pub(crate) node: NodeId,
     /// `None` if the announcement only tells the replicas with a token whose server they follow.
     pub(crate) url: Option<Label>,
@@ -57,14 +61,20 @@ impl Announcement {
 /// The signed part of a request. It names the ledger and the recipient, so that the recipient can't replay the request
 /// elsewhere.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RequestHeader {
+    /// When it was signed.
     pub(crate) at: Timestamp,
+    /// The sender.
     pub(crate) from: NodeId,
+    /// The ledger.
     pub(crate) ledger: LedgerId,
     /// The hash of the message's bytes.
     pub(crate) parcel: Digest,
+    /// The recipient.
     pub(crate) to: NodeId,
+    /// The sender's version of Althing.
     pub(crate) version: Label,
 }
 
@@ -75,14 +85,22 @@ impl StatementContent for RequestHeader {
 
 /// A [`SyncMessage`] with its sender's signature.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 pub struct PeerRequest {
+    /// The signed header, which has the hash of the parcel.
     pub(crate) header: Signed<RequestHeader>,
+    /// The message.
+    #[cfg_attr(feature = "schemars", schemars(with = "SyncMessage"))]
     pub(crate) parcel: Box<RawValue>,
 }
 
 /// One side of an exchange.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 pub struct SyncMessage {
+    /// A summary of what the sender has.
     pub(crate) summary: Summary,
     /// True if a denial waits for this exchange, so that both sides leave the confirmations for a later one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -97,8 +115,11 @@ pub struct SyncMessage {
     pub(crate) has: BTreeSet<String>,
     /// True if the recipient's last entry is not in the sender's history.
     pub(crate) is_diverged: bool,
+    /// The signed failovers that the recipient may lack.
     pub(crate) elections: Vec<HostElection>,
+    /// The entries that the recipient lacks.
     pub(crate) entries: Option<RestoredEntries>,
+    /// The members' signed addresses.
     pub(crate) addresses: Vec<Signed<Announcement>>,
     /// Stops and their ballots.
     pub(crate) stops: Vec<Command>,
@@ -110,6 +131,7 @@ pub struct SyncMessage {
     /// The confirmations that the sender has, if the summaries show that they differ from the recipient's.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) confirmed: Option<Holdings>,
+    /// The confirmations of stops that the recipient lacks.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) confirmations: Vec<Signed<Confirmation>>,
     /// In the host's reply: its time when the request arrived.
@@ -139,6 +161,8 @@ impl SyncMessage {
 
 /// The reply to a peer's poll. Earlier releases send and read only the summary.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 pub struct PollReply {
     #[serde(flatten)]
     pub(crate) summary: Summary,
@@ -166,8 +190,12 @@ impl From<Summary> for PollReply {
 
 /// What a server gives the replicas that follow it with a token: no addresses, and no incomplete stops.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 pub struct StopFeed {
+    /// A hash that changes with the feed. Send it as `seen` to wait for a change.
     pub(crate) tag: Digest,
+    /// The stops and their ballots.
     pub(crate) statements: Vec<Command>,
     /// The member whose server this is.
     pub(crate) upstream: Option<Signed<Announcement>>,

@@ -29,12 +29,20 @@ const MAX_STOPS: usize = 100;
 /// A summary of an installation's ledger, pending stops, addresses and confirmations. Two peers with equal summaries
 /// have nothing to exchange.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(rename = "PeerSummary"))]
 pub struct Summary {
+    /// The number of failovers so far.
     pub(crate) term: u64,
+    /// The number of entries.
     pub(crate) entries: u64,
+    /// The hash of the last entry.
     pub(crate) head: Digest,
+    /// A hash of the pending stops.
     pub(crate) stops: Digest,
+    /// A hash of the announced addresses.
     pub(crate) addresses: Digest,
+    /// A hash of the confirmations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) confirmations: Option<Digest>,
 }

@@ -24,6 +24,7 @@ const STATUS: Duration = Duration::from_secs(3);
 
 /// The status of a running node.
 #[derive(Debug, Clone, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ClusterStatus {
     /// The last decided height.
     pub height: u64,

@@ -24,6 +24,7 @@ pub type Connector = Arc<dyn Fn(&str) -> Connection + Send + Sync>;
 
 /// The point at which all nodes of a cluster start.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ClusterStart {
     /// The number of entries.
     pub entries: u64,

@@ -2,34 +2,28 @@
 
 use std::sync::Arc;
 
-use axum::Json;
-use serde::Deserialize;
-use serde_json::json;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 use crate::api::description::{Endpoint, get, post};
-use crate::api::group::Answer;
+use crate::api::schemas;
+use crate::api::shown::Shown;
 use crate::auth::access::TokenScope::{Check, Read};
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::{Asker, Service};
+use althing::authorization::Block;
 use althing::ledger::clock::system_time;
 use althing::storage::LockTimeout;
 use althing::{LedgerError, Subject, SubjectName};
 use althing_app::blocks::{self, BlockChange, BlockOrder};
-
-const LIST: &str = "althing.blocks/1";
+use althing_views::View;
 
 pub(crate) fn endpoints() -> Vec<Endpoint> {
-    let change = |endpoint: Endpoint| {
-        endpoint.reads("subject:string reason:string?").gives(
-            BlockChange::SCHEMA,
-            "subject:string blocked:boolean changed:boolean recorded:boolean warnings:array",
-        )
-    };
+    let change = |endpoint: Endpoint| endpoint.accepts(schemas::inline::<BlockRequest>);
     vec![
         get("listBlocks", "/v1/blocks", list, Read)
-            .says("The subjects that the operator has blocked on this installation")
-            .gives(LIST, "blocks:array"),
+            .says("The subjects that the operator has blocked on this installation"),
         change(post("blockSubject", "/v1/blocks", block, Check)).says(
             "Denies a subject on this installation, without a vote. Requires an operator token",
         ),
@@ -38,29 +32,48 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     ]
 }
 
-#[derive(Deserialize)]
+/// A subject to block or unblock.
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 struct BlockRequest {
+    /// The model or agent, by its id or its short name.
+    #[schemars(with = "String")]
     subject: SubjectName,
+    /// Why, for the records.
     reason: Option<String>,
 }
 
-async fn list(asker: Asker) -> Answer {
-    let authorizer = asker.service.authorizer_or_last().await?;
-    Ok(Json(
-        json!({"schema": LIST, "blocks": blocks::visible(&authorizer, asker.access())}),
-    ))
+/// The operator's blocks.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+struct BlockList {
+    /// The blocks. Other members see neither who set them nor why.
+    blocks: Vec<Block>,
 }
 
-async fn block(asker: Asker, body: RequestBody) -> Answer {
+impl View for BlockList {
+    const SCHEMA: &'static str = "althing.blocks/1";
+}
+
+async fn list(asker: Asker) -> Result<Shown<BlockList>, HttpError> {
+    let authorizer = asker.service.authorizer_or_last().await?;
+    let blocks = blocks::visible(&authorizer, asker.access());
+    Ok(Shown::of(&BlockList { blocks }))
+}
+
+async fn block(asker: Asker, body: RequestBody) -> Result<Shown<BlockChange>, HttpError> {
     set(&asker, &body, true).await
 }
 
-async fn unblock(asker: Asker, body: RequestBody) -> Answer {
+async fn unblock(asker: Asker, body: RequestBody) -> Result<Shown<BlockChange>, HttpError> {
     set(&asker, &body, false).await
 }
 
-async fn set(asker: &Asker, body: &RequestBody, blocked: bool) -> Answer {
+async fn set(
+    asker: &Asker,
+    body: &RequestBody,
+    blocked: bool,
+) -> Result<Shown<BlockChange>, HttpError> {
     let by = format!("token {}", asker.require_operator()?.name);
     let BlockRequest { subject, reason } = body.parse()?;
     let service = Arc::clone(&asker.service);
@@ -96,7 +109,7 @@ pub(crate) fn change(
     blocked: bool,
     by: &str,
     reason: &str,
-) -> Answer {
+) -> Result<Shown<BlockChange>, HttpError> {
     let order = BlockOrder {
         subject,
         blocked,
@@ -110,5 +123,5 @@ pub(crate) fn change(
         change.check_name(&view.state);
     }
     tracing::warn!(%subject, blocked, changed = change.changed, by, "an operator set or removed a block");
-    Ok(Json(althing_views::json(BlockChange::SCHEMA, &change)))
+    Ok(Shown::of(&change))
 }

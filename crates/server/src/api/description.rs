@@ -5,14 +5,15 @@ use std::sync::Arc;
 use axum::handler::Handler;
 use axum::routing::MethodRouter;
 use schemars::{JsonSchema, SchemaGenerator};
-use serde_json::{Map, Value, json};
+use serde::Serialize;
+use serde_json::{Value, json};
 
 use crate::api::schemas::{self, Derive};
+use crate::api::shown::{Described as _, Returns};
 use crate::auth::access::TokenScope;
 use crate::error::Problem;
 use crate::http::methods::{self, Responding};
 use crate::service::Service;
-use althing_views::View;
 
 /// A route: its handler, the scope that it requires, and its OpenAPI description.
 pub(crate) struct Endpoint {
@@ -26,13 +27,12 @@ pub(crate) struct Endpoint {
     summary: &'static str,
     /// Names from [`PARAMETERS`]. The suffix `!` marks a required parameter, and `*` a repeatable one.
     parameters: Vec<&'static str>,
-    body: Option<Value>,
+    body: Option<Derive>,
+    /// The media type of the response.
     kind: &'static str,
-    answer: Value,
-    body_type: Derive,
-    answer_type: Derive,
-    /// The response for every status but 200.
-    pub(crate) errors: Value,
+    answer: Derive,
+    /// The response for every status but 200, unless it is a problem document.
+    errors: Option<fn(&mut SchemaGenerator) -> Value>,
 }
 
 const ZEROS: &str = "0000000000000000000000000000000000000000000000000000000000000000";
@@ -249,27 +249,38 @@ const PARAMETERS: [(&str, &str, &str); 55] = [
 ];
 
 /// A `GET` route. Without a scope, it is public.
-pub(crate) fn get<T>(
+pub(crate) fn get<T, A, H: Handler<T, Arc<Service>, Future = Responding> + Returns<A>>(
     name: &'static str,
     path: &'static str,
-    handler: impl Handler<T, Arc<Service>, Future = Responding>,
+    handler: H,
     scope: impl Into<Option<TokenScope>>,
 ) -> Endpoint {
-    Endpoint::new((name, path), "get", methods::get(handler), scope.into())
+    let handler = methods::get(handler);
+    Endpoint::new(
+        (name, path),
+        "get",
+        handler,
+        scope.into(),
+        H::Output::schema,
+    )
 }
 
 /// A `POST` route. Without a scope, it is public.
-pub(crate) fn post<T>(
+pub(crate) fn post<T, A, H: Handler<T, Arc<Service>, Future = Responding> + Returns<A>>(
     name: &'static str,
     path: &'static str,
-    handler: impl Handler<T, Arc<Service>, Future = Responding>,
+    handler: H,
     scope: impl Into<Option<TokenScope>>,
 ) -> Endpoint {
-    let endpoint = Endpoint::new((name, path), "post", methods::post(handler), scope.into());
-    Endpoint {
-        body: Some(json!({})),
-        ..endpoint
-    }
+    let handler = methods::post(handler);
+    Endpoint::new(
+        (name, path),
+        "post",
+        handler,
+        scope.into(),
+        H::Output::schema,
+    )
+    .accepts(schemas::ignored)
 }
 
 impl Endpoint {
@@ -278,6 +289,7 @@ impl Endpoint {
         method: &'static str,
         handler: MethodRouter<Arc<Service>>,
         scope: Option<TokenScope>,
+        answer: Derive,
     ) -> Self {
         Self {
             path,
@@ -289,10 +301,8 @@ impl Endpoint {
             parameters: Vec::new(),
             body: None,
             kind: "application/json",
-            answer: json!({}),
-            body_type: schemas::as_listed,
-            answer_type: schemas::as_listed,
-            errors: json!({"$ref": "#/components/responses/Problem"}),
+            answer,
+            errors: None,
         }
     }
 
@@ -307,41 +317,27 @@ impl Endpoint {
         self
     }
 
-    /// Declares the fields of the request body, in the notation of `object`.
-    pub(crate) fn reads(mut self, members: &str) -> Self {
-        self.body = Some(object(members));
+    /// Declares the request body.
+    pub(crate) fn accepts(mut self, body: Derive) -> Self {
+        self.body = Some(body);
         self
     }
 
-    /// Declares the response: its `schema` name, unless that is empty, and its other fields.
-    pub(crate) fn gives(mut self, schema: &str, members: &str) -> Self {
-        self.answer = object(members);
-        if !schema.is_empty() {
-            self.answer["properties"]["schema"] = json!({"type": "string", "const": schema});
-        }
+    /// Declares the JSON of a handler that builds its own `Response`.
+    pub(crate) fn gives(mut self, answer: Derive) -> Self {
+        self.answer = answer;
         self
-    }
-
-    /// Derives the response from a view. `added` lists the fields that the handler adds to it.
-    pub(crate) fn shows<V: View + JsonSchema>(self, added: &str) -> Self {
-        self.gives(V::SCHEMA, added).returns(schemas::response::<V>)
-    }
-
-    pub(crate) fn returns(self, answer_type: Derive) -> Self {
-        Self {
-            answer_type,
-            ..self
-        }
-    }
-
-    pub(crate) fn accepts(self, body_type: Derive) -> Self {
-        Self { body_type, ..self }
     }
 
     /// Declares a response that is not JSON, with the media type `kind`.
     pub(crate) fn gives_text(mut self, kind: &'static str) -> Self {
         self.kind = kind;
-        self.answer = json!({"type": "string"});
+        self
+    }
+
+    /// Declares errors that are not problem documents, as an OpenAPI response object.
+    pub(crate) fn fails_with(mut self, errors: fn(&mut SchemaGenerator) -> Value) -> Self {
+        self.errors = Some(errors);
         self
     }
 
@@ -350,14 +346,20 @@ impl Endpoint {
             .scope
             .map(|scope| format!(" Requires the token scope `{scope}`."));
         let parameters = self.parameters.iter().filter_map(|it| self.parameter(it));
+        let answer = schemas::derive(generator, self.answer);
+        let errors = match self.errors {
+            Some(errors) => errors(generator),
+            None => json!({"$ref": "#/components/responses/Problem"}),
+        };
+
         let mut operation = json!({
             "operationId": self.name,
             "summary": self.summary,
             "description": format!("{}.{}", self.summary, scope.unwrap_or_default()),
             "parameters": parameters.collect::<Vec<_>>(),
             "responses": {
-                "200": {"description": "The answer", "content": {self.kind: {"schema": (self.answer_type)(generator, &self.answer)}}},
-                "default": self.errors,
+                "200": {"description": "The answer", "content": {self.kind: {"schema": answer}}},
+                "default": errors,
             },
             "security": match self.scope {
                 None => json!([]),
@@ -367,9 +369,8 @@ impl Endpoint {
             },
         });
 
-        if let Some(body) = &self.body {
-            let content =
-                json!({"application/json": {"schema": (self.body_type)(generator, body)}});
+        if let Some(body) = self.body {
+            let content = json!({"application/json": {"schema": schemas::derive(generator, body)}});
             operation["requestBody"] = json!({"required": true, "content": content});
         }
         operation
@@ -396,50 +397,26 @@ impl Endpoint {
     }
 }
 
-/// Builds an object schema from fields written as `name:type`. The suffix `?` marks an optional field. The type `array`
-/// is an array of objects; `strings` and `integers` are arrays of those.
-pub(crate) fn object(members: &str) -> Value {
-    let mut properties = Map::new();
-    let mut required = Vec::new();
-    for (name, kind) in members
-        .split_whitespace()
-        .filter_map(|it| it.split_once(':'))
-    {
-        let (kind, is_optional) = kind
-            .strip_suffix('?')
-            .map_or((kind, false), |kind| (kind, true));
-        let (kind, items) = match kind {
-            "array" => ("array", Some("object")),
-            "strings" => ("array", Some("string")),
-            "integers" => ("array", Some("integer")),
-            kind => (kind, None),
-        };
-        let mut schema = json!({"type": kind});
-        if is_optional {
-            schema["type"] = json!([kind, "null"]);
-        } else {
-            required.push(name);
-        }
-        if let Some(items) = items {
-            schema["items"] = json!({"type": items});
-        }
-        properties.insert(name.to_owned(), schema);
-    }
-
-    json!({"type": "object", "properties": properties, "required": required})
+/// An OpenAPI 3.1 document. Its other fields are free-form here, because that standard describes them.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct ApiDescription {
+    /// The version of OpenAPI.
+    openapi: &'static str,
+    #[serde(flatten)]
+    sections: Value,
 }
 
 /// The OpenAPI document for these routes.
-pub(crate) fn describe(endpoints: &[Endpoint]) -> Value {
+pub(crate) fn describe(endpoints: &[Endpoint]) -> ApiDescription {
     let mut paths = json!({});
     let mut generator = schemas::generator();
     for endpoint in endpoints {
         paths[endpoint.path][endpoint.method] = endpoint.describe(&mut generator);
     }
 
-    let problem = Problem::json_schema(&mut generator);
-    json!({
-        "openapi": "3.1.0",
+    let problem = schemas::derive(&mut generator, schemas::inline::<Problem<'_>>);
+    let sections = json!({
         "info": {
             "title": "Althing",
             "version": env!("CARGO_PKG_VERSION"),
@@ -457,5 +434,9 @@ pub(crate) fn describe(endpoints: &[Endpoint]) -> Value {
                 "content": {"application/problem+json": {"schema": problem}},
             }},
         },
-    })
+    });
+    ApiDescription {
+        openapi: "3.1.0",
+        sections,
+    }
 }

@@ -1,4 +1,4 @@
-//! The table of routes, with the parameters, response and handler of each.
+//! The table of routes, with the parameters, body and handler of each. The handler's return type describes the response.
 
 use crate::api::description::{Endpoint, get, post};
 use crate::api::events;
@@ -9,21 +9,15 @@ use crate::api::history;
 use crate::api::hosting;
 use crate::api::proofs;
 use crate::api::records;
-use crate::api::schemas::{one_or_list, plain, response};
+use crate::api::schemas::{inline, of, one_or_list};
+use crate::api::stored::{self, StoredEntry};
 use crate::api::submit;
 use crate::auth::access::TokenScope::{Check, Read, Record, Sign, Submit};
 use crate::http::routes;
-use althing::Command;
 use althing::ledger::signing::ProposalDraft;
-use althing::rules::preview::Preview;
 use althing::rules::statements::HostElection;
-use althing_views::authorizations::{AuthorizationList, CheckView};
-use althing_views::evidence::{EvidenceList, EvidenceView};
-use althing_views::nodes::{NodeList, NodeView};
-use althing_views::overview::StateView;
-use althing_views::proposals::{ProposalList, ProposalView};
-use althing_views::status::StatusView;
-use althing_views::why::WhyView;
+use althing::{Command, Signed};
+use althing_hosting::{HostLogin, RestoredEntries};
 
 /// All routes except the HTML pages.
 pub(crate) fn endpoints() -> Vec<Endpoint> {
@@ -45,73 +39,47 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
 
 /// The most used routes: checks, records and the status.
 fn questions() -> Vec<Endpoint> {
-    let check = "host_age_seconds:integer? local_denial:string? overridden:boolean name_stopped:boolean? \
-                 staleness_seconds:integer? override_until:string? warning:string?";
-    let status = "health:object blocks:array dropped:array pending_stops:array reach:object? \
-                  outdated_replicas:strings kept_evidence:strings dropped_statements:strings awaits_replicas:boolean \
-        confirmations:array leases:array notices:array unjudged:array not_switched_off:array refused_batches:object? \
-        completeness:object? needs_attention:boolean kept:strings missing:strings stops:array mail_failures:array expiring_tokens:array \
-        attention:array refused:array webhook_failure:object?";
     vec![
         get("checkAuthorization", "/v1/check", group::check, Check)
             .says("Whether a subject may act. A denial is also a 200, so read `allowed`; 503 means unavailable")
-            .takes("subject! kind delegations context* files at as_known_at")
-            .shows::<CheckView>(&format!("{check} approved_files:array?")),
+            .takes("subject! kind delegations context* files at as_known_at"),
         post("recordUse", records::ROUTE, records::record, Record)
             .says("Records a log of what a model or agent did: JSON Lines, JSON, CSV or text, optionally gzipped")
             .takes("what mapping subject subjects* context* about input* model model_version person request time tool drop* keep* \
                     context_field* where* format preset timezone time_format erasable lenient")
-            .gives(
-                "althing.recorded/1",
-                "recorded:integer denied:integer reasons:object late:integer undated:integer \
-                 without_person:integer without_request:integer cut:integer latin1:integer \
-                 already_recorded:integer ignored:integer unjudged:integer denied_attempts:integer mapping:string? \
-                 assumed_utc:integer zone_dependent:integer unmatched:integer possible_duplicates:integer \
-                 first_record:integer? last_record:integer? last_hash:string? warnings:array",
-            ),
+            .accepts(records::log_schema),
         records::traces::endpoint(),
         get("explainAuthorization", "/v1/why", group::why, Read)
             .says("A check, with the grants, freezes and votes that explain its answer")
-            .takes("subject! kind delegations context* at as_known_at")
-            .shows::<WhyView>(check),
+            .takes("subject! kind delegations context* at as_known_at"),
         get("getStatus", "/v1/status", group::status, Read)
             .says("Proposals awaiting a member's vote, and votes that ended after a given entry")
-            .takes("node after at as_known_at")
-            .shows::<StatusView>(status),
+            .takes("node after at as_known_at"),
     ]
 }
 
 /// The group's state, now or in the past.
 fn group() -> Vec<Endpoint> {
     let routes = [
-        get("getLedger", "/v1/ledger", group::ledger, Read)
-            .says("The whole state, and its hash")
-            .shows::<StateView>(""),
-        get("getPolicy", "/v1/policy", group::policy, Read)
-            .says("The policy in force")
-            .gives("althing.policy/1", "requirements:array?"),
+        get("getLedger", "/v1/ledger", group::ledger, Read).says("The whole state, and its hash"),
+        get("getPolicy", "/v1/policy", group::policy, Read).says("The policy in force"),
         get("listMembers", "/v1/nodes", group::nodes, Read)
-            .says("The members, with warnings about how the weight is distributed")
-            .shows::<NodeList>(""),
+            .says("The members, with warnings about how the weight is distributed"),
         get("getMember", "/v1/nodes/{id}", group::node, Read)
             .says("One member")
-            .takes("id")
-            .shows::<NodeView>("did:string status:string"),
+            .takes("id"),
         get(
             "listGrants",
             "/v1/authorizations",
             group::authorizations,
             Read,
         )
-        .says("All grants that were ever given")
-        .shows::<AuthorizationList>("uses:array"),
+        .says("All grants that were ever given"),
         get("listEvidence", "/v1/evidence", group::evidence_list, Read)
-            .says("All evidence of equivocation")
-            .shows::<EvidenceList>(""),
+            .says("All evidence of equivocation"),
         get("getEvidence", "/v1/evidence/{seq}", group::evidence, Read)
             .says("One equivocation, with both statements")
-            .takes("seq")
-            .shows::<EvidenceView>(""),
+            .takes("seq"),
     ];
     routes
         .map(|endpoint| endpoint.takes("at as_known_at"))
@@ -126,11 +94,11 @@ fn proposals() -> Vec<Endpoint> {
             .accepts(one_or_list::<Command>),
         post("openProposal", "/v1/proposals", submit::propose, Sign)
             .says("Signs a proposal for the service's member, and opens it")
-            .accepts(plain::<ProposalDraft>),
+            .accepts(of::<ProposalDraft>),
         post("castVote", "/v1/proposals/{id}/votes", submit::vote, Sign)
             .says("Signs a vote for the service's member, and casts it")
             .takes("id")
-            .accepts(plain::<submit::VoteRequest>),
+            .accepts(of::<submit::VoteRequest>),
         post(
             "withdrawProposal",
             "/v1/proposals/{id}/withdraw",
@@ -141,23 +109,16 @@ fn proposals() -> Vec<Endpoint> {
         .takes("id"),
     ];
 
-    let changes = changes.map(|change| change.shows::<submit::SubmitView>(""));
     let mut routes = vec![
         get("listProposals", "/v1/proposals", group::proposals, Read)
             .says("All proposals")
-            .takes("status at as_known_at")
-            .shows::<ProposalList>(""),
+            .takes("status at as_known_at"),
         get("getProposal", "/v1/proposals/{id}", group::proposal, Read)
             .says("One proposal with its votes and unmet requirements")
-            .takes("id at as_known_at")
-            .shows::<ProposalView>(
-                "ballots:array model_files:array has_wrong_file_list:boolean bare_digests:strings",
-            ),
+            .takes("id at as_known_at"),
         post("previewAction", "/v1/preview", submit::preview, Read)
             .says("Previews an action's effect and voting requirements, without signing")
-            .accepts(plain::<ProposalDraft>)
-            .gives("althing.preview/1", "needs:strings")
-            .returns(response::<Preview>),
+            .accepts(of::<ProposalDraft>),
     ];
     routes.extend(changes);
     routes
@@ -165,25 +126,20 @@ fn proposals() -> Vec<Endpoint> {
 
 /// The history, and the ledger's files.
 fn history() -> Vec<Endpoint> {
-    let list = "entries:array first:integer? last:integer? head:integer";
-    let entry = "v:integer seq:integer batch:integers timestamp:string operation:string data:object \
-                 prev_hash:string entry_hash:string";
     vec![
         get("listEntries", "/v1/log", history::list, Read)
             .says("A page of the history, from entry `first` to `last`; `head` is the latest entry")
-            .takes("after before limit operation* proposal actor since until")
-            .gives("althing.log/1", list),
+            .takes("after before limit operation* proposal actor since until"),
         get("getEntry", "/v1/log/{seq}", history::one, Read)
             .says("One entry, exactly as stored")
             .takes("seq")
-            .gives("", entry),
+            .gives(inline::<StoredEntry>),
         get("followEntries", "/v1/events", events::follow, Read)
             .says("Entries as they are added: server-sent events. Resume with the last id as `Last-Event-ID`")
             .takes("after")
             .gives_text("text/event-stream"),
         get("listSegments", "/v1/segments", files::list, Read)
-            .says("The ledger's files, to mirror them")
-            .gives("althing.segments/1", "head:integer segments:array"),
+            .says("The ledger's files, to mirror them"),
         get("getSegment", "/v1/segments/{name}", files::bytes, Read)
             .says("The bytes of a file; with `Range: bytes=N-` those from byte N on")
             .takes("name")
@@ -203,12 +159,11 @@ fn following() -> Vec<Endpoint> {
             .gives_text("text/plain; charset=utf-8"),
         post("signCheckpoint", "/v1/checkpoint", hosting::cosign, Submit)
             .says("Adds signatures of members to the head")
-            .reads("checkpoint:string")
+            .accepts(inline::<hosting::CosignRequest>)
             .gives_text("text/plain; charset=utf-8"),
         post("logIn", "/v1/session", hosting::log_in, None)
             .says("Logs in a member's machine with a statement under `althing/login/v1`")
-            .reads("signature:string statement:object")
-            .gives("althing.session/1", "token:string expires_at:string"),
+            .accepts(inline::<Signed<HostLogin>>),
         post(
             "getLinesUntilRemoval",
             "/v1/removal",
@@ -217,25 +172,20 @@ fn following() -> Vec<Endpoint> {
         )
         .says("The lines after an entry, up to the one that removed the member or replaced the key that signed this login")
         .takes("after")
-        .reads("signature:string statement:object")
+        .accepts(inline::<Signed<HostLogin>>)
         .gives_text("application/jsonl"),
         post("restoreEntries", "/v1/restore", hosting::restore, Read)
             .says("Returns entries that the host signed and lost; it verifies its own signature")
-            .reads("checkpoint:string lines:string proof:array")
-            .gives("althing.restore/1", "entries:integer"),
+            .accepts(inline::<RestoredEntries>),
         get("getInstance", "/v1/instance", hosting::instance, Read)
-            .says("The random id of this server process")
-            .gives("althing.instance/1", "instance:string"),
+            .says("The random id of this server process"),
         get("getCluster", "/v1/cluster", hosting::cluster, Read)
-            .says("The status of this server's cluster node; 404 if it has none")
-            .gives("althing.cluster/1", "height:integer round:integer peers:integer quorum:object nodes:object start:object"),
+            .says("The status of this server's cluster node; 404 if it has none"),
         get("getCandidacy", "/v1/candidacy", hosting::candidacy, Read)
-            .says("The failover that this member is collecting signatures for")
-            .returns(plain::<HostElection>),
+            .says("The failover that this member is collecting signatures for"),
         post("signCandidacy", "/v1/candidacy", hosting::elect, Submit)
             .says("Submits signatures for the failover, which takes effect with more than half of the weight")
-            .accepts(plain::<HostElection>)
-            .returns(plain::<HostElection>),
+            .accepts(of::<HostElection>),
         get(
             "getPublishedCheckpoint",
             "/.well-known/althing",
@@ -260,16 +210,15 @@ fn proofs() -> Vec<Endpoint> {
         .gives_text("text/plain; charset=utf-8"),
         post("makeReceipt", "/v1/receipts", proofs::receipt, Read)
             .says("A receipt for a grant, based on a signed checkpoint that ends in a state entry")
-            .reads("grant:string checkpoint:string history:boolean?")
-            .gives("", "format:string"),
+            .accepts(inline::<proofs::ReceiptRequest>)
+            .gives(stored::receipt),
         get(
             "listKeptCheckpoints",
             "/v1/checkpoints",
             proofs::kept_checkpoints,
             Read,
         )
-        .says("The checkpoints that were cosigned after changes of members, for receipts")
-        .gives("althing.checkpoints/1", "checkpoints:strings"),
+        .says("The checkpoints that were cosigned after changes of members, for receipts"),
         get(
             "proveInclusion",
             "/v1/proofs/inclusion",
@@ -277,11 +226,7 @@ fn proofs() -> Vec<Endpoint> {
             Read,
         )
         .says("Proof that an entry is in the ledger's tree")
-        .takes("entry! size")
-        .gives(
-            "althing.inclusion/1",
-            "index:integer size:integer path:strings",
-        ),
+        .takes("entry! size"),
         get(
             "proveConsistency",
             "/v1/proofs/consistency",
@@ -289,11 +234,7 @@ fn proofs() -> Vec<Endpoint> {
             Read,
         )
         .says("A consistency proof between two tree sizes")
-        .takes("from! size")
-        .gives(
-            "althing.consistency/1",
-            "from:integer size:integer path:strings",
-        ),
+        .takes("from! size"),
     ]
 }
 
@@ -318,14 +259,11 @@ fn service() -> Vec<Endpoint> {
             .says("What the member used by day, and whether the group had allowed it")
             .gives_text(feeds::CSV),
         get("isAlive", "/healthz", routes::alive, None)
-            .says("Liveness: whether the process is running")
-            .gives("", "status:string"),
+            .says("Liveness: whether the process is running"),
         get("isReady", "/readyz", routes::ready, None)
             .says("Readiness: whether this server should receive traffic")
-            .gives("", "status:string ledger:string entries:integer"),
-        get("describeService", "/openapi.json", routes::openapi, None)
-            .says("This description")
-            .gives("", "openapi:string"),
+            .gives(inline::<routes::Readiness>),
+        get("describeService", "/openapi.json", routes::openapi, None).says("This description"),
         get("getMetrics", "/metrics", routes::metrics, Read)
             .says("Metrics in the Prometheus format")
             .gives_text(routes::METRICS),

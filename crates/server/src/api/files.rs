@@ -2,18 +2,21 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::body::{Body, Bytes};
 use axum::extract::Path;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::stream::try_unfold;
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 
+use crate::api::shown::Shown;
 use crate::error::HttpError;
 use crate::http::parameters::Parameters;
 use crate::service::Asker;
+use althing::Digest;
 use althing::storage::{LedgerFiles, SegmentInfo};
+use althing_views::View;
 
 /// Bytes that are read at once.
 const CHUNK: u64 = 256 << 10;
@@ -33,25 +36,51 @@ pub(crate) fn segments(
     counted.collect()
 }
 
+/// The ledger's files.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct SegmentList {
+    /// The number of the last entry.
+    head: u64,
+    /// The files, in order.
+    segments: Vec<Segment>,
+}
+
+impl View for SegmentList {
+    const SCHEMA: &'static str = "althing.segments/1";
+}
+
+/// One of the ledger's files.
+#[derive(Serialize, JsonSchema)]
+struct Segment {
+    /// Its name.
+    name: String,
+    /// The number of its first entry.
+    first_seq: u64,
+    /// Its length up to the last entry.
+    bytes: u64,
+    /// Its SHA-256, once it is sealed.
+    sha256: Option<Digest>,
+}
+
 /// Lists the segment files.
-pub(crate) async fn list(asker: Asker, parameters: Parameters) -> Result<Json<Value>, HttpError> {
+pub(crate) async fn list(
+    asker: Asker,
+    parameters: Parameters,
+) -> Result<Shown<SegmentList>, HttpError> {
     parameters.end()?;
     let head = asker.service.view().await?.head.seq;
     let service = Arc::clone(&asker.service);
     let segments = asker.read(move || segments(&service.files, head)).await?;
 
-    let segments = segments.into_iter().map(|(segment, bytes)| {
-        json!({
-            "name": segment.name,
-            "first_seq": segment.first_seq,
-            "bytes": bytes,
-            "sha256": segment.sha256,
-        })
+    let segments = segments.into_iter().map(|(segment, bytes)| Segment {
+        name: segment.name,
+        first_seq: segment.first_seq,
+        bytes,
+        sha256: segment.sha256,
     });
-    let segments: Vec<Value> = segments.collect();
-    Ok(Json(
-        json!({"schema": "althing.segments/1", "head": head, "segments": segments}),
-    ))
+    let segments = segments.collect();
+    Ok(Shown::of(&SegmentList { head, segments }))
 }
 
 /// Returns a segment file. The last segment keeps growing, so `Range: bytes=N-` lets a mirror fetch only the new part.

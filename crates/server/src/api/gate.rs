@@ -7,10 +7,13 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use axum::routing::any;
-use serde_json::json;
+use schemars::{JsonSchema, SchemaGenerator};
+use serde::Serialize;
+use serde_json::{Value, json};
 
-use crate::api::description::{Endpoint, get, object};
+use crate::api::description::{Endpoint, get};
 use crate::api::group::CheckRequest;
+use crate::api::schemas;
 use crate::auth::access::{self, Client, TokenScope};
 use crate::error::HttpError;
 use crate::http::parameters::Parameters;
@@ -26,16 +29,50 @@ pub(crate) fn endpoint() -> Endpoint {
                A token with the scope `check` goes in `X-Althing-Token`. Errors have OpenAI's shape. \
                A 200 from a server that may be missing decisions has its health state in `X-Althing-Warning`")
         .takes("subject! kind delegations context*")
-        .gives("", "allowed:boolean warning:string?");
+        .gives(schemas::inline::<Permission>)
+        .fails_with(errors);
     endpoint.handler = any(gate);
-    let mut schema = object("error:object");
-    schema["properties"]["error"] = object("message:string type:string param:string? code:string");
-    endpoint.errors = json!({
+    endpoint
+}
+
+fn errors(generator: &mut SchemaGenerator) -> Value {
+    let schema = schemas::derive(generator, schemas::inline::<Rejection<'_>>);
+    json!({
         "description": "A denial (403) or no decision (503), as an OpenAI error",
         "headers": {"X-Althing-Reason": {"description": "The error's code", "schema": {"type": "string"}}},
         "content": {"application/json": {"schema": schema}},
-    });
-    endpoint
+    })
+}
+
+/// The answer that lets a request pass.
+#[derive(Serialize, JsonSchema)]
+struct Permission {
+    /// Always true.
+    allowed: bool,
+    /// Why the server may be missing recent decisions. Left out if it is healthy.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    warning: Option<String>,
+}
+
+/// The answer that stops a request.
+#[derive(Serialize, JsonSchema)]
+struct Rejection<'a> {
+    error: OpenAiError<'a>,
+}
+
+/// An error as OpenAI's clients expect it.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+struct OpenAiError<'a> {
+    /// The reason of the denial, or the error's stable code.
+    code: &'static str,
+    /// What went wrong, for people.
+    message: &'a str,
+    /// Always null.
+    param: Option<&'static str>,
+    /// `permission_error` or `server_error`.
+    #[serde(rename = "type")]
+    kind: &'static str,
 }
 
 async fn gate(
@@ -112,10 +149,10 @@ async fn decide(
 }
 
 fn permission(health: &Health) -> Response {
-    let mut body = json!({"allowed": true});
-    if let Some(warning) = health.warning() {
-        body["warning"] = json!(warning);
-    }
+    let body = Permission {
+        allowed: true,
+        warning: health.warning(),
+    };
     // Proxies discard the body of a 200, but can log its headers or pass them on.
     let warning = health
         .problem()
@@ -128,7 +165,14 @@ fn refusal(error: HttpError) -> Response {
         StatusCode::FORBIDDEN => "permission_error",
         _ => "server_error",
     };
-    let body = json!({"error": {"message": error.detail, "type": kind, "param": null, "code": error.code}});
+    let body = Rejection {
+        error: OpenAiError {
+            code: error.code,
+            message: &error.detail,
+            param: None,
+            kind,
+        },
+    };
     // nginx discards the body of an `auth_request`, but can read its headers.
     let headers = [
         ("x-althing-reason", error.code),

@@ -4,10 +4,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use axum::Json;
 use axum::extract::Path;
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::Value;
 
 use crate::api::history::entry;
+use crate::api::old_fields::{Grants, Member, Members, ProposalDetails};
+use crate::api::shown::Shown;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
@@ -18,19 +21,21 @@ use althing::ledger::past::AsOf;
 use althing::model_files::{ApprovedFiles, ProposedFiles};
 use althing::rules::state::ProposalState;
 use althing::storage::LedgerFiles;
-use althing::{Context, Digest, Event, GrantKind, NodeId, ProposalId, State, Subject};
+use althing::{Context, Digest, Event, GrantKind, NodeId, Policy, ProposalId, State, Subject};
 use althing_app::situation::Situation;
-use althing_app::status::Status;
-use althing_legacy::with_old_fields;
-use althing_views::authorizations::GrantList;
+use althing_app::status::{Status, StatusDocument};
+use althing_views::answer::AnswerView;
+use althing_views::authorizations::{CheckView, GrantList};
 use althing_views::evidence::{EvidenceList, EvidenceView};
 use althing_views::moment::MomentViews as _;
 use althing_views::nodes::{NodeList, NodeView};
 use althing_views::overview::StateView;
 use althing_views::proposals::{ProposalList, ProposalView};
+use althing_views::why::WhyView;
 use althing_views::wording::vocabulary::Vocabulary;
-use althing_views::{SettledState, View, json};
+use althing_views::{SettledState, View};
 
+/// The JSON of a route that the OpenAPI document leaves out.
 pub(crate) type Answer = Result<Json<Value>, HttpError>;
 
 /// Returns the hash of the recorded state. Computing it serializes the whole history, so the last one is kept.
@@ -89,15 +94,15 @@ async fn take_past(
 }
 
 /// Returns a view as JSON. It is built on a blocking thread, because a large view takes time.
-async fn shown<V: View>(
+async fn shown<V: View + 'static>(
     asker: &Asker,
     mut parameters: Parameters,
     view: impl FnOnce(&SettledState<'_>) -> Result<V, HttpError> + Send + 'static,
-) -> Answer {
+) -> Result<Shown<V>, HttpError> {
     let moment = take_moment(asker, &mut parameters).await?;
     parameters.end()?;
     asker
-        .read(move || Ok(Json(with_old_fields(view(&moment.settled())?.to_json()))))
+        .read(move || Ok(Shown::of(&view(&moment.settled())?)))
         .await
 }
 
@@ -169,8 +174,26 @@ pub(crate) fn take_context(
     Ok((context, given))
 }
 
+/// The answer to a check.
+#[derive(Serialize, JsonSchema)]
+#[schemars(rename = "Check")]
+pub(crate) struct CheckAnswer {
+    #[serde(flatten)]
+    answer: AnswerView,
+    /// With `files=true`: the files that are approved instead of a denied artifact.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    approved_files: Option<Vec<ApprovedFiles>>,
+}
+
+impl View for CheckAnswer {
+    const SCHEMA: &'static str = CheckView::SCHEMA;
+}
+
 /// Returns whether a subject may act. The request is not queued, unless it asks about the past or for files.
-pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
+pub(crate) async fn check(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Shown<CheckAnswer>, HttpError> {
     let asked = CheckRequest::take(&mut parameters)?;
     let wants_files = parameters.take("files")?.unwrap_or(false);
     let moment = take_moment_or_last(&asker, &mut parameters).await?;
@@ -179,7 +202,10 @@ pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
     let query = asked.resolve(&moment.current)?;
     let answer = moment.authorize(query.question())?;
     if !wants_files {
-        return Ok(Json(answer.to_json()));
+        return Ok(Shown::of(&CheckAnswer {
+            answer,
+            approved_files: None,
+        }));
     }
 
     let with_files = move || {
@@ -191,27 +217,34 @@ pub(crate) async fn check(asker: Asker, mut parameters: Parameters) -> Answer {
             } = &query;
             ApprovedFiles::instead_of(&moment.current, answer.kind, subject, context, answer.at)
         };
-        let mut json = answer.to_json();
-        json["approved_files"] = serde_json::json!(approved);
-        Ok(Json(json))
+        Ok(Shown::of(&CheckAnswer {
+            answer,
+            approved_files: Some(approved),
+        }))
     };
     asker.read(with_files).await
 }
 
 /// Returns a check's answer with the grants, freezes and votes that explain it.
-pub(crate) async fn why(asker: Asker, mut parameters: Parameters) -> Answer {
+pub(crate) async fn why(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Shown<AnswerView<WhyView>>, HttpError> {
     let asked = CheckRequest::take(&mut parameters)?;
     let moment = take_moment_or_last(&asker, &mut parameters).await?;
     parameters.end()?;
     let query = asked.resolve(&moment.current)?;
     let answer = moment.authorize(query.question())?;
     asker
-        .read(move || Ok(Json(answer.why(&moment.settled()).to_json())))
+        .read(move || Ok(Shown::of(&answer.why(&moment.settled()))))
         .await
 }
 
 /// Returns the pending items for one member or for everybody, and the decisions since a given entry.
-pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
+pub(crate) async fn status(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Shown<StatusDocument<'static>>, HttpError> {
     let node = parameters.take::<String>("node")?;
     let after = parameters.number("after")?;
     let moment = take_moment_or_last(&asker, &mut parameters).await?;
@@ -228,11 +261,10 @@ pub(crate) async fn status(asker: Asker, mut parameters: Parameters) -> Answer {
             .transpose()?;
         let inquiry = service.inquiry(reader.access(), member, Vocabulary::Ledger);
         let status = Status::of(&situation, inquiry)?;
-        Ok(with_old_fields(
-            status.document(after, reader.leases()?).to_json(),
-        ))
+        let document = status.document(after, reader.leases()?);
+        Ok(Shown::of(&document).detach())
     };
-    Ok(Json(asker.read(view).await?))
+    asker.read(view).await
 }
 
 /// Finds a member by id or name. If no current member has the name, a former member with that name matches.
@@ -253,31 +285,52 @@ fn member(state: &State, wanted: &str) -> Result<NodeId, HttpError> {
 }
 
 /// Answers with the whole state.
-pub(crate) async fn ledger(asker: Asker, mut parameters: Parameters) -> Answer {
+pub(crate) async fn ledger(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Shown<StateView>, HttpError> {
     let moment = take_moment(&asker, &mut parameters).await?;
     parameters.end()?;
     let view = move || {
-        Ok(StateView::with_hash(
+        let (head, hash) = (moment.head.hash, state_hash(&moment));
+        Ok(Shown::of(&StateView::with_hash(
             &moment.settled(),
-            moment.head.hash,
+            head,
             true,
-            state_hash(&moment),
-        )
-        .to_json())
+            hash,
+        )))
     };
-    Ok(Json(asker.read(view).await?))
+    asker.read(view).await
+}
+
+/// The policy in force.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct PolicyView {
+    /// The additional requirements for grants.
+    requirements: Policy,
+}
+
+impl View for PolicyView {
+    const SCHEMA: &'static str = "althing.policy/1";
 }
 
 /// Answers with the policy in force.
-pub(crate) async fn policy(asker: Asker, mut parameters: Parameters) -> Answer {
+pub(crate) async fn policy(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Shown<PolicyView>, HttpError> {
     let moment = take_moment(&asker, &mut parameters).await?;
     parameters.end()?;
-    let policy = serde_json::json!({"requirements": moment.settled().policy});
-    Ok(Json(json("althing.policy/1", &policy)))
+    let requirements = moment.settled().policy.clone();
+    Ok(Shown::of(&PolicyView { requirements }))
 }
 
 /// Answers with the proposals.
-pub(crate) async fn proposals(asker: Asker, mut parameters: Parameters) -> Answer {
+pub(crate) async fn proposals(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Shown<ProposalList>, HttpError> {
     let status = parameters.proposal_status()?;
     shown(&asker, parameters, move |state| {
         Ok(ProposalList::of(state, status))
@@ -297,56 +350,58 @@ pub(crate) fn find_proposal<'a>(
     found.ok_or_else(|| HttpError::not_found("proposal.unknown", "there is no such proposal"))
 }
 
-#[derive(Serialize)]
-struct ProposalWithFiles {
-    #[serde(flatten)]
-    view: ProposalView,
-    #[serde(flatten)]
-    files: ProposedFiles,
-}
-
-impl View for ProposalWithFiles {
-    const SCHEMA: &'static str = ProposalView::SCHEMA;
-}
-
 /// Answers with one proposal.
 pub(crate) async fn proposal(
     asker: Asker,
     Path(id): Path<String>,
     parameters: Parameters,
-) -> Answer {
+) -> Result<Shown<ProposalDetails>, HttpError> {
     let view = move |state: &SettledState<'_>| {
         let proposal = find_proposal(state, &id)?;
         let content = &proposal.content;
-        Ok(ProposalWithFiles {
-            view: ProposalView::of(state, proposal),
-            files: ProposedFiles::of(state, &content.action, &content.parameters),
-        })
+        let files = ProposedFiles::of(state, &content.action, &content.parameters);
+        Ok(ProposalDetails::of(
+            ProposalView::of(state, proposal),
+            files,
+        ))
     };
     shown(&asker, parameters, view).await
 }
 
 /// Answers with the members.
-pub(crate) async fn nodes(asker: Asker, parameters: Parameters) -> Answer {
-    shown(&asker, parameters, |state| Ok(NodeList::of(state))).await
+pub(crate) async fn nodes(
+    asker: Asker,
+    parameters: Parameters,
+) -> Result<Shown<Members>, HttpError> {
+    shown(&asker, parameters, |state| Ok(NodeList::of(state).into())).await
 }
 
 /// Answers with one member.
-pub(crate) async fn node(asker: Asker, Path(id): Path<String>, parameters: Parameters) -> Answer {
+pub(crate) async fn node(
+    asker: Asker,
+    Path(id): Path<String>,
+    parameters: Parameters,
+) -> Result<Shown<Member>, HttpError> {
     let view = move |state: &SettledState<'_>| {
-        let found = NodeView::of(state, member(state, &id)?);
+        let found = NodeView::of(state, member(state, &id)?).map(Member::from);
         found.ok_or_else(|| HttpError::not_found("member.unknown", "there is no such member"))
     };
     shown(&asker, parameters, view).await
 }
 
 /// Answers with the grants.
-pub(crate) async fn authorizations(asker: Asker, parameters: Parameters) -> Answer {
-    shown(&asker, parameters, |state| Ok(GrantList::of(state))).await
+pub(crate) async fn authorizations(
+    asker: Asker,
+    parameters: Parameters,
+) -> Result<Shown<Grants>, HttpError> {
+    shown(&asker, parameters, |state| Ok(GrantList::of(state).into())).await
 }
 
 /// Answers with all evidence.
-pub(crate) async fn evidence_list(asker: Asker, parameters: Parameters) -> Answer {
+pub(crate) async fn evidence_list(
+    asker: Asker,
+    parameters: Parameters,
+) -> Result<Shown<EvidenceList>, HttpError> {
     shown(&asker, parameters, |state| Ok(EvidenceList::of(state))).await
 }
 
@@ -370,7 +425,11 @@ pub(crate) fn find_evidence(
 }
 
 /// Answers with one piece of evidence, both statements included.
-pub(crate) async fn evidence(asker: Asker, Path(seq): Path<u64>, parameters: Parameters) -> Answer {
+pub(crate) async fn evidence(
+    asker: Asker,
+    Path(seq): Path<u64>,
+    parameters: Parameters,
+) -> Result<Shown<EvidenceView>, HttpError> {
     let service = Arc::clone(&asker.service);
     shown(&asker, parameters, move |state| {
         find_evidence(state, &service.files, seq)

@@ -6,9 +6,11 @@ use axum::Json;
 use axum::extract::Path;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
+use schemars::JsonSchema;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
+use crate::api::stored::StoredEntry;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
@@ -167,18 +169,30 @@ fn lines(files: &LedgerFiles, first: u64, last: u64) -> impl Iterator<Item = Num
     })
 }
 
+const LOG_SCHEMA: &str = "althing.log/1";
+
 /// A part of the history, as the ledger's own lines.
-#[derive(Serialize)]
-struct HistoryView {
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct HistoryView {
+    #[schemars(default, extend("const" = LOG_SCHEMA))]
     schema: &'static str,
+    /// The entries that match, in the order of the search.
+    #[schemars(with = "Vec<StoredEntry>")]
     entries: Vec<Box<RawValue>>,
+    /// The lowest entry that was searched.
     first: Option<u64>,
+    /// The highest entry that was searched.
     last: Option<u64>,
+    /// The latest entry of the ledger.
     head: u64,
 }
 
 /// Answers with a part of the history.
-pub(crate) async fn list(asker: Asker, mut parameters: Parameters) -> Result<Response, HttpError> {
+pub(crate) async fn list(
+    asker: Asker,
+    mut parameters: Parameters,
+) -> Result<Json<HistoryView>, HttpError> {
     let mut query = HistoryQuery::take(&mut parameters, HistoryCursor::After(0))?;
     if let Some(limit) = parameters.number("limit")? {
         let limit = usize::try_from(limit)
@@ -201,14 +215,14 @@ pub(crate) async fn list(asker: Asker, mut parameters: Parameters) -> Result<Res
             value.map_err(|error| HttpError::internal("ledger.damaged", error))
         });
         Ok(HistoryView {
-            schema: "althing.log/1",
+            schema: LOG_SCHEMA,
             entries: entries.collect::<Result<_, _>>()?,
             first: part.looked_at.map(|(first, _)| first),
             last: part.looked_at.map(|(_, last)| last),
             head: view.head.seq,
         })
     });
-    Ok(Json(found.await?).into_response())
+    Ok(Json(found.await?))
 }
 
 fn damaged(seq: u64, problem: &str) -> HttpError {

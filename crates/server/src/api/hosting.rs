@@ -7,20 +7,24 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
+use crate::api::shown::Shown;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
-use althing::Checkpoint;
 use althing::ledger::clock::system_time;
 use althing::rules::statement::Signed;
 use althing::rules::statements::HostElection;
 use althing::values::time::Seconds;
-use althing_hosting::internal::{ClusterRole, Elections, ISOLATION_HEADER, Replication};
+use althing::{Checkpoint, Timestamp};
+use althing_hosting::internal::{
+    ClusterRole, ClusterStatus, Elections, ISOLATION_HEADER, Replication,
+};
 use althing_hosting::{HostLogin, RestoredEntries};
+use althing_views::View;
 
 /// The longest wait of a long poll, in seconds.
 pub(crate) const MAX_WAIT: u64 = 30;
@@ -92,31 +96,66 @@ pub(crate) async fn removal(
     ))
 }
 
+/// The result of a restore.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct Restored {
+    /// The number of entries that the ledger has now.
+    entries: u64,
+}
+
+impl View for Restored {
+    const SCHEMA: &'static str = "althing.restore/1";
+}
+
 /// Restores entries that this host signed and then lost.
-pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
+pub(crate) async fn restore(asker: Asker, body: RequestBody) -> Result<Shown<Restored>, HttpError> {
     let (offered, node): (RestoredEntries, _) = (body.parse()?, Arc::clone(&asker.service.node));
     let entries = asker
         .read_through(move || Ok(Replication::of(&node).restore(&offered)?))
         .await?;
-    Ok(Json(
-        json!({"schema": "althing.restore/1", "entries": entries}),
-    ))
+    Ok(Shown::of(&Restored { entries }))
+}
+
+/// A server process.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct Instance {
+    /// Its random id.
+    #[schemars(required)]
+    instance: Option<String>,
+}
+
+impl View for Instance {
+    const SCHEMA: &'static str = "althing.instance/1";
 }
 
 /// Returns this process's random id, which lets it detect that an address leads back to itself.
-pub(crate) async fn instance(asker: Asker) -> Json<Value> {
-    Json(
-        json!({"schema": "althing.instance/1", "instance": Replication::of(&asker.service.node).instance()}),
-    )
+pub(crate) async fn instance(asker: Asker) -> Shown<Instance> {
+    let instance = Replication::of(&asker.service.node)
+        .instance()
+        .map(str::to_owned);
+    Shown::of(&Instance { instance })
+}
+
+/// The status of a cluster node.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct ClusterView {
+    #[serde(flatten)]
+    status: ClusterStatus,
+}
+
+impl View for ClusterView {
+    const SCHEMA: &'static str = "althing.cluster/1";
 }
 
 /// Answers with the status of this server's cluster node.
-pub(crate) async fn cluster(asker: Asker) -> Result<Json<Value>, HttpError> {
+pub(crate) async fn cluster(asker: Asker) -> Result<Shown<ClusterView>, HttpError> {
     let status = (asker.service).on_node(|node| ClusterRole::of(node).cluster_status().transpose());
     let none = || HttpError::not_found("cluster.none", "this server has no cluster node");
-    let mut status = json!(status.await?.ok_or_else(none)?);
-    status["schema"] = "althing.cluster/1".into();
-    Ok(Json(status))
+    let status = status.await?.ok_or_else(none)?;
+    Ok(Shown::of(&ClusterView { status }))
 }
 
 fn lines(lines: Vec<u8>) -> Response {
@@ -145,9 +184,10 @@ pub(crate) async fn checkpoint(State(service): State<Arc<Service>>) -> Result<Re
 }
 
 /// A checkpoint with signatures of members.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct CosignRequest {
+pub(crate) struct CosignRequest {
+    /// The checkpoint, as a signed note.
     checkpoint: String,
 }
 
@@ -214,12 +254,26 @@ async fn login_for(
     )
 }
 
+/// The session of a member's machine.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct Session {
+    /// The bearer token for its requests.
+    token: String,
+    /// When the token expires.
+    expires_at: Timestamp,
+}
+
+impl View for Session {
+    const SCHEMA: &'static str = "althing.session/1";
+}
+
 /// Issues a session token to a member's machine that has signed a login with its registered key.
 pub(crate) async fn log_in(
     State(service): State<Arc<Service>>,
     headers: HeaderMap,
     body: String,
-) -> Result<Json<Value>, HttpError> {
+) -> Result<Shown<Session>, HttpError> {
     let login = login_for(&service, &headers, &body).await?;
     let member = service
         .on_node(move |node| Replication::of(node).log_in(&login))
@@ -227,13 +281,14 @@ pub(crate) async fn log_in(
 
     let end = system_time().saturating_add(SESSION);
     let token = service.cookies.sign(&member.to_string(), end);
-    Ok(Json(
-        json!({"schema": "althing.session/1", "token": token, "expires_at": end}),
-    ))
+    Ok(Shown::of(&Session {
+        token,
+        expires_at: end,
+    }))
 }
 
 /// Returns the failover that this member is collecting signatures for.
-pub(crate) async fn candidacy(asker: Asker) -> Result<Json<Value>, HttpError> {
+pub(crate) async fn candidacy(asker: Asker) -> Result<Json<HostElection>, HttpError> {
     let election = asker
         .service
         .on_node(|node| Elections::of(node).candidacy())
@@ -241,19 +296,15 @@ pub(crate) async fn candidacy(asker: Asker) -> Result<Json<Value>, HttpError> {
     let election = election.ok_or_else(|| {
         HttpError::not_found("host.no-candidate", "this member is not standing for host")
     })?;
-    shown(&election)
-}
-
-fn shown(election: &HostElection) -> Result<Json<Value>, HttpError> {
-    let election = serde_json::to_value(election);
-    Ok(Json(election.map_err(|error| {
-        HttpError::internal("server.answer", error)
-    })?))
+    Ok(Json(election))
 }
 
 /// Accepts signatures for a failover. With more than half of the weight, this member becomes the host. A host that
 /// receives such a majority for another member stops writing.
-pub(crate) async fn elect(asker: Asker, body: RequestBody) -> Result<Json<Value>, HttpError> {
+pub(crate) async fn elect(
+    asker: Asker,
+    body: RequestBody,
+) -> Result<Json<HostElection>, HttpError> {
     let given: HostElection = body.parse()?;
     let was_host = asker.service.node.is_host();
     let election = asker
@@ -267,5 +318,5 @@ pub(crate) async fn elect(asker: Asker, body: RequestBody) -> Result<Json<Value>
         }
         _ => {}
     }
-    shown(&election)
+    Ok(Json(election))
 }

@@ -9,13 +9,15 @@ use std::time::Duration;
 
 use axum::Json;
 use axum::http::StatusCode;
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use tokio::time::timeout;
 use uuid::Uuid;
 
 use crate::api::description::{Endpoint, post};
 use crate::api::hosting::MAX_WAIT;
+use crate::api::schemas;
+use crate::api::shown::Shown;
 use crate::auth::access::{self, TokenScope};
 use crate::auth::expiring::imminent_expiry;
 use crate::error::HttpError;
@@ -29,6 +31,7 @@ use althing_hosting::internal::{
     BackgroundWorker, EnforcementPoints, Holdings, Lease, ReplicaReport, Replication,
     WaitingWrapper,
 };
+use althing_views::View;
 pub(crate) use gates::{Gates, keep_gates};
 
 pub(crate) const ROUTE: &str = "/v1/leases";
@@ -44,29 +47,49 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
         post("holdLeases", ROUTE, hold, TokenScope::Check)
             .says("Starts, renews or ends leases. With `wait`, it answers as soon as one is no longer allowed")
             .takes("clock wait")
-            .reads("leases:array")
-            .gives("althing.leases/1", "allowed:boolean unchanged:boolean warning:string? token_expires_at:string?"),
+            .accepts(schemas::inline::<Leases>),
         post("fetchConfirmations", "/v1/confirmations", confirmations, TokenScope::Read)
             .says("The members' signed confirmations of the stops in `has`, except those that it lists")
-            .reads("has:object")
-            .gives("", "confirmations:array"),
+            .accepts(schemas::inline::<Wanted>),
     ]
 }
 
-#[derive(Deserialize)]
+/// The leases that a client starts, renews or ends.
+#[derive(Deserialize, JsonSchema)]
 struct Leases {
+    /// At most 100 leases.
     leases: Vec<Lease>,
+    /// From a replica: the stops that it enforces.
     replica: Option<ReplicaReport>,
     /// The wrappers that wait to start, by id. Earlier releases ignore this field.
     #[serde(default)]
+    #[schemars(with = "BTreeMap<String, WaitingWrapper>")]
     waiting: BTreeMap<Uuid, WaitingWrapper>,
+}
+
+/// Whether the work under the leases may go on.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+struct HeldLeases {
+    /// Whether every lease is still allowed.
+    allowed: bool,
+    /// Whether every lease is still allowed by the grant that it names.
+    unchanged: bool,
+    /// When the client's token expires, if that is soon.
+    token_expires_at: Option<Timestamp>,
+    /// Why the server may be missing recent decisions.
+    warning: Option<String>,
+}
+
+impl View for HeldLeases {
+    const SCHEMA: &'static str = "althing.leases/1";
 }
 
 async fn hold(
     asker: Asker,
     mut parameters: Parameters,
     body: RequestBody,
-) -> crate::api::group::Answer {
+) -> Result<Shown<HeldLeases>, HttpError> {
     let arrived_at = system_time();
     let clocks = parameters.take::<Timestamp>("clock")?;
     let wait = Duration::from_secs(parameters.number("wait")?.unwrap_or(0).min(MAX_WAIT));
@@ -133,13 +156,12 @@ async fn hold(
     let now = service.authorizer_or_last().await.ok();
     let keeps_grants = |now: &Authorizer| leases.iter().all(|lease| lease.is_unchanged(now));
     let is_unchanged = now.as_ref().is_some_and(keeps_grants);
-    Ok(Json(json!({
-        "schema": "althing.leases/1",
-        "allowed": is_unchanged || now.as_ref().is_some_and(holds),
-        "unchanged": is_unchanged,
-        "token_expires_at": token_expires_at,
-        "warning": now.and_then(|now| now.health().warning()),
-    })))
+    Ok(Shown::of(&HeldLeases {
+        allowed: is_unchanged || now.as_ref().is_some_and(holds),
+        unchanged: is_unchanged,
+        token_expires_at,
+        warning: now.and_then(|now| now.health().warning()),
+    }))
 }
 
 fn is_allowed(lease: &Lease, now: &Authorizer) -> bool {
@@ -149,13 +171,18 @@ fn is_allowed(lease: &Lease, now: &Authorizer) -> bool {
     })
 }
 
-#[derive(Deserialize)]
+/// A request for confirmations.
+#[derive(Deserialize, JsonSchema)]
 struct Wanted {
+    /// For each stop, the short ids of the confirmations that the client has.
     has: Holdings,
 }
 
-#[derive(Serialize)]
+/// The confirmations that the client lacks.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
 struct Missing {
+    /// The confirmations, as the members signed them.
     confirmations: Vec<Signed<Confirmation>>,
 }
 

@@ -12,6 +12,7 @@ use tokio::time::timeout;
 
 use crate::api::description::{Endpoint, get, post};
 use crate::api::hosting::MAX_WAIT;
+use crate::api::schemas;
 use crate::auth::access::TokenScope::Read;
 use crate::error::HttpError;
 use crate::http::parameters::{MAX_BODY, Parameters};
@@ -27,16 +28,13 @@ pub(crate) fn endpoints() -> Vec<Endpoint> {
     vec![
         post("exchangeWithPeer", "/v1/peers/exchange", exchange, None)
             .says("Trades pending stops, entries, elections and addresses with a member's installation")
-            .reads("header:object parcel:object")
-            .gives("", "summary:object"),
+            .accepts(schemas::inline::<PeerRequest>),
         get("awaitPeerNews", "/v1/peers/news", news, None)
             .says("A summary of what this installation has, once it differs from `seen`. With the exchange's `poll_token` as a bearer token, also the pending statements that are new since then")
-            .takes("member! ticket! seen wait")
-            .gives("", "term:integer entries:integer head:string stops:string addresses:string"),
+            .takes("member! ticket! seen wait"),
         get("listPendingStops", "/v1/stops", stops, Read)
             .says("The signed statements of the stops that have enough approving votes and are not in the ledger")
-            .takes("version clock seen wait")
-            .gives("", "tag:string statements:array"),
+            .takes("version clock seen wait"),
     ]
 }
 

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::Json;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
-use serde::Deserialize;
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 
 use crate::api::history::entry;
+use crate::api::shown::Shown;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody, bad};
 use crate::service::{Asker, Service};
@@ -20,8 +20,11 @@ use althing::replay::UncheckedSignatures;
 use althing::rules::tree_head::TreeHead;
 use althing::storage::LedgerReader;
 use althing::values::merkle::{ConsistencyProver, InclusionProver, ProofError};
-use althing::{Checkpoint, Command, Event, GrantId, LedgerError, ProposalId, Receipt, Seconds};
+use althing::{
+    Checkpoint, Command, Digest, Event, GrantId, LedgerError, ProposalId, Receipt, Seconds,
+};
 use althing_hosting::internal::{CompletionError, Receipts};
+use althing_views::View;
 
 fn refused(error: ProofError) -> HttpError {
     HttpError::bad_request("proof.range", error)
@@ -37,11 +40,27 @@ async fn size(asker: &Asker, parameters: &mut Parameters) -> Result<u64, HttpErr
     }
 }
 
+/// An inclusion proof.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct Inclusion {
+    /// The index of the leaf, which is the entry's number minus one.
+    index: u64,
+    /// The number of entries of the tree.
+    size: u64,
+    /// The hashes of the proof, from the leaf up.
+    path: Vec<Digest>,
+}
+
+impl View for Inclusion {
+    const SCHEMA: &'static str = "althing.inclusion/1";
+}
+
 /// Proves that an entry is in the tree of the first `size` entries.
 pub(crate) async fn inclusion(
     asker: Asker,
     mut parameters: Parameters,
-) -> Result<Json<Value>, HttpError> {
+) -> Result<Shown<Inclusion>, HttpError> {
     let entry = parameters.number("entry")?.unwrap_or(0);
     let size = size(&asker, &mut parameters).await?;
     parameters.end()?;
@@ -58,17 +77,30 @@ pub(crate) async fn inclusion(
         prover.finish().map_err(refused)
     });
     let path = proof.await?.path().to_vec();
-    let schema = "althing.inclusion/1";
-    Ok(Json(
-        json!({"schema": schema, "index": index, "size": size, "path": path}),
-    ))
+    Ok(Shown::of(&Inclusion { index, size, path }))
+}
+
+/// A consistency proof.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct Consistency {
+    /// The number of entries of the older tree.
+    from: u64,
+    /// The number of entries of the newer tree.
+    size: u64,
+    /// The hashes of the proof.
+    path: Vec<Digest>,
+}
+
+impl View for Consistency {
+    const SCHEMA: &'static str = "althing.consistency/1";
 }
 
 /// Proves that the tree of `size` entries extends the tree of `from` entries.
 pub(crate) async fn consistency(
     asker: Asker,
     mut parameters: Parameters,
-) -> Result<Json<Value>, HttpError> {
+) -> Result<Shown<Consistency>, HttpError> {
     let from = parameters.number("from")?.unwrap_or(0);
     let size = size(&asker, &mut parameters).await?;
     parameters.end()?;
@@ -82,10 +114,7 @@ pub(crate) async fn consistency(
         prover.finish().map_err(refused)
     });
     let path = proof.await?.path().to_vec();
-    let schema = "althing.consistency/1";
-    Ok(Json(
-        json!({"schema": schema, "from": from, "size": size, "path": path}),
-    ))
+    Ok(Shown::of(&Consistency { from, size, path }))
 }
 
 fn note(head: TreeHead) -> Result<Response, HttpError> {
@@ -143,24 +172,36 @@ async fn record_since(asker: &Asker, first: u64) -> Result<u64, HttpError> {
 }
 
 /// A grant, and a checkpoint that members have signed.
-#[derive(Deserialize)]
+#[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
-struct ReceiptRequest {
+pub(crate) struct ReceiptRequest {
+    /// The grant.
     grant: GrantId,
+    /// A checkpoint that ends in a state entry, as a signed note.
     checkpoint: String,
-    /// Released clients expect the first version, so the history of the members is only added on request.
+    /// Whether to add the history of the members. Released clients expect the first version, which lacks it.
     #[serde(default)]
     history: bool,
 }
 
+/// The checkpoints that were cosigned after changes of members.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct KeptCheckpoints {
+    /// The checkpoints, as signed notes.
+    checkpoints: Vec<String>,
+}
+
+impl View for KeptCheckpoints {
+    const SCHEMA: &'static str = "althing.checkpoints/1";
+}
+
 /// Answers with the checkpoints that this server has kept for receipts.
-pub(crate) async fn kept_checkpoints(asker: Asker) -> Result<Json<Value>, HttpError> {
+pub(crate) async fn kept_checkpoints(asker: Asker) -> Result<Shown<KeptCheckpoints>, HttpError> {
     let node = Arc::clone(&asker.service.node);
     let kept = asker.read(move || Ok(node.kept_checkpoints())).await?;
-    let notes: Vec<_> = kept.iter().map(Checkpoint::to_string).collect();
-    Ok(Json(
-        json!({"schema": "althing.checkpoints/1", "checkpoints": notes}),
-    ))
+    let checkpoints = kept.iter().map(Checkpoint::to_string).collect();
+    Ok(Shown::of(&KeptCheckpoints { checkpoints }))
 }
 
 fn not_selected(error: SelectError) -> HttpError {

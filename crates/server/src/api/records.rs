@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
+use schemars::{Schema, SchemaGenerator, json_schema};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
@@ -109,6 +110,11 @@ impl RecordDesk {
         self.records.append_with_then(options, lines, None, answer);
         answered.await.map_err(|_| RecordsError::Closed)?
     }
+}
+
+/// The schema of a log as a request body.
+pub(crate) fn log_schema(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({"description": "Free-form: a log in any supported format. The parameters say which fields to read."})
 }
 
 /// Records a log, all or nothing, and answers once it is durable.

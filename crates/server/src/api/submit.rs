@@ -1,12 +1,11 @@
 //! Accepts signed statements, and signs statements for the server's own member.
 
-use axum::Json;
 use axum::extract::Path;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use tokio::task::block_in_place;
 
-use crate::api::group::{Answer, find_proposal};
+use crate::api::group::find_proposal;
+use crate::api::shown::Shown;
 use crate::auth::signing_log;
 use crate::error::HttpError;
 use crate::following::not_recorded;
@@ -15,6 +14,7 @@ use crate::service::Asker;
 use althing::ledger::Moment;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
+use althing::rules::preview::Preview;
 use althing::rules::statements::{hash_of, id_of};
 use althing::values::label::Prose;
 use althing::{Command, Decision, Entry, ProposalId, State, Timestamp};
@@ -38,10 +38,8 @@ pub(crate) struct SubmitView {
     proposals: Vec<ProposalView>,
     /// If the server signed: what it worked out before, with its warnings.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<serde_json::Map<String, serde_json::Value>>")]
     plan: Option<WordedPlan>,
     /// What else the server signed so that the request does what it means, such as an abstention.
-    #[schemars(with = "Vec<serde_json::Map<String, serde_json::Value>>")]
     also_signed: Vec<AlsoSigned>,
 }
 
@@ -52,9 +50,13 @@ impl View for SubmitView {
 /// An entry in a few words.
 #[derive(Serialize, schemars::JsonSchema)]
 pub(crate) struct RecordedEntry {
+    /// Its number.
     seq: u64,
+    /// When it was recorded.
     pub(crate) at: Timestamp,
+    /// The kind of event.
     pub(crate) operation: &'static str,
+    /// The event, for people.
     pub(crate) sentence: String,
 }
 
@@ -104,7 +106,7 @@ fn proposal_of(command: &Command) -> Option<ProposalId> {
 }
 
 /// Submits statements, and reports the outcome.
-async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
+async fn record(asker: &Asker, commands: Vec<Command>) -> Result<Shown<SubmitView>, HttpError> {
     let count = commands.len();
     let mut about: Vec<ProposalId> = commands.iter().filter_map(proposal_of).collect();
     about.sort_unstable();
@@ -128,11 +130,14 @@ async fn record(asker: &Asker, commands: Vec<Command>) -> Answer {
     // The recorded entries must be reported even if the ledger has become unreadable since.
     let now = Moment::of(asker.service.authorizer_or_last().await?);
     let state = now.settled();
-    Ok(Json(SubmitView::of(&state, &recorded, &about).to_json()))
+    Ok(Shown::of(&SubmitView::of(&state, &recorded, &about)))
 }
 
 /// Records one signed statement or a list, each independently. A statement that is already recorded changes nothing.
-pub(crate) async fn submit(asker: Asker, body: RequestBody) -> Answer {
+pub(crate) async fn submit(
+    asker: Asker,
+    body: RequestBody,
+) -> Result<Shown<SubmitView>, HttpError> {
     let texts: Vec<Box<serde_json::value::RawValue>> = if body.is_list() {
         body.parse()?
     } else {
@@ -146,8 +151,24 @@ pub(crate) async fn submit(asker: Asker, body: RequestBody) -> Answer {
     record(&asker, commands).await
 }
 
+/// What an action would do, and what the vote on it needs.
+#[derive(Serialize, schemars::JsonSchema)]
+pub(crate) struct PreviewView {
+    #[serde(flatten)]
+    preview: Preview,
+    /// The requirements for passing, in words.
+    needs: Vec<String>,
+}
+
+impl View for PreviewView {
+    const SCHEMA: &'static str = "althing.preview/1";
+}
+
 /// Answers with what an action would do, and what the vote on it needs.
-pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
+pub(crate) async fn preview(
+    asker: Asker,
+    body: RequestBody,
+) -> Result<Shown<PreviewView>, HttpError> {
     let draft: ProposalDraft = body.parse()?;
     let action = draft.action.clone();
     let now = asker.service.now().await?;
@@ -165,13 +186,7 @@ pub(crate) async fn preview(asker: Asker, body: RequestBody) -> Answer {
         ClusterRole::of(node).cluster_warning(&state, &action)
     }));
 
-    Ok(Json(json!({
-        "schema": "althing.preview/1",
-        "sentence": preview.sentence,
-        "changes": preview.changes,
-        "warnings": preview.warnings,
-        "needs": needs,
-    })))
+    Ok(Shown::of(&PreviewView { preview, needs }))
 }
 
 /// Prepares and commits an intent for the server's member. Requests are handled one at a time, so a repeated request
@@ -240,12 +255,12 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
 }
 
 /// Signs a proposal and opens it, unless the same one is open, or has passed and is in force.
-pub(crate) async fn propose(asker: Asker, body: RequestBody) -> Answer {
-    Ok(Json(
-        sign(&asker, Intent::propose(body.parse()?))
-            .await?
-            .to_json(),
-    ))
+pub(crate) async fn propose(
+    asker: Asker,
+    body: RequestBody,
+) -> Result<Shown<SubmitView>, HttpError> {
+    let intent = Intent::propose(body.parse()?);
+    Ok(Shown::of(&sign(&asker, intent).await?))
 }
 
 /// A vote, and the reason for it.
@@ -253,7 +268,9 @@ pub(crate) async fn propose(asker: Asker, body: RequestBody) -> Answer {
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "CastVoteBody")]
 pub(crate) struct VoteRequest {
+    /// The vote.
     pub(crate) decision: Decision,
+    /// The reason, which every member can read.
     #[serde(default)]
     pub(crate) rationale: Prose,
 }
@@ -286,14 +303,21 @@ pub(crate) async fn named_proposal(asker: &Asker, id: &str) -> Result<ProposalId
 }
 
 /// Signs a ballot and casts it, unless the member's last vote says the same and counts.
-pub(crate) async fn vote(asker: Asker, Path(id): Path<String>, body: RequestBody) -> Answer {
+pub(crate) async fn vote(
+    asker: Asker,
+    Path(id): Path<String>,
+    body: RequestBody,
+) -> Result<Shown<SubmitView>, HttpError> {
     let vote: VoteRequest = body.parse()?;
     let intent = vote.on(named_proposal(&asker, &id).await?);
-    Ok(Json(sign(&asker, intent).await?.to_json()))
+    Ok(Shown::of(&sign(&asker, intent).await?))
 }
 
 /// Signs and submits the withdrawal of the member's proposal.
-pub(crate) async fn withdraw(asker: Asker, Path(id): Path<String>) -> Answer {
+pub(crate) async fn withdraw(
+    asker: Asker,
+    Path(id): Path<String>,
+) -> Result<Shown<SubmitView>, HttpError> {
     let intent = Intent::withdraw(named_proposal(&asker, &id).await?);
-    Ok(Json(sign(&asker, intent).await?.to_json()))
+    Ok(Shown::of(&sign(&asker, intent).await?))
 }

@@ -12,11 +12,12 @@ use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, Route};
-use serde_json::{Value, json};
+use schemars::JsonSchema;
+use serde::Serialize;
 use tower::layer::layer_fn;
 use tower::service_fn;
 
-use crate::api::description::{Endpoint, describe};
+use crate::api::description::{ApiDescription, Endpoint, describe};
 use crate::api::endpoints::endpoints;
 use crate::api::metrics;
 use crate::api::records::traces;
@@ -27,21 +28,44 @@ use crate::http::shares::ShareGuard;
 use crate::pages;
 use crate::service::{Asker, Service};
 use crate::tasks::resources::Resources;
+use althing::LedgerId;
 use althing_app::status::Status;
 use althing_hosting::internal::{ClusterRole, WRITER_BUSY_HEADER};
 use althing_views::wording::vocabulary::Vocabulary;
 
+/// The answer of a running process.
+#[derive(Serialize, JsonSchema)]
+#[schemars(inline)]
+pub(crate) struct Liveness {
+    /// Always `alive`.
+    status: &'static str,
+}
+
 /// The liveness probe: succeeds while the process is running.
-pub(crate) async fn alive() -> Json<Value> {
-    Json(json!({"status": "alive"}))
+pub(crate) async fn alive() -> Json<Liveness> {
+    Json(Liveness { status: "alive" })
+}
+
+/// The answer of a server that should receive traffic.
+#[derive(Serialize, JsonSchema)]
+pub(crate) struct Readiness {
+    /// The number of entries.
+    entries: u64,
+    /// The ledger.
+    ledger: LedgerId,
+    /// Always `ready`.
+    status: &'static str,
 }
 
 /// The readiness probe: whether this server should receive traffic.
 pub(crate) async fn ready(State(service): State<Arc<Service>>) -> Result<Response, HttpError> {
     let found = service.ready().await?;
-    let (ledger, entries) = (found.view.state.ledger, found.view.head.seq);
-    let mut response =
-        Json(json!({"status": "ready", "ledger": ledger, "entries": entries})).into_response();
+    let readiness = Readiness {
+        entries: found.view.head.seq,
+        ledger: found.view.state.ledger,
+        status: "ready",
+    };
+    let mut response = Json(readiness).into_response();
     if found.is_writer_busy {
         response.headers_mut().insert(WRITER_BUSY_HEADER, 1.into());
     }
@@ -49,8 +73,8 @@ pub(crate) async fn ready(State(service): State<Arc<Service>>) -> Result<Respons
 }
 
 /// Returns the OpenAPI document.
-pub(crate) async fn openapi() -> Json<&'static Value> {
-    static DESCRIPTION: LazyLock<Value> = LazyLock::new(|| describe(&endpoints()));
+pub(crate) async fn openapi() -> Json<&'static ApiDescription> {
+    static DESCRIPTION: LazyLock<ApiDescription> = LazyLock::new(|| describe(&endpoints()));
     Json(&DESCRIPTION)
 }
 

@@ -3,13 +3,15 @@
 import sys
 
 from althing_client import AuthenticatedClient
-from althing_client.api.default import cast_vote, check_authorization, list_proposals
+from althing_client.api.default import cast_vote, check_authorization, get_status, list_proposals
 from althing_client.models import CastVoteBody, Decision
 
 url, token = sys.argv[1:]
 client = AuthenticatedClient(base_url=url, token=token)
 answer = check_authorization.sync(client=client, subject="urn:model:triage", kind="model")
 assert answer.allowed is True, answer
+status = get_status.sync(client=client)
+assert (status.health.role, status.health.lag_entries) == ("host", 0), status.health
 [proposal] = list_proposals.sync(client=client, status="open").proposals
 vote = CastVoteBody(decision=Decision.REJECT, rationale="Said in Python.")
 voted = cast_vote.sync(proposal.proposal_id, client=client, body=vote)

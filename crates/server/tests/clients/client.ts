@@ -8,6 +8,9 @@ const client = createClient<paths>({ baseUrl, headers: { authorization: `Bearer 
 const query = { subject: "urn:model:triage", kind: "model" };
 const check = await client.GET("/v1/check", { params: { query } });
 assert.equal(check.data?.allowed, true);
+const status = await client.GET("/v1/status");
+const lag: number | undefined = status.data?.health.lag_entries;
+assert.deepEqual([status.data?.health.role, lag], ["host", 0]);
 const open = await client.GET("/v1/proposals", { params: { query: { status: "open" } } });
 const [proposal] = open.data?.proposals ?? [];
 const vote = (id: string) =>

@@ -13,61 +13,12 @@ use althing::{Ballot, Checkpoint, Command, Context, Decision, GrantKind, Receipt
 use althing_hosting::Candidacy;
 use althing_server::TokenScope;
 use althing_server::tokens::TokenBinding;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use super::harness::{Answer, Group, Server, key_of};
-
-/// Returns where `answer` is not what the description says of a 200, if anywhere.
-fn problem(description: &Value, operation: &Value, answer: &Answer) -> Option<String> {
-    let (kind, content) = operation["responses"]["200"]["content"]
-        .as_object()?
-        .iter()
-        .next()?;
-    if answer.header("content-type") != Some(kind) {
-        return Some(format!("expected {kind}, found {:?}", answer.headers));
-    }
-    if kind != "application/json" {
-        return None;
-    }
-    let resolve = |schema: &Value| match schema["$ref"].as_str() {
-        Some(path) => description.pointer(&path[1..]).unwrap().clone(),
-        None => schema.clone(),
-    };
-    let (schema, found) = (resolve(&content["schema"]), answer.json());
-    let members = schema["properties"].as_object()?;
-    for (name, member) in members {
-        let value = &found[name];
-        let fits = |kind: &Value| match kind.as_str() {
-            Some("string") => value.is_string(),
-            Some("integer") => value.is_u64(),
-            Some("boolean") => value.is_boolean(),
-            Some("array") => value.is_array(),
-            Some("object") => value.is_object(),
-            _ => value.is_null(),
-        };
-        let member = resolve(member);
-        let kinds = match member["anyOf"].as_array().or(member["oneOf"].as_array()) {
-            Some(all) => all.iter().map(|one| resolve(one)["type"].clone()).collect(),
-            None => member["type"].clone(),
-        };
-        let is_it = kinds
-            .as_array()
-            .map_or_else(|| fits(&kinds), |all| all.iter().any(fits));
-        if !is_it || member.get("const").is_some_and(|name| name != value) {
-            return Some(format!("{name}: expected {member}, found {value}"));
-        }
-    }
-    // One that names no form has members of its own.
-    let names = found.as_object()?.keys();
-    let mut others = names.filter(|name| !members.contains_key(*name));
-    others
-        .next()
-        .filter(|_| members.contains_key("schema"))
-        .cloned()
-}
+use super::harness::{Group, Server, key_of};
 
 /// Has a member contradict itself on an open vote.
-fn contradict(group: &mut Group, by: usize, on: althing::ProposalId) {
+pub fn contradict(group: &mut Group, by: usize, on: althing::ProposalId) {
     let Command::Vote(one) = group.ballot(by, on, Decision::Approve) else {
         panic!("a ballot");
     };
@@ -146,7 +97,7 @@ fn every_route_answers_as_it_is_described() {
     let ballot = serde_json::to_string(&group.ballot(1, open, Decision::Approve)).unwrap();
     let question = "?kind=model&subject=urn:model:triage&context=environment=prod";
     let paths = description["paths"].as_object().unwrap();
-    // A token is no use on the peers' routes. The tests of `althing stop` call them with members' keys.
+    // A token is no use on the peers' routes. The tests in `schemas` call them with a member's key.
     let as_token = [("authorization", token.as_str())];
     server
         .ask("POST", "/v1/peers/exchange", &as_token, &login)
@@ -224,8 +175,10 @@ fn every_route_answers_as_it_is_described() {
             let answer = ask(&method.to_uppercase(), &filled, &body);
             // Nothing else is recorded meanwhile.
             Candidacy::withdraw(&dir).unwrap();
-            let wrong = problem(&description, operation, &answer);
-            assert_eq!(wrong, None, "{method} {path}: {}", answer.text());
+            // The harness has held the body to its schema.
+            let kind = answer.header("content-type").unwrap();
+            let content = &operation["responses"]["200"]["content"];
+            assert!(content[kind].is_object(), "{method} {path}: {kind}");
         }
     }
 }

@@ -271,6 +271,7 @@ impl Server {
         Answer::parse(&received)
     }
 
+    /// Sends a request. JSON in either direction has to fit the OpenAPI document.
     #[track_caller]
     pub fn ask(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &str) -> Answer {
         let mut request = format!("{method} {path} HTTP/1.1\r\nhost: localhost\r\n");
@@ -282,7 +283,9 @@ impl Server {
             "content-length: {length}\r\nconnection: close\r\n\r\n{body}"
         ));
         let answer = self.send(request.as_bytes());
-        answer.unwrap_or_else(|| panic!("no answer to {method} {path}"))
+        let answer = answer.unwrap_or_else(|| panic!("no answer to {method} {path}"));
+        super::conformance::check(method, path, body, &answer);
+        answer
     }
 
     /// The JSON of an answer that has to be a good one.

@@ -10,6 +10,7 @@
 
 mod access;
 mod board;
+mod conformance;
 mod decisions;
 mod described;
 mod documents;
@@ -26,4 +27,5 @@ mod pages;
 mod passkeys;
 mod records;
 mod requests;
+mod schemas;
 mod secretary;

@@ -17,15 +17,19 @@ const CITATIONS: &str = "citations";
 pub(crate) const CONDITIONS: &str = "Conditions (not enforced by software)";
 
 /// What the inventory says about a system. An empty text means "not stated".
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, schemars::JsonSchema)]
 #[serde(default)]
 pub struct SystemFacts {
+    /// The system's name for people.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub name: String,
+    /// Who is responsible for it.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub owner: String,
+    /// What it is used for.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub purpose: String,
+    /// Its risk class.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub risk: String,
     /// `YYYY-MM-DD`.

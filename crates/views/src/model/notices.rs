@@ -112,15 +112,21 @@ pub struct Remedy {
     pub link: String,
 }
 
-#[derive(Debug, Clone, Serialize)]
+/// Something about a vote or a grant that people should know.
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct Notice {
+    /// The kind of notice, as a stable name.
+    #[schemars(with = "String")]
     pub topic: Topic,
     /// Names the notice. It changes when people should be told again, such as on the last day of a vote.
     pub key: String,
+    /// The vote or grant that it is about.
     pub proposal_id: ProposalId,
+    /// The model or agent, if it is about one.
     pub subject: Option<Subject>,
     /// When the event happens or happened.
     pub at: Timestamp,
+    /// The notice in one line.
     pub headline: String,
     /// What follows unless someone acts.
     pub detail: String,

@@ -18,13 +18,18 @@ use althing::{Context, Digest, GrantKind, ProposalId, Scope, State, Subject, Tim
 /// The most refusals that are listed.
 const MOST: usize = 20;
 
-#[derive(Debug, Clone, Serialize)]
+/// The denied requests of one subject in one context.
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct Refusal {
+    /// The model or agent.
     pub subject: Subject,
+    /// The kind of grant that was asked for.
     pub kind: GrantKind,
     /// `None` if the records don't have it.
     pub context: Option<Context>,
+    /// The number of denied requests.
     pub count: u64,
+    /// The time of the last one.
     pub last_at: Timestamp,
     /// The revocation that ended its grant.
     pub revoked_by: Option<ProposalId>,

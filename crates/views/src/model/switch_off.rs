@@ -25,10 +25,12 @@ use althing::{
 };
 
 /// Why a use must stop.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
+    /// A freeze.
     Freeze,
+    /// A revocation.
     Revocation,
     /// Its last approval has run out.
     Expiry,
@@ -50,7 +52,7 @@ impl Ending {
 }
 
 /// One use that has ended.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct StoppedUse {
     /// The freeze or revocation. Otherwise, it is the vote on the approval that ran out or was not given.
     pub decision: ProposalId,
@@ -59,6 +61,7 @@ pub struct StoppedUse {
     /// A use that was never approved has no grants, and the id of the first proposal that said it was running.
     #[serde(rename = "use")]
     pub stopped: Use,
+    /// What ended the use.
     pub cause: Ending,
     #[serde(skip)]
     kind: GrantKind,

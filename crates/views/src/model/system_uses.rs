@@ -26,10 +26,12 @@ use althing::values::scope::ScopeDimension;
 use althing::{GrantId, GrantKind, GrantTerms, Scope, State, Subject, Timestamp};
 
 /// What a model or agent is approved for, with its own facts, owner and review.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
+#[schemars(rename = "SystemUse")]
 pub struct Use {
     /// Its first grant.
     pub id: GrantId,
+    /// The model or agent.
     pub subject: Subject,
     /// Every grant that it has had, the oldest first.
     pub grants: Vec<GrantId>,

@@ -20,7 +20,7 @@ use althing::{Action, Decision, ProposalId, ProposalKind, ProposalStatus, State}
 const SHOWN_CHANGES: usize = 12;
 
 /// A plan's data, with its sentences.
-#[derive(Debug, Clone, Serialize)]
+#[derive(Debug, Clone, Serialize, schemars::JsonSchema)]
 pub struct WordedPlan {
     #[serde(flatten)]
     pub plan: Plan,
@@ -32,6 +32,7 @@ pub struct WordedPlan {
     pub changes: Vec<String>,
     /// What else is signed.
     pub also_signs: Vec<String>,
+    /// What the signer should know first, in sentences.
     pub warnings: Vec<String>,
     /// Commands that deal with the warnings.
     pub hints: Vec<String>,

@@ -41,6 +41,7 @@ impl Committed {
 
 /// An extra step of a plan, and what became of it. It displays as one sentence.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct AlsoSigned {
     /// Why it was needed.

@@ -24,6 +24,8 @@ const PROCESS_ENDED: &str = "process ended";
 
 /// The kind of enforcement point that holds a lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(rename = "EnforcementPoint"))]
 #[serde(rename_all = "kebab-case")]
 pub enum Point {
     /// `althing run`.
@@ -40,8 +42,11 @@ pub enum Point {
 
 /// An enforcement point's notice that it is running a model or agent under a grant.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemars", schemars(inline))]
 pub struct Lease {
     /// Random, and known in full only to the point and its installation.
+    #[cfg_attr(feature = "schemars", schemars(with = "String"))]
     pub id: Uuid,
     /// The kind of enforcement point that holds the lease.
     pub point: Point,
@@ -67,6 +72,7 @@ pub struct Lease {
     pub last_seen: Option<Timestamp>,
     /// Names the set of leases that its holder renews all at once, as a server does with those of its gates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemars", schemars(with = "Option<String>"))]
     pub renewed_with: Option<Uuid>,
     /// Its term: the longest that its work goes on without a decision. A lease without one never expires.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -78,6 +84,7 @@ pub struct Lease {
 
 /// The end of a point's work.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct LeaseEnd {
     /// When the work had ended. The default is the time at which the installation is told.
     #[serde(default = "unknown")]

@@ -18,8 +18,10 @@ pub const UNLISTED: &str = "replica.unlisted";
 
 /// A replica's report that it enforces these stops, and has sent the server every lease that they could apply to.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct ReplicaReport {
     /// Several machines may share a token, so each has an id of its own.
+    #[cfg_attr(feature = "schemars", schemars(with = "String"))]
     pub(crate) id: Uuid,
     /// The stops, each with the entry that decided it, or `None` if it is still pending on the replica.
     pub(crate) stops: BTreeMap<ProposalId, Option<u64>>,

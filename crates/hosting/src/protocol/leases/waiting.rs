@@ -10,6 +10,7 @@ use althing::{Digest, GrantKind, Subject, Timestamp};
 /// An `althing run --resume` whose command is not running. It has no lease, which earlier releases would count as
 /// running.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 pub struct WaitingWrapper {
     /// The kind of grant that it asks for.
     pub kind: GrantKind,

@@ -20,6 +20,7 @@ use althing::{
 
 /// How far a freeze or revocation has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum StopState {
@@ -35,6 +36,7 @@ pub enum StopState {
 
 /// A freeze or revocation, and what it still needs.
 #[derive(Debug, Clone, Serialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
 #[non_exhaustive]
 pub struct StopProgress {
     /// The proposal.

@@ -6,6 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use prost::encoding::{DecodeContext, WireType, decode_key, skip_field};
 use prost::{Message, Oneof};
+use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
 #[derive(Message, Serialize)]
@@ -134,25 +135,29 @@ struct KeyValueList {
     values: Vec<KeyValue>,
 }
 
-#[derive(Message, Serialize)]
+/// The response to an export.
+#[derive(Message, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct Response {
+    /// Left out if there is no warning.
     #[prost(message, optional, tag = "1")]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(super) partial_success: Option<PartialSuccess>,
 }
 
 /// Carries a warning. Its count of rejected spans is always zero, which both encodings leave out.
-#[derive(Message, Serialize)]
+#[derive(Message, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct PartialSuccess {
+    /// The warnings, one on each line.
     #[prost(string, tag = "2")]
     pub(super) error_message: String,
 }
 
 /// The body of an error response: `google.rpc.Status`.
-#[derive(Message, Serialize)]
+#[derive(Message, Serialize, JsonSchema)]
 pub(super) struct Status {
+    /// What went wrong, followed by the stable code in brackets.
     #[prost(string, tag = "2")]
     pub(super) message: String,
 }

@@ -10,11 +10,14 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse as _, Response};
 use flate2::read::MultiGzDecoder;
 use prost::Message;
+use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::Serialize;
 use serde_json::value::RawValue;
+use serde_json::{Value, json};
 
 use super::{form, options, otlp};
-use crate::api::description::{Endpoint, object, post};
+use crate::api::description::{Endpoint, post};
+use crate::api::schemas;
 use crate::auth::access::TokenScope;
 use crate::blocking::blocking;
 use crate::error::HttpError;
@@ -38,16 +41,25 @@ const RETRIED: [StatusCode; 2] = [
 ];
 
 pub(crate) fn endpoint() -> Endpoint {
-    let mut endpoint = post("exportTraces", ROUTE, export, TokenScope::Record)
+    post("exportTraces", ROUTE, export, TokenScope::Record)
         .says("Records the calls in a trace: OTLP/HTTP in JSON or protobuf, with that protocol's responses and errors. \
                Name the mapping in `X-Althing-Mapping`, because some exporters drop the query")
         .takes("mapping subjects* context* erasable")
-        .gives("", "partialSuccess:object?");
-    endpoint.errors = serde_json::json!({
+        .accepts(request_schema)
+        .gives(schemas::inline::<otlp::Response>)
+        .fails_with(errors)
+}
+
+fn request_schema(_: &mut SchemaGenerator) -> Schema {
+    json_schema!({"description": "Free-form here: an `ExportTraceServiceRequest`, as OTLP specifies it."})
+}
+
+fn errors(generator: &mut SchemaGenerator) -> Value {
+    let schema = schemas::derive(generator, schemas::inline::<otlp::Status>);
+    json!({
         "description": "An error, as OTLP's `Status` message in the encoding of the request",
-        "content": {"application/json": {"schema": object("message:string")}},
-    });
-    endpoint
+        "content": {"application/json": {"schema": schema}},
+    })
 }
 
 #[derive(Clone, Copy)]
@@ -74,7 +86,7 @@ impl Encoding {
     fn encode(self, message: &(impl Message + Serialize)) -> Vec<u8> {
         match self {
             Self::Protobuf => message.encode_to_vec(),
-            Self::Json => serde_json::json!(message).to_string().into(),
+            Self::Json => json!(message).to_string().into(),
         }
     }
 
