@@ -6,6 +6,8 @@ compile_error!("Althing needs Linux or macOS. On Windows, build and run it insid
 
 // The state machine. It is pure: no clock, randomness, I/O, floats or unordered maps. Start with `rules`.
 pub mod chain;
+#[doc(hidden)]
+pub mod codes;
 pub mod replay;
 pub mod rules;
 pub mod values;

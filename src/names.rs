@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use crate::codes;
 use crate::rules::action::FreezeTarget;
 use crate::rules::grants::CheckReason;
 use crate::rules::kind::GrantKind;
@@ -118,7 +119,7 @@ impl SubjectName {
     fn ambiguous(&self) -> NameError {
         let Self { as_model, as_agent } = self;
         NameError {
-            code: "subject.ambiguous",
+            code: codes::SUBJECT_AMBIGUOUS,
             message: format!("{self} is both a model and an agent: write {as_model} or {as_agent}"),
         }
     }
@@ -135,7 +136,7 @@ impl SubjectName {
         let kind = match (has_grant(GrantKind::Model), is_agent) {
             (true, true) => {
                 return Err(NameError {
-                    code: "subject.ambiguous",
+                    code: codes::SUBJECT_AMBIGUOUS,
                     message: format!("{self} is both a model and an agent: name the kind"),
                 });
             }

@@ -16,6 +16,7 @@ use super::{
     Answer, Block, CLOCK_TOLERANCE, DatabaseProblem, DroppedDecision, Fault, LocalDenial, Question,
     Role, Snapshot, Unavailable, before, elapsed,
 };
+use crate::codes;
 use crate::ledger_files::{LedgerError, LedgerView, reading_pages};
 use crate::rules::State;
 use crate::rules::grants::{CheckReason, Grant, Verdict};
@@ -467,7 +468,7 @@ impl Authorizer {
         if grant.is_some_and(|grant| !grant.terms.replaces.is_empty()) {
             let message = "the renewal of this grant has not been confirmed yet".to_owned();
             return Err(Unavailable::new(
-                "host.silent",
+                codes::HOST_SILENT,
                 message,
                 Fault::Unreachable.hint(),
             ));
@@ -544,7 +545,11 @@ impl Authorizer {
                     let demand =
                         format!("{source} requires a ledger at most {} old", duration(limit));
                     let message = format!("{demand}, and {}", self.isolation(since, at));
-                    Err(Unavailable::new("host.silent", message, ISOLATION_HINT))
+                    Err(Unavailable::new(
+                        codes::HOST_SILENT,
+                        message,
+                        ISOLATION_HINT,
+                    ))
                 }
                 None => Ok(()),
             };
@@ -563,7 +568,7 @@ impl Authorizer {
             "{source} requires a ledger at most {} old, and this one {found}",
             duration(limit)
         );
-        Err(Unavailable::new("host.silent", message, hint))
+        Err(Unavailable::new(codes::HOST_SILENT, message, hint))
     }
 
     /// The time since which a revocation could have passed without the host hearing of it.

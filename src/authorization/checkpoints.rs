@@ -1,6 +1,7 @@
 //! Verifying a ledger against a checkpoint.
 
 use crate::chain::checkpoint::Checkpoint;
+use crate::codes;
 use crate::keys::MlDsaVerifier;
 use crate::ledger_files::LedgerView;
 use crate::rules::State;
@@ -29,7 +30,7 @@ impl HeadError {
     /// Returns whether the ledger contradicts the head, as opposed to a file being unreadable.
     #[must_use]
     pub fn is_mismatch(&self) -> bool {
-        self.code.starts_with("checkpoint.")
+        self.code.starts_with(codes::CHECKPOINT_PREFIX)
     }
 
     /// Returns whether it is the right ledger, but lacks the head. Fetching entries from another member can fix that.
@@ -37,7 +38,7 @@ impl HeadError {
     pub fn is_rollback(&self) -> bool {
         matches!(
             self.code,
-            "checkpoint.truncated" | "checkpoint.inconsistent"
+            codes::CHECKPOINT_TRUNCATED | codes::CHECKPOINT_INCONSISTENT
         )
     }
 
@@ -50,7 +51,7 @@ impl HeadError {
 
     pub(super) fn truncated(expected: u64, found: u64) -> Self {
         Self {
-            code: "checkpoint.truncated",
+            code: codes::CHECKPOINT_TRUNCATED,
             message: format!(
                 "expected {expected} entries or more, found {found}: the end was cut off, or this is an older copy"
             ),
@@ -59,7 +60,7 @@ impl HeadError {
 
     pub(super) fn inconsistent(expected: &str) -> Self {
         Self {
-            code: "checkpoint.inconsistent",
+            code: codes::CHECKPOINT_INCONSISTENT,
             message: format!("expected {expected}: this ledger has a different history"),
         }
     }

@@ -1,6 +1,7 @@
 //! Faults that keep an installation from following the group.
 
 use super::Unavailable;
+use crate::codes;
 use crate::rules::State;
 use crate::values::text::named_enum;
 
@@ -82,7 +83,7 @@ impl Fault {
             ),
             Self::Removed => ("replica.removed", "this member was removed from the group"),
             Self::HostBehind => (
-                "host.behind",
+                codes::HOST_BEHIND,
                 "this host lacks entries that it signed earlier",
             ),
             Self::IllegalEntry => (
@@ -110,7 +111,7 @@ impl Fault {
                 "the host answers, but does not add a valid statement to the ledger",
             ),
             Self::Restored => (
-                "restore.waiting",
+                codes::RESTORE_WAITING,
                 "this installation was restored from a backup, and its peers have not reported yet",
             ),
             Self::NoPeer => (

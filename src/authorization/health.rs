@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use super::authorizer::ISOLATION_HINT;
 use super::{Authorizer, Fault, Role, Unavailable, elapsed};
+use crate::codes;
 use crate::values::time::{self, Seconds, Timestamp};
 
 /// A healthy host signs at least once a minute. This leaves room for a long poll and for clock skew.
@@ -212,7 +213,7 @@ impl Authorizer {
             let message = self.isolation(since, self.now());
             return Some((
                 "isolated",
-                Unavailable::new("host.silent", message, ISOLATION_HINT),
+                Unavailable::new(codes::HOST_SILENT, message, ISOLATION_HINT),
             ));
         }
 
@@ -234,7 +235,7 @@ impl Authorizer {
         );
         Some((
             "silent",
-            Unavailable::new("host.silent", message, self.staleness_hint()),
+            Unavailable::new(codes::HOST_SILENT, message, self.staleness_hint()),
         ))
     }
 }

@@ -1,6 +1,7 @@
 //! Checking that lines form one chain.
 
 use crate::chain::line::{BatchPosition, Head, Line, LineError, stated_hash_differs};
+use crate::codes;
 use crate::values::digest::Digest;
 use crate::values::time::Timestamp;
 
@@ -244,7 +245,7 @@ impl ChainError {
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
-            Self::Hash { .. } => "chain.hash",
+            Self::Hash { .. } => codes::CHAIN_HASH,
             Self::Sequence { .. } => "chain.sequence",
             Self::Link { .. } => "chain.link",
             Self::Batch { .. } => "chain.batch",

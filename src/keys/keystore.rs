@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
+use crate::codes;
 use crate::storage::files;
 use crate::values::key::{KeyAlgorithm, PublicKey};
 
@@ -116,12 +117,12 @@ impl KeyStoreError {
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
-            Self::Name(_) => "key.name",
-            Self::Exists(_) => "key.exists",
-            Self::NotFound(_) => "key.not-found",
+            Self::Name(_) => codes::KEY_NAME,
+            Self::Exists(_) => codes::KEY_EXISTS,
+            Self::NotFound(_) => codes::KEY_NOT_FOUND,
             Self::Permissions { .. } => "key.permissions",
             Self::EmptyPassphrase | Self::PassphraseNeeded(_) | Self::WrongPassphrase(_) => {
-                "key.passphrase"
+                codes::KEY_PASSPHRASE
             }
             Self::Malformed { .. } => "key.malformed",
             Self::Mismatch(_) => "key.mismatch",

@@ -16,6 +16,7 @@ use shake::Shake256;
 use shake::digest::{ExtendableOutput as _, Update as _};
 
 use super::MlDsaVerifier;
+use crate::codes;
 use crate::storage::files;
 use crate::values::key::{KeyAlgorithm, PublicKey, Signature, SignatureVerifier as _};
 
@@ -104,7 +105,7 @@ impl SignerProgram {
 /// The code of an I/O error that may be a signer program's failure.
 pub(super) fn code_or(otherwise: &'static str, error: &io::Error) -> &'static str {
     match error.get_ref() {
-        Some(inner) if inner.is::<SignerError>() => "key.signer",
+        Some(inner) if inner.is::<SignerError>() => codes::KEY_SIGNER,
         _ => files::code_or(otherwise, error),
     }
 }

@@ -11,6 +11,7 @@ use std::slice;
 
 use super::{Decisions, LedgerError, LedgerWriter};
 use crate::chain::line::Head;
+use crate::codes;
 use crate::rules::action::Action;
 use crate::rules::{Command, Refusal, State};
 use crate::storage::EntryStore;
@@ -106,8 +107,8 @@ impl Objection {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Newcomer { .. } => "cluster.newcomer",
-            Self::RotatedElsewhere(_) | Self::WouldHalt(_) => "cluster.would-halt",
-            Self::NotUpgraded(_) => "cluster.not-upgraded",
+            Self::RotatedElsewhere(_) | Self::WouldHalt(_) => codes::CLUSTER_WOULD_HALT,
+            Self::NotUpgraded(_) => codes::CLUSTER_NOT_UPGRADED,
             Self::Clock { .. } => "cluster.clock",
             Self::Place { .. } => "cluster.place",
             Self::NothingNew(_) => "cluster.nothing-new",

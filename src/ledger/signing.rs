@@ -7,6 +7,7 @@ use serde_json::{Map, Value};
 
 use super::proofs::consistency;
 use crate::chain::checkpoint::CheckpointError;
+use crate::codes;
 use crate::keys::{JournalError, SigningJournal, SigningKey, SigningKeyError};
 use crate::rules::action::Action;
 use crate::rules::kind::Decision;
@@ -72,7 +73,7 @@ impl SignError {
     pub fn code(&self) -> &'static str {
         match self {
             Self::Refused(refusal) => refusal.code(),
-            Self::NoMember { .. } | Self::HasLeft { .. } => "key.no-member",
+            Self::NoMember { .. } | Self::HasLeft { .. } => codes::KEY_NO_MEMBER,
             Self::Journal(error) => error.code(),
             Self::Key(_) => "key.crypto",
             Self::Statement(_) => "statement.malformed",

@@ -24,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::chain::checkpoint::{Checkpoint, CheckpointEndorsement, CheckpointError};
 use crate::chain::entry::Entry;
 use crate::chain::line::{Line, LineError, stated_hash_differs};
+use crate::codes;
 use crate::rules::Event;
 use crate::rules::event::EventError;
 use crate::rules::grants::{CheckReason, Grant, Grants, Verdict};
@@ -263,7 +264,7 @@ impl ReceiptError {
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
-            Self::Hash { .. } => "chain.hash",
+            Self::Hash { .. } => codes::CHAIN_HASH,
             Self::Line { error, .. } => error.code(),
             Self::Inclusion { .. } => "receipt.inclusion",
             Self::Event { error, .. } => error.code(),

@@ -5,6 +5,7 @@ use std::io::Read;
 use super::file::{Receipt, ReceiptEntry, ReceiptGrant};
 use crate::chain::checkpoint::Checkpoint;
 use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
+use crate::codes;
 use crate::replay::{Replay, ReplayError};
 use crate::rules::record::HeldGrant;
 use crate::rules::statements::RecordsAnchor;
@@ -41,7 +42,7 @@ impl SelectError {
             Self::Replay(error) => error.problem.code(),
             Self::Read(error) => error.code(),
             Self::UnknownGrant(_) => "grant.unknown",
-            Self::OtherHistory => "checkpoint.inconsistent",
+            Self::OtherHistory => codes::CHECKPOINT_INCONSISTENT,
             Self::NoRecord => "receipt.no-record",
         }
     }

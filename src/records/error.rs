@@ -6,6 +6,7 @@ use std::sync::Arc;
 use crate::chain::line::EncodeError;
 use crate::chain::lines::ReadLineError;
 use crate::chain::verify::VerifyError;
+use crate::codes;
 use crate::keys::secret::SecretError;
 use crate::ledger::LedgerError;
 use crate::storage::{AppendError, OpenError};
@@ -68,7 +69,7 @@ impl RecordsError {
     pub fn code(&self) -> &'static str {
         match self {
             Self::None(_) => "records.none",
-            Self::NoPersons(_) => "records.no-persons",
+            Self::NoPersons(_) => codes::RECORDS_NO_PERSONS,
             Self::Ledger(error) => error.code(),
             Self::TooMany(_) => "records.too-many",
             Self::Closed => "records.closed",

@@ -20,6 +20,7 @@ use super::statements::{
     hash_of, id_of,
 };
 use super::tally::Shortfall;
+use crate::codes;
 use crate::values::id::{GrantId, NodeId, ProposalId, Subject};
 use crate::values::slug::Slug;
 use crate::values::time::Timestamp;
@@ -184,7 +185,7 @@ impl EventError {
     #[must_use]
     pub const fn code(&self) -> &'static str {
         match self {
-            Self::UnknownOperation(_) => "event.unknown",
+            Self::UnknownOperation(_) => codes::EVENT_UNKNOWN,
             Self::Data { .. } => "event.data",
         }
     }

@@ -1,6 +1,7 @@
 //! Errors for commands that the rules refuse.
 
 use super::policy::PolicyFault;
+use crate::codes;
 use crate::values::id::NodeId;
 use crate::values::time::Timestamp;
 
@@ -166,9 +167,9 @@ impl Refusal {
     pub const fn code(&self) -> &'static str {
         match self {
             Self::WrongLedger => "statement.ledger",
-            Self::UnknownMember { .. } => "member.unknown",
+            Self::UnknownMember { .. } => codes::MEMBER_UNKNOWN,
             Self::Signature { .. } => "statement.signature",
-            Self::FromTheFuture { .. } => "statement.future",
+            Self::FromTheFuture { .. } => codes::STATEMENT_FUTURE,
             Self::Time { .. } => "entry.time",
             Self::BudgetSpent { .. } => "member.budget",
             Self::UnknownProposal => "proposal.unknown",
@@ -181,19 +182,19 @@ impl Refusal {
             Self::NotHost { .. } => "evidence.not-host",
             Self::KeyNotClaimed { .. } => "key.claim",
             Self::KeyMismatch { .. } => "key.mismatch",
-            Self::KeyUsed => "key.used",
-            Self::NameTaken => "member.name",
-            Self::GroupTooLarge => "member.limit",
-            Self::LastMember => "member.last",
+            Self::KeyUsed => codes::KEY_USED,
+            Self::NameTaken => codes::MEMBER_NAME,
+            Self::GroupTooLarge => codes::MEMBER_LIMIT,
+            Self::LastMember => codes::MEMBER_LAST,
             Self::NothingChanges => "proposal.nothing",
             Self::UnknownGrant => "grant.unknown",
-            Self::ParentNotLive => "grant.parent",
+            Self::ParentNotLive => codes::GRANT_PARENT,
             Self::WiderThanParent => "grant.scope",
             Self::TooManyDelegations => "grant.depth",
-            Self::TooManyGrants => "grant.limit",
+            Self::TooManyGrants => codes::GRANT_LIMIT,
             Self::GrantEnds { .. } => "grant.end",
             Self::FreezeTooLong => "freeze.duration",
-            Self::NotFrozen => "freeze.none",
+            Self::NotFrozen => codes::FREEZE_NONE,
             Self::Policy(_) => "policy.invalid",
             Self::Founders => "founding.founders",
             Self::EarlierTerm { .. } => "host.term",

@@ -17,6 +17,7 @@ use rustix::fs::{AtFlags, CWD, Dir, Mode, OFlags, RawMode, mkdirat, openat, rena
 
 use super::hard_links::open_unshared;
 use super::ownership;
+use crate::codes;
 
 /// The maximum number of entries in a directory that [`list`] accepts.
 pub const MAX_NAMES: usize = 100_000;
@@ -39,7 +40,7 @@ struct Unexpected {
 /// Returns `file.unexpected` if the error is that a path is not a regular file, and `otherwise` for any other error.
 pub fn code_or(otherwise: &'static str, error: &io::Error) -> &'static str {
     match error.get_ref() {
-        Some(inner) if inner.is::<Unexpected>() => "file.unexpected",
+        Some(inner) if inner.is::<Unexpected>() => codes::FILE_UNEXPECTED,
         _ => otherwise,
     }
 }

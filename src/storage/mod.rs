@@ -59,6 +59,7 @@ use std::io::{self, Read};
 
 use crate::chain::line::{EncodedBatch, Head};
 use crate::chain::verify::DatedHead;
+use crate::codes;
 use crate::values::time::Timestamp;
 
 pub use bookmark::{AppendedBatches, Bookmark};
@@ -211,8 +212,8 @@ impl AppendError {
             Self::ForeignWriter { .. } => "ledger.foreign-writer",
             Self::Poisoned => "ledger.poisoned",
             Self::Released => "ledger.released",
-            Self::Full(_) => "ledger.full",
-            Self::DurabilityUnknown(_) => "ledger.durability-unknown",
+            Self::Full(_) => codes::LEDGER_FULL,
+            Self::DurabilityUnknown(_) => codes::LEDGER_DURABILITY_UNKNOWN,
             Self::Io(error) => io_code(error),
         }
     }
@@ -221,9 +222,9 @@ impl AppendError {
 /// Returns the stable error code for an I/O error (WRITE-2).
 pub(crate) fn io_code(error: &io::Error) -> &'static str {
     match error.kind() {
-        _ if is_full(error) => "ledger.full",
-        io::ErrorKind::ReadOnlyFilesystem => "ledger.read-only",
-        io::ErrorKind::PermissionDenied => "ledger.permission",
+        _ if is_full(error) => codes::LEDGER_FULL,
+        io::ErrorKind::ReadOnlyFilesystem => codes::LEDGER_READ_ONLY,
+        io::ErrorKind::PermissionDenied => codes::LEDGER_PERMISSION,
         _ => files::code_or("ledger.io", error),
     }
 }

@@ -18,6 +18,7 @@ use super::upstream::UpstreamError;
 use crate::chain::line::{Head, Line, MAX_LINE_BYTES};
 use crate::chain::place::CheckedPrefix;
 use crate::chain::verify::DatedHead;
+use crate::codes;
 use crate::values::digest::Digest;
 
 /// Why a ledger can't be opened or made.
@@ -85,10 +86,10 @@ impl OpenError {
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
-            Self::NotFound { .. } => "ledger.not-found",
-            Self::NotInitialized { .. } => "ledger.not-initialized",
-            Self::Exists { .. } => "ledger.exists",
-            Self::InUse { .. } => "ledger.in-use",
+            Self::NotFound { .. } => codes::LEDGER_NOT_FOUND,
+            Self::NotInitialized { .. } => codes::LEDGER_NOT_INITIALIZED,
+            Self::Exists { .. } => codes::LEDGER_EXISTS,
+            Self::InUse { .. } => codes::LEDGER_IN_USE,
             Self::Refused { refusal, .. } => refusal.code,
             Self::Io { source, .. } => io_code(source),
             Self::Upstream(error) => error.code(),

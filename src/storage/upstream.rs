@@ -19,6 +19,7 @@ use crate::chain::batches::BatchAssembler;
 use crate::chain::line::{EncodedBatch, Head, Line};
 use crate::chain::lines::{LineEnding, LineReader, ReadLineError};
 use crate::chain::verify::{DatedHead, VerifyError};
+use crate::codes;
 
 /// A shared store that several machines append to.
 ///
@@ -219,8 +220,8 @@ impl UpstreamError {
     #[must_use]
     pub fn code(&self) -> &'static str {
         match self {
-            Self::InUse { .. } => "ledger.in-use",
-            Self::Failed { .. } => "upstream.failed",
+            Self::InUse { .. } => codes::LEDGER_IN_USE,
+            Self::Failed { .. } => codes::UPSTREAM_FAILED,
             Self::Changed { .. } => "upstream.changed",
             Self::Gone { .. } => "upstream.gone",
             Self::Chain { error, .. } => error.code(),

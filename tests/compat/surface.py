@@ -69,9 +69,16 @@ def code_literals(source):
         r"^(althing|cgroup|outages|votes|transport)\.|^artifact\.(layout|with-cache)$|-$"
         r"|\.(jsonl?|md|lock|txt|toml|pem|html|css|js|svg|csv|sock|tmp|sig|example|py|log)$"
     )
-    for path in sorted(source.glob("src/**/*.rs")) + sorted(source.glob("crates/*/src/**/*.rs")):
-        if not re.search("test|presets|artifact_scope|crates/(bench|fuzz|model)", str(path.relative_to(source))):
+    skipped = re.compile(r"test|presets|artifact_scope|crates/(bench|fuzz|model)|/codes\.rs")
+    paths = sorted(source.glob("src/**/*.rs")) + sorted(source.glob("crates/*/src/**/*.rs"))
+    definitions = "".join(path.read_text() for path in paths if path.name == "codes.rs")
+    named = dict(re.findall(r'const (\w+): &str = (".*");', definitions))
+
+    for path in paths:
+        if not skipped.search(str(path.relative_to(source))):
             text = re.split(r"^mod tests \{", path.read_text(), flags=re.M)[0]
+            # A named code counts where it is used, not where it is defined.
+            text = re.sub(r"\bcodes::([A-Z_]+)", lambda constant: named[constant[1]], text)
             for match in re.finditer(r'"([a-z][a-z-]+\.[a-z][a-z0-9-]+)"', re.sub(r"(?m)^\s*//.*", "", text)):
                 if not no_code.search(match[1]):
                     yield path, match

@@ -172,7 +172,8 @@ fn each_part_names_only_those_below_it() {
                     .split(|c: char| !c.is_alphanumeric() && c != '_')
                     .next();
                 let name = name.unwrap_or_default();
-                let is_allowed = name == *part || below.contains(&name);
+                // Every part has errors, and `codes` holds only constants.
+                let is_allowed = name == *part || name == "codes" || below.contains(&name);
                 assert!(is_allowed, "{place}: {part} must not name {name:?}");
             }
         }
@@ -422,6 +423,60 @@ fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
             }
         }
     }
+}
+
+/// Whether `line` compares one of `codes`, written as a literal, or has it in a pattern.
+fn compares_literal(line: &str, codes: &BTreeSet<&str>) -> bool {
+    let pieces = Vec::from_iter(line.split('"'));
+    (1..pieces.len().saturating_sub(1)).step_by(2).any(|index| {
+        let before = pieces[index - 1].trim_end().trim_end_matches("Some(");
+        let before = before.trim_end();
+        let after = pieces[index + 1].trim_start_matches([' ', ')']);
+
+        let is_code = codes.contains(pieces[index]);
+        let is_pattern = ["=>", "| ", "if "].iter().any(|it| after.starts_with(it))
+            || line.contains("matches!(")
+            || line.contains("].contains(");
+        let is_compared = ["==", "!=", "starts_with("]
+            .iter()
+            .any(|it| before.ends_with(it));
+
+        // A misspelt code is not in the list, so it is recognized by what it is compared with.
+        let follows_code = before.contains(".code") && pieces[index].contains('.');
+        is_code && is_pattern || is_compared && (is_code || follows_code)
+    })
+}
+
+#[test]
+fn error_codes_are_compared_with_constants() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let page = fs::read_to_string(root.join("docs/reference/error-codes.md")).unwrap();
+    let rows = page.lines().filter_map(|row| row.strip_prefix("| [`"));
+    let codes = BTreeSet::from_iter(rows.filter_map(|row| row.split('`').next()));
+    assert!(codes.contains("ledger.full"));
+
+    let crates = [
+        "app",
+        "cli",
+        "cluster",
+        "hosting",
+        "legacy",
+        "logs",
+        "postgres",
+        "server",
+        "simulator",
+        "views",
+    ];
+    let dirs = crates.iter().map(|name| format!("crates/{name}/src"));
+    let mut found = Vec::from_iter(
+        dirs.chain(["src".to_owned()])
+            .flat_map(|dir| code_below(&dir)),
+    );
+    found.retain(|(place, line)| !place.contains("/testing") && compares_literal(line, &codes));
+    assert!(
+        found.is_empty(),
+        "name these in a module `codes`: {found:#?}"
+    );
 }
 
 /// The crates that a manifest depends on, but for ours.

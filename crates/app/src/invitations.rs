@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use crate::side_file::SideFile;
+use althing::codes;
 use althing::ledger::signing::ClaimedKey;
 use althing::plan::outgrown::offered_key;
 use althing::rules::statements::MemberKeys;
@@ -52,8 +53,8 @@ impl InvitationError {
             Self::Unknown => "invitation.unknown",
             Self::Used => "invitation.used",
             Self::NotAccepted(_) => "invitation.not-accepted",
-            Self::NameTaken(_) => "member.name",
-            Self::NoMember(_) => "member.unknown",
+            Self::NameTaken(_) => codes::MEMBER_NAME,
+            Self::NoMember(_) => codes::MEMBER_UNKNOWN,
             Self::Claim => "invitation.claim",
             Self::Secretary => "invitation.secretary",
             Self::Fingerprint => "invitation.fingerprint",

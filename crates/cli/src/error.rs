@@ -16,6 +16,7 @@ use althing::replay::ReplayError;
 use althing::rules::Refusal;
 use althing::storage::files;
 use althing::storage::{AppendError, OpenError, UpstreamError};
+use althing_hosting::internal::codes;
 use althing_views::layout::Text;
 
 /// A command's error. Boxed, to keep `Result` small.
@@ -296,18 +297,18 @@ impl From<&AppendError> for CliError {
 /// Returns the hint for a storage error's code.
 fn hint_of(code: &str) -> Option<&'static str> {
     match code {
-        "ledger.full" => Some(
+        codes::LEDGER_FULL => Some(
             "free some space and try again: nothing that was stored is lost, reads still work, and the next write cleans up",
         ),
-        "ledger.read-only" => Some("the disk is mounted read-only; read commands still work"),
-        "ledger.permission" => {
+        codes::LEDGER_READ_ONLY => Some("the disk is mounted read-only; read commands still work"),
+        codes::LEDGER_PERMISSION => {
             Some("check this user's file permissions; read commands need only read access")
         }
-        "file.unexpected" => Some(
+        codes::FILE_UNEXPECTED => Some(
             "this directory may have been tampered with: inspect it with `ls -l`, and replace links or \
              special files with regular copies",
         ),
-        "ledger.durability-unknown" => Some(
+        codes::LEDGER_DURABILITY_UNKNOWN => Some(
             "the disk failed: check its health, and use `althing log` to see what was added before you try again",
         ),
         _ => None,
@@ -367,26 +368,26 @@ impl From<&ClockError> for CliError {
 impl From<KeyStoreError> for CliError {
     fn from(error: KeyStoreError) -> Self {
         let (exit, hint) = match error.code() {
-            "key.not-found" => (
+            codes::KEY_NOT_FOUND => (
                 ExitReason::NoAuthority,
                 Some(
                     "`althing key list` shows the keys here; `althing key new NAME` makes one. If a member's key is lost, make a new one under another name, and run `althing key claim NAME --for MEMBER`",
                 ),
             ),
-            "key.exists" => (
+            codes::KEY_EXISTS => (
                 ExitReason::Failure,
                 Some(
                     "use it as it is, or choose another name: no key is ever overwritten. To replace a lost key, choose another name, and run `althing key claim NAME --for MEMBER`",
                 ),
             ),
-            "key.name" => (ExitReason::Usage, None),
-            "key.signer" => (
+            codes::KEY_NAME => (ExitReason::Usage, None),
+            codes::KEY_SIGNER => (
                 ExitReason::Failure,
                 Some(
                     "nothing was stored; `althing key import --help` says what the program has to do",
                 ),
             ),
-            "key.passphrase" => (
+            codes::KEY_PASSPHRASE => (
                 ExitReason::NoAuthority,
                 Some("type it on a terminal, or pass --passphrase-file FILE"),
             ),
@@ -411,7 +412,7 @@ impl From<JournalError> for CliError {
 
         let failure = Self::caused(exit, error.code(), &error);
         match &error {
-            JournalError::Io { .. } if error.code() == "key.signer" => failure.hint(
+            JournalError::Io { .. } if error.code() == codes::KEY_SIGNER => failure.hint(
                 "run the command again once the program works; its path and timeout are in the key's .signer.json file",
             ),
             JournalError::Io { .. } => failure.hint(
@@ -436,8 +437,8 @@ impl From<SigningKeyError> for CliError {
 
 impl From<ExportError> for CliError {
     fn from(error: ExportError) -> Self {
-        let exit = match error.code() {
-            "export.io" => ExitReason::Failure,
+        let exit = match error {
+            ExportError::Io(_) => ExitReason::Failure,
             _ => ExitReason::Usage,
         };
         Self::caused(exit, error.code(), &error)

@@ -33,6 +33,7 @@ use althing::records::RecordLog;
 use althing::storage::{LockTimeout, Upstream};
 use althing::values::time::Timestamp;
 use althing_hosting::Node;
+use althing_hosting::internal::codes;
 use althing_views::layout::{Text, escaped};
 
 use copy::CacheState;
@@ -280,7 +281,7 @@ impl CliSession {
             [] => {
                 let error = CliError::new(
                     ExitReason::NoAuthority,
-                    "key.not-found",
+                    codes::KEY_NOT_FOUND,
                     "there is no key here to sign with",
                 );
                 Err(error.hint("`althing key new NAME` makes one. If it is to replace a lost key, then run `althing key claim NAME --for MEMBER`"))
@@ -298,7 +299,7 @@ impl CliSession {
         let namesake = match self.keys.public(name) {
             Ok(_) if self.keys.list().ok()?.len() == 1 => return None,
             Ok(export) => Some(export.key),
-            Err(error) if error.code() == "key.not-found" => None,
+            Err(error) if error.code() == codes::KEY_NOT_FOUND => None,
             Err(_) => return None,
         };
 

@@ -9,6 +9,7 @@ use super::exit::ExitReason;
 use althing::authorization::{HeadError, PinnedHead, PinnedHeads};
 use althing::storage::files;
 use althing::values::id::LedgerId;
+use althing_hosting::internal::codes;
 
 /// The state directory, or the reason why there is none.
 pub struct StateDirectory(Result<PathBuf, String>);
@@ -101,7 +102,7 @@ pub fn gone(pinned: &PinnedHead) -> CliError {
     let PinnedHead { seq, at, .. } = pinned;
     let message =
         format!("expected {seq} entries or more, as on {at}, found none: its files are gone");
-    CliError::new(ExitReason::Mismatch, "checkpoint.truncated", message).hint(
+    CliError::new(ExitReason::Mismatch, codes::CHECKPOINT_TRUNCATED, message).hint(
         "restore the ledger's files, uncompressed; if it was removed on purpose, run `althing verify --forget`, or \
          `althing init --forget` to found a new one here",
     )

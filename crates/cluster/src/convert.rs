@@ -16,6 +16,7 @@ use super::run::{listen_address, read_passphrase};
 use super::store::put;
 use althing::authorization::Role;
 use althing::authorization::quorum::validators;
+use althing::codes;
 use althing::keys::{KeyStore, StoredKey, StoredSecret};
 use althing::storage::{EntryStore as _, FileStore, LedgerFiles, LockTimeout};
 use althing::{NodeId, State};
@@ -76,7 +77,7 @@ pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode
     let passphrase = passphrase.transpose()?;
     if passphrase.is_none() && key.secret == StoredSecret::Encrypted {
         let problem = "a node signs with the voting key unattended: name the file with its passphrase in --passphrase-file";
-        return Err(ClusterError::new("key.passphrase", problem));
+        return Err(ClusterError::new(codes::KEY_PASSPHRASE, problem));
     }
     store.load(&key.name, || Ok(passphrase.clone()))?;
     link_node_keys(dir, keys).map_err(ClusterError::file(keys))?;
@@ -127,7 +128,7 @@ fn own_key(
         let problem = format!(
             "expected one voting key in {dir}, found {count}; name yours with --keys and --as"
         );
-        ClusterError::new("key.not-found", problem)
+        ClusterError::new(codes::KEY_NOT_FOUND, problem)
     })?;
     Ok((member(&key).unwrap_or(key.export.node), key))
 }

@@ -19,6 +19,7 @@ use super::error::ClusterError;
 use super::mesh::MeshLink;
 use super::opening::LedgerOpener;
 use super::replica::ClusterReplica;
+use althing::codes;
 use althing::keys::{ConsensusJournal, KeyStore, MlDsaVerifier};
 use althing::side_files::{CLUSTER, NODE_KEYS};
 use althing::{Member, PublicKey, State};
@@ -204,7 +205,7 @@ fn missing_key(dir: &Path, config: &ClusterConfig) -> ClusterError {
         dir.join(KEY_DIR).display(),
         config.node
     );
-    ClusterError::new("key.not-found", problem)
+    ClusterError::new(codes::KEY_NOT_FOUND, problem)
 }
 
 /// Opens the node's voting keys.

@@ -3,6 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 
+use crate::protocol::codes;
 use crate::transport::connection::HostError;
 use althing::keys::KeyStoreError;
 use althing::ledger::signing::SignError;
@@ -98,7 +99,7 @@ pub enum CopyError {
     /// The statement is stored, and will be sent when the host answers.
     #[error(
         "the statement is signed and kept: it will be sent as soon as the {writer} accepts writes ({0})",
-        writer = if .0.code().starts_with("cluster.") { "cluster" } else { "host" }
+        writer = if .0.code().starts_with(codes::CLUSTER_PREFIX) { "cluster" } else { "host" }
     )]
     Kept(#[source] HostError),
     /// A file beside the replica can't be read or written.
@@ -128,12 +129,12 @@ impl CopyError {
             Self::Illegal(_) => "host.illegal",
             Self::Unsigned => "host.unsigned",
             Self::FromTheFuture { .. } => "host.clock",
-            Self::Silent(_) => "host.silent",
+            Self::Silent(_) => codes::HOST_SILENT,
             Self::Backdated(_) => "host.backdated",
             Self::Sign(error) => error.code(),
             Self::Key(error) => error.code(),
             Self::Dropped => "host.dropped",
-            Self::Kept(_) => "host.kept",
+            Self::Kept(_) => codes::HOST_KEPT,
             Self::Io(_) => "copy.io",
         }
     }

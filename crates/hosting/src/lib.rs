@@ -79,6 +79,7 @@ pub mod internal {
     pub use crate::node::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
     pub use crate::node::{Original, OtherMachine, set_original};
     pub use crate::peers::{OpenPoll, PeerRequest, PollReply, StopFeed, SyncMessage};
+    pub use crate::protocol::codes;
     pub use crate::protocol::exchange::Summary;
     pub use crate::protocol::leases::{Lease, Point, ReplicaReport, UNLISTED, WaitingWrapper};
     pub use crate::protocol::role::Reason;

@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Serialize};
 
-pub(crate) use crate::protocol::role::{NO_MEMBER, WRONG_CLOCK};
+use crate::protocol::role::Reason;
 use crate::time::{from_seconds, seconds};
 use crate::transport::connection::HostError;
 use althing::rules::statement::StatementContent;
@@ -55,7 +55,7 @@ pub(crate) fn clock_refusal(at: Timestamp, now: Timestamp) -> String {
 /// The time to retry with, if the host refused a login for its date.
 pub(crate) fn stated_time(error: &HostError) -> Option<Timestamp> {
     match error {
-        HostError::Refused { code, detail, .. } if code == WRONG_CLOCK => {
+        HostError::Refused { code, detail, .. } if code == Reason::RequestClock.code() => {
             let (time, _) = detail.split_once(HOST_TIME)?.1.split_once(": ")?;
             Some(from_seconds(seconds(time.parse().ok()?)))
         }

@@ -17,6 +17,8 @@
 //! | [`leases`], [`clocks`] | which running work a stop applies to, and how soon that work ended |
 
 pub(crate) mod clocks;
+#[doc(hidden)]
+pub mod codes;
 pub(crate) mod election;
 pub(crate) mod exchange;
 pub(crate) mod facts;

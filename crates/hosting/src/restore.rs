@@ -7,6 +7,7 @@ use std::path::Path;
 
 use crate::error::CopyError;
 use crate::history::RestoredEntries;
+use crate::protocol::codes;
 use crate::protocol::role::BEHIND_HINT;
 use crate::store::installation::restored;
 use crate::store::place::known_checkpoint;
@@ -81,5 +82,5 @@ pub(crate) fn host_is_behind(at_host: u64, here: u64) -> CopyError {
     let detail = format!(
         "the server has only {at_host} of this replica's {here} entries; it may have been restored from a backup"
     );
-    CopyError::coded("host.behind", detail, BEHIND_HINT)
+    CopyError::coded(codes::HOST_BEHIND, detail, BEHIND_HINT)
 }

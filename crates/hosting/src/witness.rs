@@ -5,6 +5,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
+use crate::protocol::codes;
 use crate::transport::connection::HostError;
 use crate::transport::http::HttpHost;
 use althing::chain::note::SignedNote;
@@ -119,7 +120,7 @@ fn as_fork(error: HostError) -> HostError {
     match error {
         HostError::Malformed { url, problem } => HostError::Refused {
             url,
-            code: "witness.fork".to_owned(),
+            code: codes::WITNESS_FORK.to_owned(),
             detail: problem,
             hint: None,
         },

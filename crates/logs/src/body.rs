@@ -9,6 +9,7 @@ use althing::rules::State;
 use althing::{Records, Timestamp};
 
 use crate::check::{refuse, require_subject};
+use crate::codes;
 use crate::decoder::{Decoder, Notes};
 use crate::detect::{Flow, Origin};
 use crate::{CHUNK_BYTES, Format, ImportReport, LogError, Result};
@@ -18,7 +19,7 @@ const MAX_BYTES: usize = 16 << 20;
 pub(crate) fn append_limited(bytes: &mut Vec<u8>, more: &[u8]) -> Result {
     if bytes.len() + more.len() > MAX_BYTES {
         return Err(LogError::new(
-            "record.too-large",
+            codes::RECORD_TOO_LARGE,
             "the input expands to more than 16 MiB; split it",
         ));
     }
@@ -140,7 +141,7 @@ pub fn record_export(
     let mut take_row = |_, row: &[u8]| -> Result {
         budget = budget.checked_sub(row.len()).ok_or_else(|| {
             LogError::new(
-                "record.too-large",
+                codes::RECORD_TOO_LARGE,
                 "the spans share an enormous name of a service, agent or user; shorten it",
             )
         })?;

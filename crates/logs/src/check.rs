@@ -8,6 +8,7 @@ use althing::Timestamp;
 use althing::records::{LogOptions, LogReport, RecordsError};
 use althing::rules::State;
 
+use crate::codes;
 use crate::{Importer, LogError, Result};
 
 /// The number of bytes of rows that one thread checks at a time.
@@ -37,7 +38,7 @@ pub(crate) fn require_subject(
     let report = options.inspect(lines, state, now);
     let mut warnings = report.warnings();
     match warnings.find(|warning| {
-        warning.code() == "record.subject" && warning.rows() == report.counts().recorded
+        warning.code() == codes::RECORD_SUBJECT && warning.rows() == report.counts().recorded
     }) {
         Some(problem) => Err(LogError::new(problem.code(), problem)),
         None => Ok(()),

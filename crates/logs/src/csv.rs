@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use csv_core::{ReadRecordResult, Reader, ReaderBuilder};
 
+use crate::codes;
 use crate::decoder::Tolerance;
 use crate::text::repair;
 use crate::{LogError, Result};
@@ -98,7 +99,9 @@ impl Splitter {
                         .collect();
                     if cells.iter().any(|cell| !cell.is_empty()) {
                         match row(line, &cells) {
-                            Err(error) if error.code() == "record.csv" => self.skip(line, error)?,
+                            Err(error) if error.code() == codes::RECORD_CSV => {
+                                self.skip(line, error)?
+                            }
                             written => written?,
                         }
                     }
@@ -111,7 +114,10 @@ impl Splitter {
 }
 
 fn malformed(line: u64, problem: &str) -> LogError {
-    LogError::new("record.csv", format!("line {line} of the table: {problem}"))
+    LogError::new(
+        codes::RECORD_CSV,
+        format!("line {line} of the table: {problem}"),
+    )
 }
 
 /// The delimiter and the header that fit a sample best.
@@ -339,7 +345,7 @@ impl JsonRows {
             .find(|name| is_known(name) && !seen.insert(name.to_lowercase()))
         {
             return Err(LogError::new(
-                "record.csv",
+                codes::RECORD_CSV,
                 format!("the table has two columns named {name:?}; rename one"),
             ));
         }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use althing::records::LogOptions;
 use serde::de::IgnoredAny;
 
+use crate::codes;
 use crate::csv::{CsvReader, JsonRows, SkippedRow};
 use crate::detect::{Flow, Origin, SAMPLE_BYTES, Sample, Shape};
 use crate::documents::Documents;
@@ -50,8 +51,8 @@ impl Tolerance {
     /// Returns whether a row with this error is skipped. A failed write is never skipped.
     pub(crate) fn skips(self, error: &LogError) -> bool {
         match error.code() {
-            "record.log" | "record.json" => self != Self::Strict,
-            "record.csv" => self == Self::Following,
+            codes::RECORD_LOG | codes::RECORD_JSON => self != Self::Strict,
+            codes::RECORD_CSV => self == Self::Following,
             _ => false,
         }
     }

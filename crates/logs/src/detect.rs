@@ -6,6 +6,7 @@ use std::str::FromStr;
 use althing::records::Preset;
 use serde::de::IgnoredAny;
 
+use crate::codes;
 use crate::csv::Dialect;
 use crate::documents::{Frame, Object};
 use crate::lines::Piece;
@@ -249,7 +250,7 @@ impl Sample<'_> {
             _ if !is_final => None,
             _ => {
                 return Err(LogError::new(
-                    "record.csv",
+                    codes::RECORD_CSV,
                     "the table has no header; add a row of column names, or pass --format lines",
                 ));
             }

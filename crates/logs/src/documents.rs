@@ -4,6 +4,7 @@ use indexmap::IndexMap;
 use serde::Deserialize;
 use serde_json::value::{RawValue, to_raw_value};
 
+use crate::codes;
 use crate::decoder::Output;
 use crate::spans::export::{Export, STREAMED_BYTES, is_export};
 use crate::{LogError, Result};
@@ -137,7 +138,7 @@ impl Documents {
     fn malformed(&self, problem: &str) -> LogError {
         let line = self.line_breaks + 1;
         LogError::new(
-            "record.json",
+            codes::RECORD_JSON,
             format!(
                 "line {line} of the JSON: {problem}; --format lines records each line as it is"
             ),

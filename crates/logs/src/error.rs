@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use crate::codes;
 use althing::records::RecordsError;
 
 /// Why a log was refused or could not be recorded. The message names the cause and how to fix it.
@@ -29,7 +30,7 @@ impl LogError {
     }
 
     pub(crate) fn unreadable(message: impl Display) -> Self {
-        Self::new("record.log", message)
+        Self::new(codes::RECORD_LOG, message)
     }
 
     pub(crate) fn truncated() -> Self {
@@ -81,7 +82,7 @@ impl LogError {
                 "a row needs about {} MiB of memory, which this process may not use; raise its limit, or shorten the row",
                 needed >> 20
             );
-            Self::new("record.too-large", message)
+            Self::new(codes::RECORD_TOO_LARGE, message)
         })
     }
 

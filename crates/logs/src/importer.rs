@@ -12,6 +12,7 @@ use althing::{Digest, Ledger, Records};
 use serde::Serialize;
 
 use crate::check::Checker;
+use crate::codes;
 use crate::decoder::{Notes, Tolerance};
 use crate::file::{FileReader, LogFile};
 use crate::queue::Queue;
@@ -107,7 +108,7 @@ impl ImportReport {
         let other = self
             .warnings
             .iter()
-            .find(|warning| [OTHER_KIND, "record.unmatched"].contains(&warning.code()));
+            .find(|warning| [OTHER_KIND, codes::RECORD_UNMATCHED].contains(&warning.code()));
         let advice = other.map_or_else(
             || "check any --where and --tool, or `where` and [[calls]] in the mapping; `--mapping NEW-FILE --dry-run` drafts one".to_owned(),
             ToString::to_string,

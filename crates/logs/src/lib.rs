@@ -11,6 +11,8 @@
 
 mod body;
 mod check;
+#[doc(hidden)]
+pub mod codes;
 mod csv;
 mod decoder;
 mod detect;

@@ -1,6 +1,7 @@
 //! A small spreadsheet, read into memory.
 
 use crate::body::append_limited;
+use crate::codes;
 use crate::csv::{CsvReader, Dialect};
 use crate::text::{Text, refuse_binary, repair, without_bom};
 use crate::{LogError, Result};
@@ -29,7 +30,7 @@ impl Table {
         let dialect = Dialect::guess(text, &|_| false);
         let dialect = dialect.ok_or_else(|| {
             LogError::new(
-                "record.csv",
+                codes::RECORD_CSV,
                 "the table has no header; add a row of column names",
             )
         })?;
@@ -44,7 +45,7 @@ impl Table {
             rows.push((line, cells));
             if rows.len() * width > MAX_CELLS {
                 return Err(LogError::new(
-                    "record.too-large",
+                    codes::RECORD_TOO_LARGE,
                     "the table has more than a million cells; split it",
                 ));
             }

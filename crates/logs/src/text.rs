@@ -7,6 +7,7 @@ use std::mem::take;
 use encoding_rs::{UTF_16BE, UTF_16LE, WINDOWS_1252};
 use flate2::write::MultiGzDecoder;
 
+use crate::codes;
 use crate::{LogError, Result};
 
 /// Beyond this size, gzip input may expand by at most `MAX_RATIO`.
@@ -79,7 +80,7 @@ impl Text {
                 let message = format!(
                     "the gzip data expands more than {MAX_RATIO} times; if that is expected, run `gunzip` first"
                 );
-                return Err(LogError::new("record.too-large", message));
+                return Err(LogError::new(codes::RECORD_TOO_LARGE, message));
             }
             self.wide.push(&take(gzip.get_mut()), false, next)?;
         }

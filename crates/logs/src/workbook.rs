@@ -10,6 +10,7 @@ use csv_core::{ReadFieldResult, ReaderBuilder};
 
 use self::survey::Survey;
 use crate::body::append_limited;
+use crate::codes;
 use crate::text::{Text, refuse_binary, repair, without_bom};
 use crate::{LogError, Result};
 
@@ -61,7 +62,7 @@ impl Workbook {
 
 fn too_large(how: &str) -> LogError {
     LogError::new(
-        "record.too-large",
+        codes::RECORD_TOO_LARGE,
         format!("the spreadsheet {how}; split it"),
     )
 }
@@ -312,7 +313,7 @@ fn split(mut text: &[u8], delimiter: u8, visit: Visit<'_>) -> Result {
         let (result, read, written) = reader.read_field(text, &mut cell);
         let ReadFieldResult::Field { record_end } = result else {
             return Err(LogError::new(
-                "record.csv",
+                codes::RECORD_CSV,
                 format!("row {row}: a quoted cell is never closed"),
             ));
         };

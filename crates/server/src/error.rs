@@ -10,6 +10,7 @@ use axum::response::{IntoResponse, Response};
 use schemars::JsonSchema;
 use serde::Serialize;
 
+use crate::codes;
 use althing::LedgerError;
 use althing::ledger::past::{NoSuchPoint, TwoEntries};
 use althing::ledger::signing::SignError;
@@ -95,9 +96,13 @@ impl HttpError {
             return Some(error.clone());
         }
         let status = response.status();
-        status
-            .is_client_error()
-            .then(|| Self::new(status, "request.malformed", "the request can't be read"))
+        status.is_client_error().then(|| {
+            Self::new(
+                status,
+                codes::REQUEST_MALFORMED,
+                "the request can't be read",
+            )
+        })
     }
 
     fn document(&self) -> Problem<'_> {
@@ -157,7 +162,7 @@ impl From<&LedgerError> for HttpError {
             | LedgerError::Starting
             | LedgerError::Behind
             | LedgerError::Closed => StatusCode::SERVICE_UNAVAILABLE,
-            _ if error.code() == "ledger.full" => StatusCode::INSUFFICIENT_STORAGE,
+            _ if error.code() == codes::LEDGER_FULL => StatusCode::INSUFFICIENT_STORAGE,
             _ => StatusCode::INTERNAL_SERVER_ERROR,
         };
         let problem = Self::new(status, error.code(), error);
@@ -182,7 +187,7 @@ impl From<SignError> for HttpError {
             SignError::NoMember { .. } | SignError::HasLeft { .. } => {
                 Self::conflict(code, detail).hint("start the server with the member's current key")
             }
-            SignError::Journal(_) if code == "key.signer" => Self::busy(code, detail)
+            SignError::Journal(_) if code == codes::KEY_SIGNER => Self::busy(code, detail)
                 .hint("send the request again once the signer program works; if its path has changed, restart the server"),
             SignError::Journal(_) | SignError::Key(_) | SignError::Checkpoint(_) => {
                 Self::internal(code, detail)

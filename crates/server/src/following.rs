@@ -8,6 +8,7 @@ use tokio::task::block_in_place;
 use tokio::time::sleep;
 
 use crate::blocking::blocking;
+use crate::codes;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::ledger::signing::JournaledKey;
@@ -143,7 +144,7 @@ impl From<NodeError> for HttpError {
                     hint: error.hint().map(str::to_owned),
                     ..Self::new(status_of(reason), reason.code(), &error)
                 },
-                None => Self::busy("host.trouble", error),
+                None => Self::busy(codes::HOST_TROUBLE, error),
             },
         }
     }
@@ -172,7 +173,7 @@ impl From<&CopyError> for HttpError {
                     reason = "it only picks a status; the node has decided what to keep"
                 )]
                 let problem = if refusal.is_transient() {
-                    Self::busy("host.trouble", detail)
+                    Self::busy(codes::HOST_TROUBLE, detail)
                 } else {
                     Self::conflict("host.refused", detail)
                 };
@@ -181,8 +182,8 @@ impl From<&CopyError> for HttpError {
                     ..problem
                 }
             }
-            CopyError::Kept(_) => Self::busy("host.kept", error),
-            _ => Self::busy("host.trouble", error),
+            CopyError::Kept(_) => Self::busy(codes::HOST_KEPT, error),
+            _ => Self::busy(codes::HOST_TROUBLE, error),
         }
     }
 }

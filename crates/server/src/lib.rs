@@ -20,6 +20,7 @@ mod api;
 mod auth;
 mod blocking;
 mod board;
+mod codes;
 mod error;
 mod following;
 mod http;

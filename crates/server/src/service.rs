@@ -16,6 +16,7 @@ use crate::auth::access::{AccessMode, Client, TokenScope};
 use crate::auth::expiring::TokenUses;
 use crate::auth::tokens::{ApiToken, TokenFile};
 use crate::blocking::blocking;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::shares::{FairShares, ShareGuard};
 use crate::pages::LoginCookies;
@@ -482,7 +483,7 @@ impl Asker {
         place.ok_or_else(|| {
             let seconds = patience.as_secs();
             let message = format!("the server is overloaded: the request waited {seconds} s");
-            HttpError::busy("limit.turn", message).hint("retry with fewer concurrent requests")
+            HttpError::busy(codes::LIMIT_TURN, message).hint("retry with fewer concurrent requests")
         })
     }
 }

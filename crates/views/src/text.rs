@@ -1,5 +1,6 @@
 //! Wording shared by the terminal and the pages, and escaping of untrusted text.
 
+use althing::codes;
 use althing::records::day_before;
 use althing::rules::evidence::EvidencePlace;
 use althing::rules::grants::CheckReason;
@@ -197,14 +198,14 @@ pub fn contradiction(place: &EvidencePlace) -> String {
 #[must_use]
 pub fn failure(code: &str) -> &str {
     match code {
-        "freeze.none" => "the freeze had already ended",
-        "grant.limit" => "the subject had reached its limit of grants",
-        "grant.parent" => "the parent grant had ended",
-        "key.used" => "the key had been registered meanwhile",
-        "member.last" => "the last member can't be removed",
-        "member.limit" => "the group would have become too large",
-        "member.name" => "another member had taken the name",
-        "member.unknown" => "the member had left",
+        codes::FREEZE_NONE => "the freeze had already ended",
+        codes::GRANT_LIMIT => "the subject had reached its limit of grants",
+        codes::GRANT_PARENT => "the parent grant had ended",
+        codes::KEY_USED => "the key had been registered meanwhile",
+        codes::MEMBER_LAST => "the last member can't be removed",
+        codes::MEMBER_LIMIT => "the group would have become too large",
+        codes::MEMBER_NAME => "another member had taken the name",
+        codes::MEMBER_UNKNOWN => "the member had left",
         other => other,
     }
 }

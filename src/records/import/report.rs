@@ -6,6 +6,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::chain::line::Head;
+use crate::codes;
 use crate::records::{RecordKind, RecordedLog};
 use crate::rules::grants::CheckReason;
 
@@ -64,13 +65,13 @@ impl Problem {
             Self::Time => "record.time",
             Self::CoarseTime => "record.coarse-time",
             Self::AssumedZone => "record.assumed-zone",
-            Self::Unmatched => "record.unmatched",
+            Self::Unmatched => codes::RECORD_UNMATCHED,
             Self::Lookalike => "record.possible-duplicate",
             Self::Unjudged => "record.unjudged",
-            Self::Name => "record.name",
+            Self::Name => codes::RECORD_NAME,
             Self::Conflict => "record.conflict",
             Self::Amount => "record.amount",
-            Self::NoSubject => "record.subject",
+            Self::NoSubject => codes::RECORD_SUBJECT,
             Self::OtherSubject => "record.other-subject",
             Self::OtherKind => "record.other-kind",
             Self::RepeatedSpan => "record.repeated-span",

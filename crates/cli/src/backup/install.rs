@@ -12,6 +12,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::KeyStore;
 use althing::storage::files;
+use althing_hosting::internal::codes;
 
 const STAGING: &str = "restore.tmp";
 
@@ -87,8 +88,10 @@ impl Staging {
                     missing.push((from, to));
                 } else if name.ends_with(".pub.json") && !is_same_key(&from, &to) {
                     let message = format!("{} is another key than the backup's", to.display());
-                    return Err(CliError::new(ExitReason::Failure, "key.exists", message)
-                        .hint("nothing was changed; name another key directory with --keys"));
+                    return Err(
+                        CliError::new(ExitReason::Failure, codes::KEY_EXISTS, message)
+                            .hint("nothing was changed; name another key directory with --keys"),
+                    );
                 }
             }
         }

@@ -12,6 +12,7 @@ use crate::session::CliSession;
 use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::{Genesis, Timestamp};
+use althing_hosting::internal::codes;
 use althing_server::ServerConfig;
 use althing_server::founding::{PendingGroup, VALID_FOR, await_founders};
 use althing_views::layout::{self, Text, bold, escaped};
@@ -73,7 +74,7 @@ pub fn invite(
     let names = BTreeSet::from_iter(founders.iter().map(|founder| &founder.name));
     if names.len() < founders.len() || names.len() > Genesis::MAX_FOUNDERS {
         return Err(CliError::usage(
-            "member.name",
+            codes::MEMBER_NAME,
             "expected at most 64 founders, whose names differ by more than accents and case",
         ));
     }

@@ -16,6 +16,7 @@ use crate::session::{CliSession, each_line};
 use althing::chain::entry::Entry;
 use althing::chain::line::Line;
 use althing::storage::LedgerReader;
+use althing_hosting::internal::codes;
 use althing_views::audit::AuditLog;
 use althing_views::layout::escaped;
 
@@ -96,7 +97,7 @@ pub fn run(
 fn check(session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
     match session.view() {
         Ok(_) => Ok(()),
-        Err(failure) if failure.code == "event.unknown" => {
+        Err(failure) if failure.code == codes::EVENT_UNKNOWN => {
             output.note(&format!("not judged: {}", escaped(&failure.message)));
             Ok(())
         }

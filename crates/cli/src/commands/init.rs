@@ -25,6 +25,7 @@ use althing::values::id::LedgerId;
 use althing::values::label::{Label, Name};
 use althing::values::slug::Slug;
 use althing::values::weight::Weight;
+use althing_hosting::internal::codes;
 use althing_hosting::internal::{EnforcementPoints, check_address};
 use althing_views::layout::{Text, escaped, plural, shell_word};
 use althing_views::wording::names::PersonName;
@@ -251,7 +252,7 @@ fn founder(argument: &str, session: &CliSession) -> Result<Founder, CliError> {
     Ok(Founder {
         domain: None,
         machine_key: export.machine_key,
-        name: name.map_err(|error| usage("member.name", error.to_string()))?,
+        name: name.map_err(|error| usage(codes::MEMBER_NAME, error.to_string()))?,
         roles: BTreeSet::new(),
         voting_key: export.key,
         weight,

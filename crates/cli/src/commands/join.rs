@@ -15,6 +15,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::authorization::{Installation, Role};
 use althing::values::id::LedgerId;
+use althing_hosting::internal::codes;
 use althing_hosting::internal::{ClusterRole, EnforcementPoints, JoinOptions};
 use althing_hosting::{CopyError, HostError, MachineKey, NodeError};
 use althing_views::layout::{Text, escaped, fields, plural};
@@ -185,10 +186,13 @@ fn explain(error: CopyError) -> CliError {
         CopyError::Host(HostError::Unreachable { .. } | HostError::Malformed { .. }) => {
             "check the address, and whether the host runs `althing serve` there"
         }
-        error if error.code().starts_with("access.token-") || error.code() == "access.scope" => {
+        error
+            if error.code().starts_with(codes::ACCESS_TOKEN_PREFIX)
+                || error.code() == codes::ACCESS_SCOPE =>
+        {
             "ask the host's operator for `althing token create NAME --scope read`, and pass it with --token-file FILE"
         }
-        error if error.code() == "session.no-member" => {
+        error if error.code() == codes::SESSION_NO_MEMBER => {
             "a new member is admitted before it joins. Ask a member for the ledger id, and send them the output of \
              `althing key claim NAME --group LEDGER-ID`. Join once their vote has passed. If you are a member \
              already, use your current machine key; an auditor uses `althing join URL --token-file FILE`"

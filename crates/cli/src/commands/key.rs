@@ -23,6 +23,7 @@ use althing::rules::preview::fingerprint;
 use althing::values::id::{LedgerId, NodeId};
 use althing::values::key::KeyAlgorithm;
 use althing::values::slug::Slug;
+use althing_hosting::internal::codes;
 use althing_views::layout::{Column, Table, Text, bold, escaped, fields};
 
 /// Make and show keys.
@@ -240,13 +241,13 @@ fn ask_for_passphrase(session: &CliSession) -> Result<Zeroizing<String>, CliErro
         let message = "the passphrases differ; nothing was stored";
         return Err(CliError::new(
             ExitReason::NoAuthority,
-            "key.passphrase",
+            codes::KEY_PASSPHRASE,
             message,
         ));
     }
     given.filter(|text| !text.is_empty()).ok_or_else(|| {
         let message = "expected a passphrase, found none";
-        CliError::new(ExitReason::NoAuthority, "key.passphrase", message)
+        CliError::new(ExitReason::NoAuthority, codes::KEY_PASSPHRASE, message)
             .hint("type one, or name a file that holds it with --passphrase-file FILE")
     })
 }
@@ -344,7 +345,7 @@ fn write_claim(
 
 /// Replaces the usual hint to join, because a newcomer can't fetch the ledger before being admitted.
 fn without_ledger(failure: CliError, arguments: &ClaimArgs) -> CliError {
-    if failure.code != "ledger.not-found" {
+    if failure.code != codes::LEDGER_NOT_FOUND {
         return failure;
     }
     let mut steps = Vec::new();
@@ -378,7 +379,7 @@ fn claim_own(
 
 fn holder(name: &str) -> Result<Slug, CliError> {
     name.parse()
-        .map_err(|error| CliError::usage("member.name", format!("{name:?}: {error}")))
+        .map_err(|error| CliError::usage(codes::MEMBER_NAME, format!("{name:?}: {error}")))
 }
 
 /// Reads a key claim from `file`. If no such file exists, creates a claim with the user's key of that name. `node` is
@@ -414,11 +415,11 @@ pub fn claimed(
 /// Returns the user's public key with this name, for an argument that does not name a file.
 fn own_key(name: &str, session: &CliSession) -> Result<PublicKeyExport, CliError> {
     session.keys().public(name).map_err(|error| {
-        if !matches!(error.code(), "key.not-found" | "key.name") {
+        if !matches!(error.code(), codes::KEY_NOT_FOUND | codes::KEY_NAME) {
             return error.into();
         }
         let message = format!("there is neither a file nor a key {}", escaped(name));
-        CliError::new(ExitReason::NoAuthority, "key.not-found", message)
+        CliError::new(ExitReason::NoAuthority, codes::KEY_NOT_FOUND, message)
             .hint("`althing key list` shows your keys, and `althing key new NAME` makes one")
     })
 }

@@ -15,6 +15,7 @@ use althing::{Command, State};
 use althing_app::invitations::Invitations;
 use althing_hosting::Committed;
 use althing_hosting::internal::Plans;
+use althing_hosting::internal::codes;
 use althing_views::layout::{Text, escaped};
 use althing_views::terminal::{self, Needs};
 use althing_views::wording::plan::WordedPlan;
@@ -142,7 +143,7 @@ fn until_unchanged<T>(
 ) -> Result<T, CliError> {
     loop {
         match attempt() {
-            Err(error) if error.code == "plan.changed" => session.warn(&error.message),
+            Err(error) if error.code == codes::PLAN_CHANGED => session.warn(&error.message),
             outcome => return outcome,
         }
     }

@@ -14,6 +14,7 @@ use crate::statement_file::read_text;
 use althing::rules::action::Action;
 use althing::rules::policy::Policy;
 use althing::rules::{Constitution, State};
+use althing_hosting::internal::codes;
 use althing_views::layout::{Text, bold, escaped, fields};
 use althing_views::wording::warnings::evasions;
 
@@ -169,7 +170,7 @@ pub fn run(
         }
         PolicyCommand::Lint(lint) => {
             let mut state = match (session.state(PastArgs::default()), &lint.file) {
-                (Err(error), Some(file)) if error.code == "ledger.not-found" => {
+                (Err(error), Some(file)) if error.code == codes::LEDGER_NOT_FOUND => {
                     output.show(&LintReport::without_group(&read_policy(file)?))?;
                     return Ok(ExitReason::Ok);
                 }

@@ -6,6 +6,7 @@ mod options;
 mod progress;
 
 use althing_hosting::internal::Replication;
+use althing_hosting::internal::codes;
 use std::fs::File;
 use std::io::BufReader;
 use std::path::PathBuf;
@@ -230,7 +231,7 @@ impl From<LogError> for CliError {
                 "more may be recorded; check the end of `althing records find` before you continue",
             ),
             Some(cause) => cause.into(),
-            None if code == "record.subject" => return Self::usage(code, message),
+            None if code == codes::RECORD_SUBJECT => return Self::usage(code, message),
             None => return Self::new(ExitReason::Failure, code, message),
         };
         error.message = message;

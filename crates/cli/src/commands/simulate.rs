@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use althing::ProposalStatus;
+use althing_hosting::internal::codes;
 use althing_simulator::{
     Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, SearchTimes, Simulation, Sweep,
     SweepRow, VoteTimes,
@@ -119,7 +120,7 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
                 report
                     .export(dir)
                     .map_err(|error| match CliError::from(error) {
-                        error if error.code == "ledger.exists" => {
+                        error if error.code == codes::LEDGER_EXISTS => {
                             error.hint("choose another directory with --export DIR")
                         }
                         error => error,

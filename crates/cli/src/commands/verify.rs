@@ -18,6 +18,7 @@ use althing::ledger::{LedgerView, MAX_CLOCK_LEAD};
 use althing::storage::LedgerReader;
 use althing::values::digest::Digest;
 use althing::values::id::LedgerId;
+use althing_hosting::internal::codes;
 use althing_views::layout::{Text, dim, escaped, fields, green, red};
 
 /// Arguments of `verify`.
@@ -107,13 +108,13 @@ impl VerifyReport {
         let Some(first) = self.problems.first().filter(|_| !self.ok) else {
             return green("The ledger is intact, and every decision in it is legal.");
         };
-        if self.problems.len() == 1 && first.code == "event.unknown" {
+        if self.problems.len() == 1 && first.code == codes::EVENT_UNKNOWN {
             return red("Upgrade required") + ": a newer version of Althing wrote this ledger.";
         }
 
         let cause = match (first.seq, first.code.as_ref()) {
             (0, _) => "it is not the history that was expected".to_owned(),
-            (entry, "chain.hash") => format!("entry {entry} does not match its hash"),
+            (entry, codes::CHAIN_HASH) => format!("entry {entry} does not match its hash"),
             (entry, _) => format!("entry {entry} is not valid"),
         };
         let code = dim(&format!("[{}]", first.code));
@@ -233,7 +234,8 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
 
     if let Some(first) = problems.first_mut() {
         // The hints of other commands point to `verify`, so its own hint must give the next step.
-        let is_damage = failure.exit != ExitReason::Mismatch && failure.code != "event.unknown";
+        let is_damage =
+            failure.exit != ExitReason::Mismatch && failure.code != codes::EVENT_UNKNOWN;
         let hint = is_damage.then(|| session.conversion().unwrap_or(REPAIR).to_owned());
         first.hint = hint.or_else(|| failure.hint.clone());
     }
@@ -274,7 +276,7 @@ fn damaged_lines(reader: &LedgerReader) -> Vec<VerifyFinding> {
             None => match Line::decode(raw.bytes) {
                 Ok(line) if line.hash_matches() => None,
                 Ok(_) => Some((
-                    "chain.hash",
+                    codes::CHAIN_HASH,
                     "its bytes don't have the hash that it states".to_owned(),
                 )),
                 Err(error) => Some((error.code(), error.to_string())),

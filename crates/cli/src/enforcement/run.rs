@@ -29,6 +29,7 @@ use crate::session::CliSession;
 use crate::verdict::Verdict;
 use althing::artifact::Artifact;
 use althing::{Context, GrantKind, SubjectName};
+use althing_hosting::internal::codes;
 use althing_hosting::internal::{Point, RENEWAL};
 use althing_views::SettledState;
 use althing_views::layout::shell_word;
@@ -514,7 +515,7 @@ fn kind_of(name: &SubjectName, authority: &Authority) -> Result<GrantKind, CliEr
     match (has_grant(GrantKind::Model)?, has_grant(GrantKind::Agent)?) {
         (true, true) => {
             let message = format!("{name} is both a model and an agent");
-            Err(CliError::usage("subject.ambiguous", message)
+            Err(CliError::usage(codes::SUBJECT_AMBIGUOUS, message)
                 .hint("add --kind model or --kind agent"))
         }
         (false, true) => Ok(GrantKind::Agent),

@@ -12,6 +12,7 @@ use althing::Digest;
 use althing::chain::line::Line;
 use althing::storage::{FileStore, LedgerReader, files};
 use althing::values::merkle::TreeRoot;
+use althing_hosting::internal::codes;
 use althing_legacy::{History, holds_first_release, is_first_release};
 
 pub(super) struct OldLedger {
@@ -80,7 +81,7 @@ impl OldLedger {
                 .iter()
                 .any(|head| head.size == seq && *head != history.tree())
             {
-                return Err(mismatch("checkpoint.inconsistent", "conflicts with"));
+                return Err(mismatch(codes::CHECKPOINT_INCONSISTENT, "conflicts with"));
             }
             Ok(true)
         })?;
@@ -98,7 +99,7 @@ impl OldLedger {
             .iter()
             .any(|head| head.size > history.head().seq)
         {
-            return Err(mismatch("checkpoint.truncated", "is shorter than"));
+            return Err(mismatch(codes::CHECKPOINT_TRUNCATED, "is shorter than"));
         }
         Ok(history)
     }

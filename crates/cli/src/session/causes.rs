@@ -7,6 +7,7 @@ use crate::enforcement::server::server_url;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::storage::LedgerReader;
+use althing_hosting::internal::codes;
 
 /// Limits how much of a damaged ledger is read for a diagnosis.
 const MAX_EXAMINED_BYTES: u64 = 64 << 20;
@@ -14,7 +15,7 @@ const MAX_EXAMINED_BYTES: u64 = 64 << 20;
 impl CliSession {
     /// Adds the likely cause to a failure, if it is one of the common ones.
     pub fn with_ordinary_cause(&self, mut failure: CliError) -> CliError {
-        if failure.code == "ledger.not-found" && server_url().is_some() {
+        if failure.code == codes::LEDGER_NOT_FOUND && server_url().is_some() {
             failure.message = format!(
                 "this command needs a local ledger, and there is none at {}",
                 self.ledger_name()
@@ -24,14 +25,14 @@ impl CliSession {
                 .push("only `check`, `run` and `mcp` ask the server in ALTHING_URL".to_owned());
         }
 
-        if failure.code == "checkpoint.truncated" && self.is_auditors_copy() {
+        if failure.code == codes::CHECKPOINT_TRUNCATED && self.is_auditors_copy() {
             return failure.hint(
                 "this machine has seen a later state of the ledger. That is normal for an earlier export: verify it \
                  with --state and an empty directory. If it was handed over as the latest, it was cut off",
             );
         }
 
-        if failure.code == "records.no-persons" && self.is_auditors_copy() {
+        if failure.code == codes::RECORDS_NO_PERSONS && self.is_auditors_copy() {
             failure.message =
                 "an export has no person keys, so it can't tell whose records these are".to_owned();
             return failure.hint("ask the member for `althing records export --person NAME`");

@@ -13,6 +13,7 @@ use althing::storage::{
     EntryStore as _, FileStore, LedgerFiles, LedgerReader, OpenError, OpenOptions,
 };
 use althing_hosting::internal::SyncOptions;
+use althing_hosting::internal::codes;
 use althing_views::layout::escaped;
 
 /// Whether this command has refreshed the local cache of the database.
@@ -87,7 +88,8 @@ impl CliSession {
         let Err(error) = self.fetch_database_once() else {
             return Ok(None);
         };
-        let is_outage = ["upstream.failed", "ledger.in-use"].contains(&error.code.as_str());
+        let is_outage =
+            [codes::UPSTREAM_FAILED, codes::LEDGER_IN_USE].contains(&error.code.as_str());
         if !is_outage || upstream::local_data::id_in(&self.ledger).is_none() {
             return Err(error);
         }

@@ -8,6 +8,7 @@ use althing::ledger::signing::{JournaledKey, SignError};
 use althing::rules::State;
 use althing::values::id::NodeId;
 use althing_hosting::internal::Reason;
+use althing_hosting::internal::codes;
 use althing_hosting::{CopyError, HostError, MachineKey, NodeError, followed_host};
 
 impl CliSession {
@@ -105,7 +106,7 @@ impl From<CopyError> for CliError {
             CopyError::Host(HostError::Unreachable { .. }) => Self::new(exit, code, text).hint(
                 "the local replica can still be read; if the host stays down, a member can start a failover with `althing host stand`",
             ),
-            CopyError::Kept(cause) if cause.code().starts_with("cluster.") => Self::new(exit, code, text)
+            CopyError::Kept(cause) if cause.code().starts_with(codes::CLUSTER_PREFIX) => Self::new(exit, code, text)
                 .hint("the node sends it by itself; `althing status` shows whether it is in the ledger"),
             CopyError::Kept(_) => {
                 Self::new(exit, code, text).hint("`althing status` resends it and shows whether it is in the ledger")

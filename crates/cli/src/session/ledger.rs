@@ -14,6 +14,7 @@ use althing::ledger::clock::system_time;
 use althing::rules::Event;
 use althing::storage::{LedgerFiles, LedgerReader, OpenError, check_exists};
 use althing::values::id::LedgerId;
+use althing_hosting::internal::codes;
 use althing_views::layout::escaped;
 
 fn head_of(view: &LedgerView) -> PinnedHead {
@@ -60,7 +61,7 @@ impl CliSession {
 
     /// Reports a missing ledger as truncated if a head is pinned for its directory. Other failures pass through.
     pub fn unless_gone(&self, failure: CliError) -> CliError {
-        let is_missing = ["ledger.not-found", "ledger.not-initialized"];
+        let is_missing = [codes::LEDGER_NOT_FOUND, codes::LEDGER_NOT_INITIALIZED];
         if !is_missing.contains(&failure.code.as_str()) {
             return failure;
         }

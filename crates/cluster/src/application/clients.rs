@@ -11,6 +11,7 @@ use super::ClusterApplication;
 use crate::control::{ApplicationRequest, Quorum, ReplicaStatus};
 use crate::engine::{AlthingContext, SharedSigner, ValuePart};
 use crate::outcome::CommandOutcome;
+use althing::codes;
 use althing::ledger::clock::system_time;
 use althing::ledger::cluster::RunningNodes;
 use althing::{Command, Digest};
@@ -50,7 +51,8 @@ impl ClusterApplication {
         let foreseen = self.replica.foresee_with(&keys, &command, system_time());
         match foreseen.or_else(|| self.refuse_rotation(keys, &command)) {
             Some(CommandOutcome::Refused { code, .. })
-                if ["cluster.would-halt", "cluster.not-upgraded"].contains(&code.as_str())
+                if [codes::CLUSTER_WOULD_HALT, codes::CLUSTER_NOT_UPGRADED]
+                    .contains(&code.as_str())
                     && since.elapsed() < ROLL_CALL =>
             {
                 self.held.push((since, command, client));

@@ -15,6 +15,7 @@ use std::io;
 
 use super::{Node, NodeError};
 use crate::lock;
+use crate::protocol::codes;
 use crate::protocol::role::Reason;
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan};
@@ -272,7 +273,7 @@ impl Plans<'_> {
             return Ok(current);
         }
         let reason = Reason::Guarded {
-            code: "plan.changed",
+            code: codes::PLAN_CHANGED,
             hint: "prepare it again, and read the new plan",
         };
         Err(reason

@@ -7,6 +7,7 @@ use super::parts::ClusterRole;
 use super::submit::SubmitResult;
 use super::{Node, NodeError};
 use crate::error::CopyError;
+use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
 use crate::protocol::statements::{StatementProspect, prospect};
@@ -137,7 +138,7 @@ impl ClusterRole<'_> {
             // The next round reports the statements that the rules refuse. A refusal by the cluster is known only from
             // this reply.
             if let Ordered::Refused { code, message } = cluster::submit(self.node.dir(), &command)?
-                && code.starts_with("cluster.")
+                && code.starts_with(codes::CLUSTER_PREFIX)
                 && let Some(since) = sent_at()
             {
                 queue::change(self.node.dir(), |queue| {

@@ -4,6 +4,7 @@
 use std::slice;
 
 use super::{Node, NodeError};
+use crate::protocol::codes;
 use crate::protocol::role::Reason;
 use crate::replica::Replica;
 use crate::store::statements::sent;
@@ -34,7 +35,7 @@ pub(super) fn fill_empty_cache(
         return Ok(true);
     }
     let reason = Reason::Guarded {
-        code: "ledger.not-found",
+        code: codes::LEDGER_NOT_FOUND,
         hint: "found a group there with `althing init`, or copy a ledger there with `althing import`",
     };
     Err(reason.because(format!("{} has no ledger yet", database.name())))

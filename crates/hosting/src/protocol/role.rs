@@ -1,10 +1,8 @@
 //! Whether a write is recorded, forwarded, kept or refused.
 
 use super::start::Phase;
+use crate::protocol::codes;
 use althing::authorization::{Fault, Role};
-
-pub(crate) const NO_MEMBER: &str = "session.no-member";
-pub(crate) const WRONG_CLOCK: &str = "session.clock";
 
 pub(crate) const BEHIND_HINT: &str = "wait for a replica to return the entries, or stop the host's server and run `althing join \
                                MEMBER-URL` there (on PostgreSQL, `althing import` a member's `althing export \
@@ -66,17 +64,17 @@ impl Reason {
             Self::Offline => "ledger.offline",
             Self::Copy => "ledger.copy",
             Self::ClusterNode => "ledger.cluster-node",
-            Self::Behind => "host.behind",
+            Self::Behind => codes::HOST_BEHIND,
             Self::Clock => "clock.unconfirmed",
-            Self::Standing => "host.standing",
-            Self::Starting => "host.starting",
-            Self::Restored => "restore.waiting",
+            Self::Standing => codes::HOST_STANDING,
+            Self::Starting => codes::HOST_STARTING,
+            Self::Restored => codes::RESTORE_WAITING,
             Self::Moved => "ledger.moved",
-            Self::NoCheckpoint => "host.trouble",
-            Self::Ahead => "entries.after",
+            Self::NoCheckpoint => codes::HOST_TROUBLE,
+            Self::Ahead => codes::ENTRIES_AFTER,
             Self::OtherCandidacy => "host.other-candidacy",
-            Self::NoMember => NO_MEMBER,
-            Self::RequestClock => WRONG_CLOCK,
+            Self::NoMember => codes::SESSION_NO_MEMBER,
+            Self::RequestClock => codes::SESSION_CLOCK,
             Self::Recipient => "peer.recipient",
             Self::Malformed => "peer.malformed",
             Self::Ticket => "peer.ticket",

@@ -10,6 +10,7 @@ use super::Replica;
 use crate::candidacy::{Candidacy, Endorsed};
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, contains, read_batches};
+use crate::protocol::codes;
 use crate::protocol::election::{CandidacyStatus, candidacy_status};
 use crate::protocol::restore::Awaited;
 use crate::protocol::role::BEHIND_HINT;
@@ -212,7 +213,7 @@ impl Replica {
         let keys = self.settings.keys.as_ref();
         if let Some((_, detail)) = keys.and_then(|keys| guards::signed_beyond(keys, &view)) {
             let detail = format!("the host lacks entries: {detail}");
-            return Err(CopyError::coded("host.behind", detail, BEHIND_HINT));
+            return Err(CopyError::coded(codes::HOST_BEHIND, detail, BEHIND_HINT));
         }
 
         self.stop_following()?;

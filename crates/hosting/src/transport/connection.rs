@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::history::RestoredEntries;
 use crate::peers::{PeerRequest, PollReply, StopFeed, SyncMessage};
+use crate::protocol::codes;
 use crate::protocol::exchange::Summary;
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::protocol::role::Reason;
@@ -214,19 +215,19 @@ impl HostError {
     )]
     pub fn is_transient(&self) -> bool {
         const TRANSIENT: [&str; 13] = [
-            "access.token-",
+            codes::ACCESS_TOKEN_PREFIX,
             "clock.",
             "file.",
-            "host.behind",
-            "host.kept",
-            "host.standing",
-            "host.starting",
-            "host.trouble",
+            codes::HOST_BEHIND,
+            codes::HOST_KEPT,
+            codes::HOST_STANDING,
+            codes::HOST_STARTING,
+            codes::HOST_TROUBLE,
             "ledger.",
             "limit.",
             "server.",
-            "session.",
-            "statement.future",
+            codes::SESSION_PREFIX,
+            codes::STATEMENT_FUTURE,
         ];
         match self {
             Self::Refused { code, .. } => TRANSIENT.iter().any(|start| code.starts_with(start)),
@@ -243,7 +244,7 @@ impl HostError {
     #[doc(hidden)]
     #[must_use]
     pub fn is_unknown_route(&self) -> bool {
-        self.code() == "request.unknown-path"
+        self.code() == codes::REQUEST_UNKNOWN_PATH
     }
 
     /// Returns whether the server answered that it is waiting after a restore. That is a 503, so the code is only in
@@ -254,7 +255,7 @@ impl HostError {
     }
 
     pub(crate) fn is_token_invalid(&self) -> bool {
-        self.code() == "access.token-invalid"
+        self.code() == codes::ACCESS_TOKEN_INVALID
     }
 
     /// Returns whether the server's certificate was not accepted.
@@ -268,6 +269,7 @@ impl HostError {
     #[doc(hidden)]
     #[must_use]
     pub fn is_login_refused(&self) -> bool {
-        matches!(self.code().split_once('.'), Some(("session" | "access", _)))
+        let code = self.code();
+        code.starts_with(codes::SESSION_PREFIX) || code.starts_with(codes::ACCESS_PREFIX)
     }
 }

@@ -13,6 +13,7 @@ use zeroize::Zeroizing;
 use crate::history::RestoredEntries;
 use crate::login::{self, HostLogin};
 use crate::peers::{self, PeerRequest, PollReply, StopFeed, SyncMessage};
+use crate::protocol::codes;
 use crate::protocol::exchange::{self, Summary};
 use crate::protocol::leases::{Lease, ReplicaReport};
 use crate::store::confirmations::Holdings;
@@ -383,7 +384,7 @@ impl HostConnection for HttpHost {
         let path = format!("/v1/entries?after={after}&wait={}", wait.as_secs());
         match self.ask(&path, None, wait) {
             // A key that is no longer valid may still read up to the entry that says so. Old hosts don't have this route.
-            Err(error) if error.code() == login::NO_MEMBER || error.is_token_invalid() => {
+            Err(error) if error.code() == codes::SESSION_NO_MEMBER || error.is_token_invalid() => {
                 match self.send_login(&format!("/v1/removal?after={after}"))? {
                     Some(HttpResponse { status: 200, body }) if !body.is_empty() => Ok(body),
                     _ => Err(error),

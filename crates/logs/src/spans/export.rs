@@ -4,6 +4,7 @@ use memchr::memmem::find;
 use serde_json::{Map, Value};
 
 use super::{Span, mlflow, origin_in};
+use crate::codes;
 use crate::decoder::Output;
 use crate::{LogError, Result};
 
@@ -141,7 +142,7 @@ impl Export {
 
 fn malformed() -> LogError {
     LogError::new(
-        "record.json",
+        codes::RECORD_JSON,
         "the export of spans is cut off or is not valid JSON; check it with `jq empty FILE`",
     )
 }

@@ -9,6 +9,7 @@ use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
 
 use super::{MAX_UNPACKED_BYTES, too_large, unreadable};
+use crate::codes;
 use crate::{LogError, Result};
 
 /// The memory limit for the parser's tables, not counting text. Excel's own limit of 65,490 styles fits.
@@ -69,7 +70,7 @@ impl Survey {
             }
             if self.table_bytes() > MAX_TABLE_BYTES {
                 return Err(LogError::new(
-                    "record.too-large",
+                    codes::RECORD_TOO_LARGE,
                     "the workbook has too many or too long styles, texts or sheets; save the sheet as CSV",
                 ));
             }

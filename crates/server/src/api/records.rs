@@ -16,6 +16,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 use crate::api::group::take_context;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RawBody, bad};
 use crate::http::shares::ShareGuard;
@@ -362,8 +363,10 @@ impl From<LogError> for HttpError {
             return Self::from(&*cause);
         }
         match error.code() {
-            "record.too-large" => Self::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", error),
-            "record.subject" => bad("subject", error),
+            codes::RECORD_TOO_LARGE => {
+                Self::new(StatusCode::PAYLOAD_TOO_LARGE, codes::BODY_TOO_LONG, error)
+            }
+            codes::RECORD_SUBJECT => bad("subject", error),
             _ => Self::bad_request("body.malformed", error).hint(
                 "pass options as query parameters, such as time_format=day-first or lenient=true",
             ),

@@ -7,6 +7,7 @@ use tokio::task::block_in_place;
 use crate::api::group::find_proposal;
 use crate::api::shown::Shown;
 use crate::auth::signing_log;
+use crate::codes;
 use crate::error::HttpError;
 use crate::following::not_recorded;
 use crate::http::parameters::RequestBody;
@@ -217,7 +218,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
             let plan = node.prepare(member, &intent)?;
             match node.commit_logged(&mut key, &plan, log) {
                 // Another member's statement came in between. No user has reviewed this plan, so just prepare it again.
-                Err(error) if error.code() == "plan.changed" => {}
+                Err(error) if error.code() == codes::PLAN_CHANGED => {}
                 committed => break (plan, committed),
             }
         };

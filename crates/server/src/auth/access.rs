@@ -21,6 +21,7 @@ use serde::{Deserialize, Serialize};
 use tower::Service as _;
 
 use crate::auth::tokens::{ApiToken, TokenFile};
+use crate::codes;
 use crate::error::HttpError;
 use crate::pages::LoginCookies;
 use crate::service::Service;
@@ -174,7 +175,11 @@ pub(crate) fn token_of(tokens: &TokenFile, secret: &str) -> Result<ApiToken, Htt
 
 fn invalid() -> HttpError {
     let message = "the token is unknown, revoked or expired, or is not a bearer token";
-    HttpError::new(StatusCode::UNAUTHORIZED, "access.token-invalid", message)
+    HttpError::new(
+        StatusCode::UNAUTHORIZED,
+        codes::ACCESS_TOKEN_INVALID,
+        message,
+    )
 }
 
 /// Fails unless the token grants the scope.
@@ -187,7 +192,7 @@ pub(crate) fn require(token: &ApiToken, scope: TokenScope) -> Result<(), HttpErr
     let message = format!("expected a token with the scope {scope}, found one with {found}");
     Err(HttpError::new(
         StatusCode::FORBIDDEN,
-        "access.scope",
+        codes::ACCESS_SCOPE,
         message,
     ))
 }
@@ -273,7 +278,7 @@ pub(crate) fn client(
     if !service.access.admits(scope, is_own) {
         let message = format!("expected a bearer token with the scope {scope}");
         let status = StatusCode::UNAUTHORIZED;
-        return Err(HttpError::new(status, "access.token-missing", message)
+        return Err(HttpError::new(status, codes::ACCESS_TOKEN_MISSING, message)
             .hint("the operator can create one with `althing token create`"));
     }
 
@@ -387,7 +392,7 @@ fn check_type(headers: &HeaderMap) -> Result<(), HttpError> {
         format!("without a token, expected the content type application/json, found {found}");
     Err(HttpError::new(
         StatusCode::UNSUPPORTED_MEDIA_TYPE,
-        "body.type",
+        codes::BODY_TYPE,
         message,
     ))
 }

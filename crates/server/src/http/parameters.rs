@@ -12,6 +12,7 @@ use http_body_util::LengthLimitError;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
 
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::shares::ShareGuard;
 use crate::service::{Asker, Service};
@@ -27,8 +28,8 @@ impl<S: Sync> FromRequestParts<S> for Parameters {
 
     async fn from_request_parts(parts: &mut Parts, _: &S) -> Result<Self, HttpError> {
         let pairs = Query::<Vec<(String, String)>>::try_from_uri(&parts.uri);
-        let Query(mut pairs) =
-            pairs.map_err(|error| HttpError::bad_request("request.query", error.body_text()))?;
+        let Query(mut pairs) = pairs
+            .map_err(|error| HttpError::bad_request(codes::REQUEST_QUERY, error.body_text()))?;
         pairs.retain(|(_, value)| !value.is_empty());
         Ok(Self(pairs))
     }
@@ -36,7 +37,7 @@ impl<S: Sync> FromRequestParts<S> for Parameters {
 
 /// The error for an invalid parameter.
 pub(crate) fn bad(name: &str, problem: impl Display) -> HttpError {
-    HttpError::bad_request("request.query", format!("{name}: {problem}"))
+    HttpError::bad_request(codes::REQUEST_QUERY, format!("{name}: {problem}"))
 }
 
 impl Parameters {
@@ -152,7 +153,7 @@ impl FromRequest<Arc<Service>> for RequestBody {
     async fn from_request(request: Request, service: &Arc<Service>) -> Result<Self, HttpError> {
         let RawBody { bytes, room } = RawBody::from_request(request, service).await?;
         let text = String::from_utf8(bytes)
-            .map_err(|error| HttpError::bad_request("body.malformed", error))?;
+            .map_err(|error| HttpError::bad_request(codes::BODY_MALFORMED, error))?;
         Ok(Self { text, _room: room })
     }
 }
@@ -182,7 +183,13 @@ impl RawBody {
 
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
         let expected = format!("expected a whole body of at most {max_bytes} bytes");
-        let too_long = || HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", &expected);
+        let too_long = || {
+            HttpError::new(
+                StatusCode::PAYLOAD_TOO_LARGE,
+                codes::BODY_TOO_LONG,
+                &expected,
+            )
+        };
         if announced > max_bytes {
             return Err(too_long());
         }
@@ -200,14 +207,14 @@ impl RawBody {
                 "expected the whole body within {} s",
                 service.patience.as_secs()
             );
-            HttpError::new(StatusCode::REQUEST_TIMEOUT, "body.slow", message)
+            HttpError::new(StatusCode::REQUEST_TIMEOUT, codes::BODY_SLOW, message)
         })?;
         let bytes = received.map_err(|error| {
             // A chunked body announces no length, so it meets the limit only here.
             if error.into_inner().is::<LengthLimitError>() {
                 too_long()
             } else {
-                HttpError::bad_request("body.incomplete", &expected)
+                HttpError::bad_request(codes::BODY_INCOMPLETE, &expected)
             }
         })?;
         Ok(Self {
@@ -230,6 +237,6 @@ impl RequestBody {
     /// Reads the body as JSON.
     pub(crate) fn parse<T: DeserializeOwned>(&self) -> Result<T, HttpError> {
         let value = serde_json::from_str(&self.text);
-        value.map_err(|error| HttpError::bad_request("body.malformed", error))
+        value.map_err(|error| HttpError::bad_request(codes::BODY_MALFORMED, error))
     }
 }

@@ -22,6 +22,7 @@ use crate::api::endpoints::endpoints;
 use crate::api::metrics;
 use crate::api::records::traces;
 use crate::auth::access::{self, TokenScope};
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::observe::observe;
 use crate::http::shares::ShareGuard;
@@ -211,7 +212,7 @@ pub(crate) async fn other_method() -> HttpError {
     let status = StatusCode::METHOD_NOT_ALLOWED;
     HttpError::new(
         status,
-        "request.method",
+        codes::REQUEST_METHOD,
         "this route does not support the method",
     )
     .api_hint("GET /openapi.json lists the routes and methods")

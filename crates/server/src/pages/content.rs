@@ -3,6 +3,7 @@
 use super::{Content, PageContent, PageSource};
 use crate::api::group::find_evidence;
 use crate::api::history::{HistoryCursor, HistoryQuery};
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::Parameters;
 use althing::{Digest, ProposalStatus};
@@ -115,7 +116,7 @@ pub(super) fn found(source: &PageSource<'_>, parameters: &mut Parameters) -> Con
     let text: String = parameters.take("q")?.unwrap_or_default();
     if text.len() > LONGEST_SEARCH {
         let message = "the search is too long: use fewer words";
-        return Err(HttpError::bad_request("request.query", message));
+        return Err(HttpError::bad_request(codes::REQUEST_QUERY, message));
     }
 
     let ballots = super::voting::ballots_with_reasons(source)?;

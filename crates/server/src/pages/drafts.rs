@@ -8,6 +8,7 @@ use serde_json::json;
 use super::{Content, PageContent, PageSource, login, proposing};
 use crate::api::group::Answer;
 use crate::board::drafts::{Draft, Drafts};
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
@@ -165,7 +166,7 @@ pub(super) async fn add(
     let form = ProposalForm::from_pairs(parameters.require("kind")?, parameters.rest());
     let authorizer = asker.service.authorizer().await?;
     let drafts = form.drafts_at(authorizer.state(), authorizer.now());
-    let drafts = drafts.map_err(|problem| HttpError::bad_request("request.query", problem))?;
+    let drafts = drafts.map_err(|problem| HttpError::bad_request(codes::REQUEST_QUERY, problem))?;
     hand_over(&asker, form.value("title").to_owned(), drafts).await
 }
 

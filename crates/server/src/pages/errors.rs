@@ -6,6 +6,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 
 use super::{Board, login, named, wants_html};
+use crate::codes;
 use crate::error::HttpError;
 use althing_views::pages::ProblemPage;
 
@@ -42,10 +43,10 @@ pub(crate) async fn of_downloads(board: State<Board>, request: Request, next: Ne
 }
 
 fn page(board: &Board, problem: &HttpError, path: &str, is_read: bool) -> Response {
-    if problem.status == StatusCode::UNAUTHORIZED || problem.code == "access.scope" {
+    if problem.status == StatusCode::UNAUTHORIZED || problem.code == codes::ACCESS_SCOPE {
         let words = match problem.code {
-            "access.token-missing" => None,
-            "access.token-invalid" => Some("This token is unknown, revoked or expired."),
+            codes::ACCESS_TOKEN_MISSING => None,
+            codes::ACCESS_TOKEN_INVALID => Some("This token is unknown, revoked or expired."),
             _ => Some(problem.detail.as_str()),
         };
         return login::page(board, words, path);
@@ -68,22 +69,22 @@ fn page(board: &Board, problem: &HttpError, path: &str, is_read: bool) -> Respon
 /// Plain wording for the error page, in place of a technical message about routes, methods or request bodies.
 fn plain_words(code: &str) -> Option<&'static str> {
     Some(match code {
-        "request.unknown-path" => {
+        codes::REQUEST_UNKNOWN_PATH => {
             "There is no page at this address. Check that you copied the whole link."
         }
-        "request.method" => {
+        codes::REQUEST_METHOD => {
             "This address can't be opened in this way. Use the links and buttons of the pages."
         }
-        "request.malformed" | "body.malformed" | "body.type" => {
+        codes::REQUEST_MALFORMED | codes::BODY_MALFORMED | codes::BODY_TYPE => {
             "The server could not read what your browser sent. Go back, reload the page and try again."
         }
-        "body.too-long" => {
+        codes::BODY_TOO_LONG => {
             "Go back and shorten the text. Link to long documents instead of pasting them."
         }
-        "body.slow" | "body.incomplete" => {
+        codes::BODY_SLOW | codes::BODY_INCOMPLETE => {
             "Only a part of the form arrived. Check your connection and send it again."
         }
-        "limit.turn" => "The server is busy. Wait a moment before you try again.",
+        codes::LIMIT_TURN => "The server is busy. Wait a moment before you try again.",
         _ => return None,
     })
 }

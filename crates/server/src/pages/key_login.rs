@@ -17,6 +17,7 @@ use crate::PublicUrl;
 use crate::api::group::Answer;
 use crate::auth::access::KeySession;
 use crate::auth::passkeys::{Assertion, Passkeys, SALT_PREFIX};
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::{Asker, Service};
@@ -186,7 +187,7 @@ pub(super) async fn enter(
     {
         return Err(HttpError::new(
             StatusCode::UNAUTHORIZED,
-            "session.no-member",
+            codes::SESSION_NO_MEMBER,
             "this key belongs to no current member",
         ));
     }

@@ -38,6 +38,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::MethodRouter;
 
 use crate::auth::access::TokenScope;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::methods::{get, post};
 use crate::http::parameters::{Parameters, Posted};
@@ -365,7 +366,7 @@ fn with_assets<S: Clone + Send + Sync + 'static>(pages: Router<S>) -> Router<S> 
 }
 
 async fn unknown() -> HttpError {
-    HttpError::not_found("request.unknown-path", "no such page or route")
+    HttpError::not_found(codes::REQUEST_UNKNOWN_PATH, "no such page or route")
         .api_hint("GET /openapi.json lists the routes")
 }
 

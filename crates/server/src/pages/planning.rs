@@ -7,6 +7,7 @@ use serde_json::json;
 use super::{PageSource, stop};
 use crate::api::group::Answer;
 use crate::api::submit::VoteRequest;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::RequestBody;
 use crate::service::Asker;
@@ -129,7 +130,7 @@ pub(super) async fn drafts(asker: Asker, body: RequestBody) -> Answer {
     let PlanRequest { member, intents } = body.parse()?;
     if intents.len() > MAX_INTENTS {
         return Err(HttpError::bad_request(
-            "body.malformed",
+            codes::BODY_MALFORMED,
             format!("expected at most {MAX_INTENTS} intents"),
         ));
     }

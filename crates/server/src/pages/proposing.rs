@@ -6,6 +6,7 @@ use axum::response::Response;
 use super::{Content, PageContent, PageSource, login};
 use crate::api::group::find_proposal;
 use crate::api::submit::{self};
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
@@ -111,7 +112,7 @@ pub(super) async fn sign(
 
     let view = asker.service.view().await?;
     let drafts = form.drafts_at(&view.state, asker.service.ledger.now());
-    let drafts = drafts.map_err(|problem| HttpError::bad_request("request.query", problem))?;
+    let drafts = drafts.map_err(|problem| HttpError::bad_request(codes::REQUEST_QUERY, problem))?;
 
     let mut paths = Vec::new();
     for draft in drafts {

@@ -16,6 +16,7 @@ use super::{Content, PageContent, PageSource, bare, drafts, login};
 use crate::MailAddress;
 use crate::board::drafts::Drafts;
 use crate::board::drafts::requests::Request;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::{Asker, Service};
@@ -179,14 +180,14 @@ pub(super) async fn submit(
         .map_err(|_| {
             HttpError::new(
                 StatusCode::REQUEST_TIMEOUT,
-                "body.slow",
+                codes::BODY_SLOW,
                 "the request took too long to arrive",
             )
         })?
         .map_err(|_| {
             HttpError::new(
                 StatusCode::PAYLOAD_TOO_LARGE,
-                "body.too-long",
+                codes::BODY_TOO_LONG,
                 "a request can be up to 64 KiB",
             )
             .hint("shorten it, and link to long documents")

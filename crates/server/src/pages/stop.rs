@@ -9,6 +9,7 @@ use tokio::task::block_in_place;
 use super::{Content, PageContent, PageSource, login, wants_html};
 use crate::api::blocks;
 use crate::api::submit::{self, VoteRequest};
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted, bad};
 use crate::service::Asker;
@@ -202,7 +203,7 @@ pub(super) async fn sign(
         Ok(done) if done.has_recorded() => Ok(done.path()),
         Ok(_) => Ok(link("/stop", &subject)),
         // The page says how far the stop has come.
-        Err(error) if error.code == "host.kept" => Ok(link("/stop", &subject)),
+        Err(error) if error.code == codes::HOST_KEPT => Ok(link("/stop", &subject)),
         Err(error) => Err(error),
     };
     match (path, blocked) {

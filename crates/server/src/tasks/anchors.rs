@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use crate::blocking::blocking;
+use crate::codes;
 use crate::error::HttpError;
 use crate::service::Service;
 use althing::Command;
@@ -20,7 +21,7 @@ const POLL: Duration = Duration::from_secs(600);
 const AFTER_FAILURE: Duration = Duration::from_secs(3_600);
 
 /// The error codes of a host that refuses to sign because it has just started or was restored. These are retried soon.
-const NOT_YET: [&str; 2] = ["host.starting", "restore.waiting"];
+const NOT_YET: [&str; 2] = [codes::HOST_STARTING, codes::RESTORE_WAITING];
 
 /// Enough attempts at shutdown to outlast the three seconds in which a newly started host writes nothing.
 const SHUTDOWN_ATTEMPTS: u32 = 8;

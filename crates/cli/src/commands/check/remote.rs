@@ -13,6 +13,7 @@ use crate::session::CliSession;
 use crate::verdict::Verdict;
 use althing::Context;
 use althing::artifact::Artifact;
+use althing_hosting::internal::codes;
 use althing_views::View;
 use althing_views::authorizations::CheckView;
 use althing_views::layout::{Text, escaped};
@@ -52,7 +53,7 @@ pub(super) fn check(
     let server = Server::new(url, asked.token_file.as_deref(), session)?;
     let checked = server.check(query(asked.kind, &asked.subject, context));
     let (decision, json) = checked.map_err(|error| match error.code.as_str() {
-        "host.silent" => error,
+        codes::HOST_SILENT => error,
         _ => error.hint("check ALTHING_URL, the token (scope check) and the server's /readyz"),
     })?;
 

@@ -13,6 +13,7 @@ use crate::statement_file::write_text;
 use althing::ledger::past::HistoryPoint;
 use althing::ledger::proofs::consistency;
 use althing::rules::tree_head::{LedgerOrigin, verifier_key};
+use althing_hosting::internal::codes;
 use althing_hosting::{CopyError, HttpHost};
 use althing_views::layout::fields;
 
@@ -89,11 +90,11 @@ pub(super) fn submit(
     let signed = signed.map_err(|error| {
         let (witnessed, entries) = (witnessed.get(), view.head.seq);
         let compare = "compare this ledger with the other members' using `althing diff`";
-        if error.code() == "witness.fork" {
+        if error.code() == codes::WITNESS_FORK {
             CliError::new(ExitReason::Mismatch, error.code(), error.to_string()).hint(compare)
         } else if witnessed > entries {
             let message = format!("the witness has cosigned {witnessed} entries, but this ledger has only {entries}");
-            CliError::new(ExitReason::Mismatch, "checkpoint.truncated", message).hint(compare)
+            CliError::new(ExitReason::Mismatch, codes::CHECKPOINT_TRUNCATED, message).hint(compare)
         } else {
             CliError::new(ExitReason::Failure, error.code(), error.to_string()).hint(if witnessed > size {
                 "submit a newer checkpoint from `althing checkpoint create`"

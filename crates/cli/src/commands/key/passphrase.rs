@@ -11,6 +11,7 @@ use crate::exit::ExitReason;
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use crate::statement_file::read_passphrase;
+use althing_hosting::internal::codes;
 
 /// Arguments of `key passphrase`.
 #[derive(Debug, Args)]
@@ -57,7 +58,8 @@ fn new_passphrase(
     if let Some(path) = &args.new_passphrase_file {
         return read_passphrase(path);
     }
-    let failed = |message: &str| CliError::new(ExitReason::NoAuthority, "key.passphrase", message);
+    let failed =
+        |message: &str| CliError::new(ExitReason::NoAuthority, codes::KEY_PASSPHRASE, message);
     if !session.may_ask() {
         return Err(failed("no new passphrase was given")
             .hint("use --new-passphrase-file FILE, or --remove"));

@@ -7,6 +7,7 @@ use crate::session::{CliSession, PastArgs, each_line};
 use althing::chain::line::Line;
 use althing::values::slug::Slug;
 use althing::{Entry, Event, NodeId};
+use althing_hosting::internal::codes;
 use althing_views::moment::MomentViews as _;
 
 /// The id of the only member that ever had this name, so that a filter also finds its entries under other names. An id
@@ -51,7 +52,7 @@ pub fn id_of(text: &str, session: &CliSession) -> Result<String, CliError> {
 
     let message = format!("no member has ever had the name, id or id prefix \"{text}\"");
     Err(
-        CliError::new(ExitReason::Refused, "member.unknown", message)
+        CliError::new(ExitReason::Refused, codes::MEMBER_UNKNOWN, message)
             .hint("`althing members` shows the members"),
     )
 }

@@ -9,6 +9,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::rules::grants::CheckReason;
 use althing::{Context, GrantKind, Seconds, Subject};
+use althing_hosting::internal::codes;
 use althing_views::layout::{duration, elapsed};
 
 impl Server {
@@ -25,7 +26,7 @@ impl Server {
         }
         match self.check(asked) {
             // An older server rejects the `delegations` parameter. Any other error is returned as it is.
-            Err(error) if kind == GrantKind::Agent && error.code == "request.query" => {
+            Err(error) if kind == GrantKind::Agent && error.code == codes::REQUEST_QUERY => {
                 self.ask_older_server(subject, context)
             }
             checked => checked.map(|(decision, _)| decision),
@@ -45,9 +46,9 @@ impl Server {
             Ok(_) => ask(Some(GrantKind::Agent)),
             // A model has the same name. No other check shows that the holder of a delegation was revoked, so only the
             // agent's own grants count.
-            Err(error) if error.code == "subject.ambiguous" => ask(Some(GrantKind::Agent)),
+            Err(error) if error.code == codes::SUBJECT_AMBIGUOUS => ask(Some(GrantKind::Agent)),
             // Version 0.1.0 needs a kind, and has no rule that ends the delegations of a revoked agent.
-            Err(error) if error.code == "request.query" => {
+            Err(error) if error.code == codes::REQUEST_QUERY => {
                 let own = ask(Some(GrantKind::Agent))?;
                 if own.allowed || own.reason == CheckReason::Revoked {
                     return Ok(own);
@@ -89,10 +90,12 @@ impl Server {
             duration(limit),
             elapsed(staleness.get())
         );
-        Err(CliError::new(ExitReason::Failure, "host.silent", message)
-            .hint("run `althing status` on the server, which says whom it can't reach")
-            .detail("as_of_seq", decision.as_of_seq)
-            .detail("host_age_seconds", decision.host_age_seconds.map(u64::from)))
+        Err(
+            CliError::new(ExitReason::Failure, codes::HOST_SILENT, message)
+                .hint("run `althing status` on the server, which says whom it can't reach")
+                .detail("as_of_seq", decision.as_of_seq)
+                .detail("host_age_seconds", decision.host_age_seconds.map(u64::from)),
+        )
     }
 
     pub const fn max_staleness(&self) -> Option<Seconds> {

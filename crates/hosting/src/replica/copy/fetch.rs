@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::{LedgerCopy, Writer};
 use crate::error::CopyError;
 use crate::history::contains;
+use crate::protocol::codes;
 use crate::restore;
 use crate::store::place::{known_checkpoint, lacks_attestations};
 use crate::transport::connection::HostConnection;
@@ -143,7 +144,9 @@ impl LedgerCopy {
             self.check_group(view.as_ref().map(|view| view.state.ledger))?;
             let head = view.map_or(Head::GENESIS, |view| view.head);
             let lines = match host.entries(head.seq, Duration::ZERO) {
-                Err(error) if error.code() == "entries.after" => return Ok(Fetched::HostIsShorter),
+                Err(error) if error.code() == codes::ENTRIES_AFTER => {
+                    return Ok(Fetched::HostIsShorter);
+                }
                 lines => lines?,
             };
             if lines.is_empty() && head != Head::GENESIS {

@@ -8,6 +8,7 @@ use std::slice;
 use super::{CopyStatus, LedgerCopy, health, resend};
 use crate::error::CopyError;
 use crate::history;
+use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{StatementProspect, is_recorded, prospect};
 use crate::store::place;
@@ -122,7 +123,7 @@ impl LedgerCopy {
         match self.refresh(host, now) {
             Ok(synced) => Ok(synced.status),
             // The statement may have replaced the host's own key. That must not read as a refusal.
-            Err(CopyError::Host(error)) if error.code() == "key.no-member" => {
+            Err(CopyError::Host(error)) if error.code() == codes::KEY_NO_MEMBER => {
                 Err(CopyError::coded(
                     "host.unsigned",
                     "the host added the statement, but can't sign checkpoints with the key that it has",

@@ -11,6 +11,7 @@ use super::LedgerCopy;
 use super::diagnose::may_succeed;
 use crate::error::CopyError;
 use crate::history::contains;
+use crate::protocol::codes;
 use crate::store::place::{self, Lock};
 use crate::store::queue::StoredQueue;
 use crate::transport::connection::HostConnection;
@@ -149,7 +150,7 @@ impl LedgerCopy {
                 return Ok(());
             }
             let detail = "another process changed the ledger during the switch to a new history";
-            return Err(CopyError::coded("ledger.in-use", detail, "try again"));
+            return Err(CopyError::coded(codes::LEDGER_IN_USE, detail, "try again"));
         }
 
         // Store the decisions and statements that the switch drops before switching, so that no crash can lose a

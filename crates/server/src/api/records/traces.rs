@@ -20,6 +20,7 @@ use crate::api::description::{Endpoint, post};
 use crate::api::schemas;
 use crate::auth::access::TokenScope;
 use crate::blocking::blocking;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RawBody, bad};
 use crate::service::Asker;
@@ -234,7 +235,8 @@ async fn record(
         desk.log(&asker.client.id);
     }
 
-    let is_shown = |warning: &&LogWarning| report.unjudged() > 0 || warning.code() != "record.name";
+    let is_shown =
+        |warning: &&LogWarning| report.unjudged() > 0 || warning.code() != codes::RECORD_NAME;
     for warning in report.warnings().filter(is_shown) {
         desk.log_warning(warning);
     }

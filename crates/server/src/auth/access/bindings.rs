@@ -4,6 +4,7 @@ use axum::http::StatusCode;
 
 use super::{TokenScope, find, invalid};
 use crate::auth::tokens::{ApiToken, TokenError};
+use crate::codes;
 use crate::error::HttpError;
 use crate::service::{Asker, Service};
 use althing::{NodeId, State};
@@ -25,7 +26,7 @@ impl Asker {
                 }
                 (StatusCode::FORBIDDEN, "access.operator")
             }
-            None => (StatusCode::UNAUTHORIZED, "access.token-missing"),
+            None => (StatusCode::UNAUTHORIZED, codes::ACCESS_TOKEN_MISSING),
         };
         Err(HttpError::new(status, code, message)
             .hint("create one with `althing token create NAME --operator`"))

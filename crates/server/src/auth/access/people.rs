@@ -3,6 +3,7 @@
 use axum::http::{HeaderMap, StatusCode};
 
 use super::{Client, TokenScope};
+use crate::codes;
 use crate::error::HttpError;
 use crate::service::{Asker, Service};
 use althing::ledger::clock::system_time;
@@ -150,7 +151,7 @@ pub(super) fn client(
     if !scopes.iter().any(|held| held.opens(scope)) {
         let message = format!("{name} does not have the {scope} permission on this server");
         return Err(
-            HttpError::new(StatusCode::FORBIDDEN, "access.scope", message)
+            HttpError::new(StatusCode::FORBIDDEN, codes::ACCESS_SCOPE, message)
                 .hint("ask the server's operator for it"),
         );
     }
