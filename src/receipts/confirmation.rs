@@ -427,75 +427,97 @@ impl GroupOutcome {
         longest(self.with(Outcome::Stopped).map(|member| member.within_ms))
     }
 
-    /// Writes a clause of `words` and the names of the members that match `is_meant`, unless there are none.
-    fn clause(
-        &self,
-        f: &mut fmt::Formatter<'_>,
-        words: &str,
-        is_meant: impl Fn(&MemberOutcome) -> bool,
-    ) -> fmt::Result {
+    /// How many members have stopped, and how soon.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn summary(&self) -> String {
+        if self.is_unconfirmable() {
+            return "no member could confirm it".to_owned();
+        }
+
+        let all = self.0.len();
+        let members = if all == 1 { "member" } else { "members" };
+        let confirmed = self.0.iter().filter(|it| it.is_confirmed()).count();
+        if self.is_idle() {
+            return format!("no process was known at {confirmed} of {all} {members}");
+        }
+
+        let when = match self.within_ms() {
+            Some(0) => " before the decision entered the ledger".to_owned(),
+            Some(millis) => format!(" within {}", duration(millis)),
+            None => String::new(),
+        };
+        format!("stopped at {confirmed} of {all} {members}{when}")
+    }
+
+    /// The [summary](Self::summary) with its details, followed by one clause for each kind of exception.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn clauses(&self) -> Vec<String> {
+        let is_old = |it: &MemberOutcome| it.obstacle == Some(Obstacle::PredatesConfirmations);
+        let mut first = self.summary();
+        if self.is_unconfirmable() && self.0.iter().any(is_old) {
+            return vec![first + ", because it predates confirmations"];
+        }
+
+        let mut idle = None;
+        if !self.is_unconfirmable() && !self.is_idle() {
+            if let Some(millis @ 1..) = self.after_ballot_ms() {
+                first = format!(
+                    "{first}, about {} after the deciding vote",
+                    duration(millis)
+                );
+            }
+            idle = self.clause("no process was known at", |it| {
+                it.outcome == Outcome::NothingRunning
+            });
+        }
+
+        let clauses = [
+            Some(first),
+            idle,
+            self.clause(
+                "an operator declared a silent process or machine stopped at",
+                |it| it.declared,
+            ),
+            self.clause("still running at", |it| {
+                it.outcome == Outcome::StillRunning && !it.has_only_lost_contact()
+            }),
+            self.clause("lost contact with a process at", |it| it.lost > 0),
+            self.clause("ran until it was allowed again at", |it| it.outlasted > 0),
+            self.clause("no confirmation from", |it| {
+                it.outcome == Outcome::Unconfirmed
+            }),
+            self.clause("cannot confirm with only a passkey or voting key:", |it| {
+                it.obstacle == Some(Obstacle::NoMachineKey)
+            }),
+            self.clause("began to confirm only after this stop:", is_old),
+        ];
+        clauses.into_iter().flatten().collect()
+    }
+
+    /// Returns whether no member is able to confirm the stop.
+    fn is_unconfirmable(&self) -> bool {
+        !self.0.is_empty() && self.with(Outcome::CannotConfirm).count() == self.0.len()
+    }
+
+    /// Returns whether some members have confirmed, and none of those had anything running.
+    fn is_idle(&self) -> bool {
+        let confirmed = self.0.iter().filter(|it| it.is_confirmed()).count();
+        confirmed > 0 && confirmed == self.with(Outcome::NothingRunning).count()
+    }
+
+    /// `words` followed by the names of the members that match `is_meant`, unless there are none.
+    fn clause(&self, words: &str, is_meant: impl Fn(&MemberOutcome) -> bool) -> Option<String> {
         let members = self.0.iter().filter(|member| is_meant(member));
         let names: Vec<_> = members.map(|member| member.member.as_str()).collect();
-        if names.is_empty() {
-            return Ok(());
-        }
-        write!(f, "; {words} {}", names.join(", "))
+        (!names.is_empty()).then(|| format!("{words} {}", names.join(", ")))
     }
 }
 
 impl fmt::Display for GroupOutcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let confirmed = self.0.iter().filter(|it| it.is_confirmed()).count();
-        let (idle, all) = (self.with(Outcome::NothingRunning).count(), self.0.len());
-        let members = if all == 1 { "member" } else { "members" };
-        if all > 0 && self.with(Outcome::CannotConfirm).count() == all {
-            let is_old =
-                |member: &MemberOutcome| member.obstacle == Some(Obstacle::PredatesConfirmations);
-            if self.0.iter().any(is_old) {
-                return f
-                    .write_str("no member could confirm it, because it predates confirmations");
-            }
-            f.write_str("no member could confirm it")?;
-        } else if confirmed == idle && idle > 0 {
-            write!(f, "no process was known at {idle} of {all} {members}")?;
-        } else {
-            write!(f, "stopped at {confirmed} of {all} {members}")?;
-            match self.within_ms() {
-                Some(0) => f.write_str(" before the decision entered the ledger")?,
-                Some(millis) => write!(f, " within {}", duration(millis))?,
-                None => {}
-            }
-            if let Some(millis @ 1..) = self.after_ballot_ms() {
-                write!(f, ", about {} after the deciding vote", duration(millis))?;
-            }
-            self.clause(f, "no process was known at", |it| {
-                it.outcome == Outcome::NothingRunning
-            })?;
-        }
-
-        self.clause(
-            f,
-            "an operator declared a silent process or machine stopped at",
-            |it| it.declared,
-        )?;
-        self.clause(f, "still running at", |it| {
-            it.outcome == Outcome::StillRunning && !it.has_only_lost_contact()
-        })?;
-        self.clause(f, "lost contact with a process at", |it| it.lost > 0)?;
-        self.clause(f, "ran until it was allowed again at", |it| {
-            it.outlasted > 0
-        })?;
-        self.clause(f, "no confirmation from", |it| {
-            it.outcome == Outcome::Unconfirmed
-        })?;
-        self.clause(
-            f,
-            "cannot confirm with only a passkey or voting key:",
-            |it| it.obstacle == Some(Obstacle::NoMachineKey),
-        )?;
-        self.clause(f, "began to confirm only after this stop:", |it| {
-            it.obstacle == Some(Obstacle::PredatesConfirmations)
-        })
+        f.write_str(&self.clauses().join("; "))
     }
 }
 

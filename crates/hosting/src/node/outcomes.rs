@@ -49,7 +49,22 @@ pub struct ConfirmedStop {
     pub on_databases: Vec<String>,
 }
 
+fn clauses(members: &GroupOutcome, on_databases: &[String]) -> Vec<String> {
+    let mut clauses = members.clauses();
+    if !on_databases.is_empty() {
+        let names = on_databases.join(", ");
+        clauses.push(format!("a member on PostgreSQL never confirms: {names}"));
+    }
+    clauses
+}
+
 impl ConfirmedStop {
+    /// The parts of its [`sentence`](Self::sentence).
+    #[must_use]
+    pub fn clauses(&self) -> Vec<String> {
+        clauses(&self.members, &self.on_databases)
+    }
+
     /// Returns whether a member has reported a point that has not stopped.
     #[must_use]
     pub fn is_still_running(&self) -> bool {
@@ -228,11 +243,6 @@ impl Node {
                     .with(Outcome::Unconfirmed)
                     .any(|it| it.member == *name)
             });
-            let mut sentence = members.to_string();
-            if !on_databases.is_empty() {
-                sentence += "; a member on PostgreSQL never confirms: ";
-                sentence += &on_databases.join(", ");
-            }
 
             ConfirmedStop {
                 remaining_grants: match &stop.target {
@@ -244,7 +254,7 @@ impl Node {
                 cause: stop.reason,
                 decided_at: stop.at,
                 recorded: stop.entry.is_some(),
-                sentence,
+                sentence: clauses(&members, &on_databases).join("; "),
                 members,
                 on_databases,
             }

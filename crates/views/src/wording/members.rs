@@ -132,21 +132,25 @@ pub(crate) fn as_shown(names: &Names<'_>, outcome: &GroupOutcome) -> GroupOutcom
 
 /// What the members have confirmed of a stop.
 pub fn confirmations(names: &Names<'_>, outcome: &GroupOutcome) -> String {
+    clauses(names, outcome).join("; ")
+}
+
+fn clauses(names: &Names<'_>, outcome: &GroupOutcome) -> Vec<String> {
     let shown = as_shown(names, outcome);
     if names.is_for_terminal() {
-        return shown.to_string();
+        return shown.clauses();
     }
     let is_idle = !met_running_work(&shown) && shown.0.iter().all(|member| !member.declared);
     if is_idle && shown.with(Outcome::CannotConfirm).count() < shown.0.len() {
         return without_processes(&shown);
     }
-    shown.to_string()
+    shown.clauses()
 }
 
 /// Words the outcome of a stop that found no running process. Member names are more useful than counts here.
-fn without_processes(outcome: &GroupOutcome) -> String {
+fn without_processes(outcome: &GroupOutcome) -> Vec<String> {
     if outcome.is_complete() && outcome.0.len() > 1 {
-        return "no process was known at any member".to_owned();
+        return vec!["no process was known at any member".to_owned()];
     }
     let who = |kind: Outcome, obstacle: Option<Obstacle>| {
         let members = outcome
@@ -165,7 +169,7 @@ fn without_processes(outcome: &GroupOutcome) -> String {
         )
         .map(|who| format!("{who} began to confirm only after this stop")),
     ];
-    Vec::from_iter(clauses.into_iter().flatten()).join("; ")
+    clauses.into_iter().flatten().collect()
 }
 
 /// As [`confirmations`], for a stop that may have an [unenforced](super::owners::unenforced) use.
@@ -178,13 +182,26 @@ pub fn confirmations_beside(
     outcome: &GroupOutcome,
     is_unenforced: bool,
 ) -> Option<String> {
-    if !is_unenforced || met_running_work(outcome) {
+    if !is_unenforced {
         return Some(confirmations(names, outcome));
     }
-    if sole_server(outcome).is_some() {
-        return None;
+    let clauses = unenforced_clauses(names, outcome);
+    (!clauses.is_empty()).then(|| clauses.join("; "))
+}
+
+/// The parts of [`confirmations_beside`] for a stop that has an unenforced use.
+pub fn unenforced_clauses(names: &Names<'_>, outcome: &GroupOutcome) -> Vec<String> {
+    if met_running_work(outcome) {
+        return clauses(names, outcome);
     }
+    if sole_server(outcome).is_some() {
+        return Vec::new();
+    }
+
     let silent = outcome.with(Outcome::Unconfirmed);
     let silent = Vec::from_iter(silent.map(|confirmed| names.person_named(&confirmed.member)));
-    (!silent.is_empty()).then(|| format!("no confirmation from {}", silent.join(", ")))
+    if silent.is_empty() {
+        return Vec::new();
+    }
+    vec![format!("no confirmation from {}", silent.join(", "))]
 }

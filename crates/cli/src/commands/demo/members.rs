@@ -76,9 +76,9 @@ impl DemoStage<'_> {
             EnforcementPoints::of(session.confirming_node()?).recent_stops(&session.authorizer()?);
         stops.iter().try_for_each(|stop| {
             // If all have confirmed, the rest of the sentence only adds details.
-            let sentence = match stop.sentence.split_once([',', ';']) {
-                Some((count, _)) if stop.members.is_complete() => count,
-                _ => &stop.sentence,
+            let sentence = match stop.members.is_complete() {
+                true => stop.members.summary(),
+                false => stop.sentence.clone(),
             };
             self.remark(format!(
                 "Each member signs what became of its processes: {sentence}."

@@ -14,7 +14,7 @@ use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::switch_off::leaves_only_other_uses;
 use althing_views::status::{StatusItem, StatusSubject};
 use althing_views::terminal::{Detail, quotes};
-use althing_views::wording::members::confirmations_beside;
+use althing_views::wording::members::unenforced_clauses;
 use althing_views::wording::names::Names;
 use althing_views::wording::refusals;
 use althing_views::wording::words::{capitalized, joined};
@@ -283,16 +283,16 @@ impl<'a> Stops<'a> {
 
     fn confirmations(&self, stop: &ConfirmedStop) -> Text {
         let Self { state, names, .. } = *self;
-        let sentence = match self.unenforced.contains(&stop.proposal) {
-            true => confirmations_beside(names, &stop.members, true),
-            false if self.is_for_voter => Some(for_voter(stop)),
-            false => Some(stop.sentence.clone()),
+        let clauses = match self.unenforced.contains(&stop.proposal) {
+            true => unenforced_clauses(names, &stop.members),
+            false if self.is_for_voter => for_voter(stop),
+            false => stop.clauses(),
         };
-        let Some(sentence) = sentence else {
+        if clauses.is_empty() {
             return Text::new();
-        };
-        let clauses = sentence.split("; ").map(|clause| capitalized(clause) + ".");
-        let mut text = Text::of(escaped(&Vec::from_iter(clauses).join(" ")));
+        }
+        let sentences = clauses.iter().map(|clause| capitalized(clause) + ".");
+        let mut text = Text::of(escaped(&Vec::from_iter(sentences).join(" ")));
 
         if !stop.remaining_grants.is_empty() {
             let grants = stop.remaining_grants.iter();
@@ -313,21 +313,22 @@ impl<'a> Stops<'a> {
 /// Words a stop's confirmations for a member who only votes. Such members confirm whenever they next run a command, so
 /// missing confirmations are normal. If nothing else is wrong, this says only where the subject has stopped. A server
 /// that fails to confirm gets a separate alert.
-fn for_voter(stop: &ConfirmedStop) -> String {
+fn for_voter(stop: &ConfirmedStop) -> Vec<String> {
     let members = &stop.members;
     let is_only_silence = members.with(Outcome::Unconfirmed).next().is_some()
         && members.with(Outcome::Unconfirmed).all(|it| it.running == 0)
         && (members.0.iter()).all(|it| !it.declared && it.outlasted == 0)
         && !stop.is_still_running();
     if !is_only_silence {
-        return stop.sentence.clone();
+        return stop.clauses();
     }
 
     let stopped = members.with(Outcome::Stopped).map(|it| it.member.clone());
     match joined(stopped, "and") {
-        Some(stopped) => {
-            format!("it has stopped at {stopped}; no other member has reported running it")
-        }
-        None => "no member has reported running it".to_owned(),
+        Some(stopped) => vec![
+            format!("it has stopped at {stopped}"),
+            "no other member has reported running it".to_owned(),
+        ],
+        None => vec!["no member has reported running it".to_owned()],
     }
 }
