@@ -208,11 +208,11 @@ impl ImportPlan {
 
             if let Some(doubt) = register.doubt(cells) {
                 unreadable.extend(names.map(|name| (name, place.clone())));
-                let standing = row.as_ref().map_or("", |row| history.standing(row));
-                plan.skipped.push(format!(
-                    "{place}: {doubt}{}",
-                    standing.replacen(", but", "; meanwhile", 1)
-                ));
+                let standing = row.as_ref().ok().and_then(|row| history.standing(row));
+                plan.skipped.push(match standing {
+                    Some(standing) => format!("{place}: {doubt}; meanwhile {standing}"),
+                    None => format!("{place}: {doubt}"),
+                });
                 continue;
             }
             if row.is_err() && stage != Stage::Retired {
@@ -229,12 +229,14 @@ impl ImportPlan {
                     if stage == Stage::Unknown {
                         plan.unknown_statuses.insert(said.to_owned());
                     }
-                    let standing = row.as_ref().map_or("", |row| history.standing(row));
+                    let standing = row.as_ref().ok().and_then(|row| history.standing(row));
                     if let Ok(row) = row {
                         seen.entry(row.key()).or_insert((place.clone(), None));
                     }
-                    plan.skipped
-                        .push(format!("{place}: its status is “{status}”{standing}"));
+                    plan.skipped.push(format!(
+                        "{place}: {}",
+                        skipped_for_status(&status, standing)
+                    ));
                     continue;
                 }
             };
@@ -277,10 +279,7 @@ impl ImportPlan {
             history.note_name(&row.facts.name);
             seen.insert(row.key(), (place.clone(), Some(row.facts.clone())));
             match outcome.unwrap_or_else(|| {
-                Outcome::Skip(format!(
-                    "its status is “{status}”{}",
-                    history.standing(&row)
-                ))
+                Outcome::Skip(skipped_for_status(&status, history.standing(&row)))
             }) {
                 Outcome::Known => {
                     plan.known += 1;
@@ -409,4 +408,12 @@ fn reading(register: &Register) -> String {
         text += &format!(" Cells are cut after {MAX_CELL_CHARS} characters.");
     }
     text
+}
+
+/// Why a row is skipped, and what the ledger says about its system in spite of that.
+fn skipped_for_status(status: &str, standing: Option<&str>) -> String {
+    match standing {
+        Some(standing) => format!("its status is “{status}”, but {standing}"),
+        None => format!("its status is “{status}”"),
+    }
 }

@@ -44,6 +44,9 @@ use althing::{
 /// Marks a form that must allow less than the grants that it replaces.
 pub(crate) const NARROWS: &str = "narrows";
 
+/// Marks a form that was opened to renew a grant. It affects only the heading.
+pub(crate) const RENEWS: &str = "renews";
+
 /// Marks a form whose duration counts from the end of the grant that it replaces.
 pub(crate) const EXTENDS: &str = "extends";
 
@@ -83,8 +86,7 @@ impl ProposalForm {
             let value = value.trim().replace("\r\n", "\n");
             if !value.is_empty()
                 && (rows::is_row_field(&name)
-                    || name == NARROWS
-                    || name == EXTENDS
+                    || [NARROWS, RENEWS, EXTENDS].contains(&name.as_str())
                     || fields.iter().any(|field| field.name == name))
             {
                 values
@@ -128,7 +130,7 @@ impl ProposalForm {
             invitation(self.kind)
         } else if !self.value(NARROWS).is_empty() {
             "Limit an approval"
-        } else if !self.value(EXTENDS).is_empty() || self.value("title").starts_with("Renew ") {
+        } else if !self.value(EXTENDS).is_empty() || !self.value(RENEWS).is_empty() {
             "Renew an approval"
         } else {
             "Change an approval"
@@ -459,7 +461,7 @@ impl ProposalForm {
             ("replaces", grant.id.to_string()),
             ("title", format!("Renew {}", terms.subject)),
         ];
-        Self::with(Self::allow(grant.kind, &terms.subject).kind, values)
+        Self::with(Self::allow(grant.kind, &terms.subject).kind, values).and(RENEWS, "on")
     }
 
     /// Like [`renew`](Self::renew), but the new term counts from the grant's expiry.

@@ -124,18 +124,18 @@ impl<'a> History<'a> {
     }
 
     /// Returns a clause for a skipped row's message if its system stays approved or its vote stays open.
-    pub(super) fn standing(&self, row: &Row) -> &'static str {
+    pub(super) fn standing(&self, row: &Row) -> Option<&'static str> {
         let mut open = self
             .state
             .proposals
             .open()
             .filter_map(|vote| vote.content.action.grants());
         if self.grant_to_change(row).is_some() {
-            ", but it stays approved"
+            Some("it stays approved")
         } else if open.any(|(_, terms)| terms.subject == row.subject) {
-            ", but the vote to approve it is still open"
+            Some("the vote to approve it is still open")
         } else {
-            ""
+            None
         }
     }
 

@@ -135,6 +135,9 @@ pub struct Notice {
     /// What `at` is, such as "ends".
     #[serde(skip)]
     pub label: &'static str,
+    /// Whether it is about a review whose day has passed.
+    #[serde(skip)]
+    pub(crate) is_overdue: bool,
     /// The members whom it concerns, if not all.
     #[serde(skip)]
     pub(crate) audience: Option<Vec<NodeId>>,
@@ -161,6 +164,7 @@ impl Notice {
             detail: String::new(),
             remedies: Vec::new(),
             label,
+            is_overdue: false,
             audience: None,
             since: match event.is_past {
                 true => event.at,

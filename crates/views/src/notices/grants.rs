@@ -233,11 +233,8 @@ impl Notifier<'_> {
             return None;
         }
 
-        let label = if self.timeline.is_overdue(event) {
-            "overdue"
-        } else {
-            "due"
-        };
+        let is_overdue = self.timeline.is_overdue(event);
+        let label = if is_overdue { "overdue" } else { "due" };
 
         let mut notice = Notice::new(
             Topic::ReviewDue,
@@ -245,6 +242,7 @@ impl Notifier<'_> {
             event,
             format!("{} is due for review", self.names.grant(id)),
         );
+        notice.is_overdue = is_overdue;
         notice.detail = "It stays approved meanwhile.".to_owned();
         let owner = self.names.use_of_grant(id)?.facts.owner;
         if !owner.is_empty() {

@@ -256,7 +256,7 @@ impl Today<'_> {
     fn task(&self, notice: &Notice) -> Markup {
         let now = self.state.at;
         let is_review = notice.topic == Topic::ReviewDue;
-        let is_late = notice.label == "overdue" || notice.topic == Topic::Expired;
+        let is_late = notice.is_overdue || notice.topic == Topic::Expired;
         let when = match calendar_distance(now, notice.at) {
             _ if is_review && is_late => format!("{} overdue", time_between(now, notice.at)),
             _ if is_review && notice.at <= now => "today".to_owned(),

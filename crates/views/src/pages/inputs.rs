@@ -7,7 +7,9 @@ use maud::{Markup, html};
 use crate::SettledState;
 use crate::authorizations::FreezeView;
 use crate::forms::rows::{FILE, HAS_RULES, RULE, Row};
-use crate::forms::{EXTENDS, FieldInput, FormField, NARROWS, ProposalForm, fields, invitation};
+use crate::forms::{
+    EXTENDS, FieldInput, FormField, NARROWS, ProposalForm, RENEWS, fields, invitation,
+};
 use crate::text::escaped;
 use crate::wording::answers::frozen_until;
 use crate::wording::names::Names;
@@ -56,7 +58,9 @@ pub(super) fn form(state: &SettledState<'_>, names: &Names<'_>, form: &ProposalF
             aria-label=(invitation(form.kind)) {
             input type="hidden" name="kind" value=(form.kind);
             @if narrows { input type="hidden" name=(NARROWS) value="on"; }
-            @if !form.value(EXTENDS).is_empty() { input type="hidden" name=(EXTENDS) value="on"; }
+            @for mark in [RENEWS, EXTENDS] {
+                @if !form.value(mark).is_empty() { input type="hidden" name=(mark) value="on"; }
+            }
             @for field in &usual {
                 @if field.name == "policy" { (policy(form)) } @else { (input(state, names, form, field)) }
             }

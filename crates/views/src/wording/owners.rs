@@ -510,7 +510,7 @@ is_review_due: false,
             ),
             Topic::ReviewDue => (
                 format!("{name} is due for review"),
-                if notice.label == "overdue" {
+                if notice.is_overdue {
                     format!("The board's review of {name} was due on {day}.")
                 } else {
                     format!("The board's review of {name} is due on {day}.")
