@@ -21,6 +21,9 @@ pub struct VerifyFinding {
     /// Advice for the user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hint: Option<String>,
+    /// Whether the message states the entry and the offset itself.
+    #[serde(skip)]
+    pub states_position: bool,
 }
 
 impl VerifyFinding {
@@ -32,6 +35,7 @@ impl VerifyFinding {
             offset,
             message,
             hint: None,
+            states_position: false,
         }
     }
 }
@@ -43,8 +47,7 @@ impl fmt::Display for VerifyFinding {
             code, seq, offset, ..
         } = self;
         let message = escaped(&self.message);
-        // Errors from replay and storage state their own position.
-        if *seq > 0 && !self.message.contains(&format!(" byte {offset}: ")) {
+        if *seq > 0 && !self.states_position {
             write!(f, "entry {seq}, byte {offset}: ")?;
         }
         write!(f, "{message} [{code}]")
@@ -57,13 +60,20 @@ mod tests {
 
     #[test]
     fn the_position_is_printed_once() {
-        for message in [
-            "bad",
-            "entry 4 at byte 90: bad",
-            "damaged at line 4, byte 90: bad",
-        ] {
-            let text = VerifyFinding::new("chain.hash", 4, 90, message.to_owned()).to_string();
+        for (message, states_position) in [("bad", false), ("entry 4 at byte 90: bad", true)] {
+            let finding = VerifyFinding {
+                states_position,
+                ..VerifyFinding::new("chain.hash", 4, 90, message.to_owned())
+            };
+            let text = finding.to_string();
             assert_eq!(text.matches("byte 90").count(), 1, "{text}");
         }
+    }
+
+    #[test]
+    fn an_offset_within_the_line_is_not_taken_for_the_position() {
+        let message = "malformed at byte 0: expected an object".to_owned();
+        let text = VerifyFinding::new("line.form", 1, 0, message).to_string();
+        assert!(text.starts_with("entry 1, byte 0: "), "{text}");
     }
 }

@@ -100,7 +100,10 @@ impl<'a> Verdict<'a> {
                 let stated = layout::context(self.context);
                 format!("{may_not} with {stated}: {}.", self.reason())
             }
-            _ => self.given_sentence(),
+            _ => match decision.local_denial {
+                Some(denial) => self.local_denial(denial),
+                None => self.given_sentence(),
+            },
         }
     }
 
@@ -143,7 +146,7 @@ impl<'a> Verdict<'a> {
             return match denial {
                 LocalDenial::Pending => format!("{stop}, but not in the ledger yet"),
                 LocalDenial::Dropped => format!("{stop} before a failover"),
-                _ => self.given_sentence().trim_end_matches('.').to_owned(),
+                _ => answers::denied_here(&self.name(), *denial, decision.reason),
             };
         }
         if let Some(closest) = self.shortfalls.first() {
@@ -205,7 +208,17 @@ impl<'a> Verdict<'a> {
         }
     }
 
-    /// The sentence that came with the answer. A server's answer has some facts only in this sentence.
+    fn local_denial(&self, denial: LocalDenial) -> String {
+        let mut sentence = answers::denied_here(&self.name(), denial, self.decision.reason) + ".";
+        if self.decision.overridden {
+            sentence += answers::OVERRIDDEN;
+        }
+        sentence
+    }
+
+    /// The sentence that came with the answer, with the subject's short name.
+    ///
+    /// Servers state some facts only there, such as an open vote or the end of a freeze, so it can't be worded anew.
     fn given_sentence(&self) -> String {
         let Decision {
             sentence, subject, ..

@@ -68,6 +68,8 @@ pub use host_attack::{HostAction, HostAdversary, HostTurn};
 pub use plan::{Opinion, PlannedAction};
 pub use promise::{Breach, CustomPromise, Promise};
 pub use replica::Engine;
+#[doc(hidden)]
+pub use report::ReportLine;
 pub use report::{Report, ReportRow, VoteReport};
 pub use rule_set::RuleSet;
 pub use scenario::{Behaviour, MemberPlan, Network, Outage, Scenario, ScenarioError, VotePlan};

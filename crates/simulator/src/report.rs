@@ -421,16 +421,37 @@ impl Report {
     }
 }
 
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "{} ({}, seed {})\n", self.scenario, self.mode, self.seed)?;
-        for line in self.result() {
-            writeln!(f, "{line}")?;
+/// A line of a report's text. A terminal wraps the prose beside the label.
+#[derive(Debug, Default)]
+pub struct ReportLine {
+    /// The first column with its padding, or nothing.
+    pub label: String,
+    /// The rest of the line. It may contain untrusted names.
+    pub prose: String,
+}
+
+impl ReportLine {
+    pub(crate) fn of(prose: String) -> Self {
+        Self {
+            label: String::new(),
+            prose,
         }
+    }
+}
+
+impl Report {
+    /// The lines that it displays as.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn lines(&self) -> Vec<ReportLine> {
+        let heading = format!("{} ({}, seed {})", self.scenario, self.mode, self.seed);
+        let mut lines = vec![ReportLine::of(heading), ReportLine::default()];
+        lines.extend(self.result().into_iter().map(ReportLine::of));
         if !self.lesson.is_empty() {
-            writeln!(f, "\n{}", self.lesson)?;
+            lines.extend([ReportLine::default(), ReportLine::of(self.lesson.clone())]);
         }
-        writeln!(f)?;
+
+        lines.push(ReportLine::default());
         for rows in self.timeline.chunk_by(|one, next| one.day == next.day) {
             for (place, row) in rows.iter().enumerate() {
                 let day = if place == 0 {
@@ -438,8 +459,20 @@ impl fmt::Display for Report {
                 } else {
                     String::new()
                 };
-                writeln!(f, "{day:<8}{row}")?;
+                lines.push(ReportLine {
+                    label: format!("{day:<8}"),
+                    prose: row.to_string(),
+                });
             }
+        }
+        lines
+    }
+}
+
+impl fmt::Display for Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for ReportLine { label, prose } in self.lines() {
+            writeln!(f, "{label}{prose}")?;
         }
         Ok(())
     }

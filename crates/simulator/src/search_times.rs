@@ -6,6 +6,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::report::Report;
+use crate::report::ReportLine;
 use crate::timing::{StopReport, in_words};
 
 /// Collects the times of runs.
@@ -130,15 +131,20 @@ impl fmt::Display for Spread {
     }
 }
 
-impl fmt::Display for VoteTimes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.title)?;
-        if let Some(spread) = &self.to_decide {
-            write!(f, "\n  time to decide: {spread}")?;
+impl VoteTimes {
+    /// The title, and a line for each time that was measured.
+    #[must_use]
+    pub fn lines(&self) -> Vec<ReportLine> {
+        let mut lines = vec![ReportLine::of(self.title.clone())];
+        for (label, spread) in [
+            ("time to decide:", &self.to_decide),
+            ("time to stop:", &self.to_stop),
+        ] {
+            lines.extend(spread.as_ref().map(|spread| ReportLine {
+                label: format!("  {label:<16}"),
+                prose: spread.to_string(),
+            }));
         }
-        if let Some(spread) = &self.to_stop {
-            write!(f, "\n  time to stop:   {spread}")?;
-        }
-        Ok(())
+        lines
     }
 }

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use althing::ProposalStatus;
 use althing_hosting::internal::codes;
 use althing_simulator::{
-    Mode, Report, RuleSet, Scenario, ScenarioError, ScenarioFile, SearchTimes, Simulation, Sweep,
-    SweepRow, VoteTimes,
+    Mode, Report, ReportLine, RuleSet, Scenario, ScenarioError, ScenarioFile, SearchTimes,
+    Simulation, Sweep, SweepRow, VoteTimes,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
@@ -18,7 +18,6 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::statement_file::{read_text, write_text};
 use althing_views::layout::{Column, Table, Text, escaped, green, plural, red};
-use althing_views::text::escaped_lines;
 
 /// Simulate consensus rounds, outages and dishonest members, and compare voting rules.
 #[derive(Debug, Subcommand)]
@@ -153,19 +152,17 @@ pub fn run(command: &SimulateCommand, output: &CliOutput) -> Result<ExitReason, 
     }
 }
 
-/// Escapes and wraps text that may contain untrusted names, line by line.
-fn lines(text: &str) -> String {
-    let mut wrapped = Text::new();
-    for line in escaped_lines(text) {
-        // What follows the indentation or the last column's gap is prose.
-        match line.rfind("  ").map(|gap| line.split_at(gap + 2)) {
-            Some((columns, prose)) if !prose.is_empty() => {
-                wrapped.hanging(columns, Text::of(prose))
-            }
-            _ => wrapped.line(line),
-        };
+/// Escapes and wraps lines that may contain untrusted names.
+fn wrapped(lines: Vec<ReportLine>) -> String {
+    let mut text = Text::new();
+    for ReportLine { label, prose } in lines {
+        let mut body = Text::new();
+        for line in prose.split('\n') {
+            body.line(escaped(line.trim_end_matches('\r')));
+        }
+        text.hanging(label, body);
     }
-    wrapped.to_string()
+    text.to_string()
 }
 
 const fn exit(is_broken: bool) -> ExitReason {
@@ -286,10 +283,10 @@ impl CommandReport for SearchReport {
         );
 
         for vote in &self.times {
-            text += &lines(&vote.to_string());
+            text += &wrapped(vote.lines());
         }
         if let Some(warning) = &self.warning {
-            text += &lines(warning);
+            text += &Text::of(escaped(warning)).to_string();
         }
 
         match &self.counterexample {
@@ -308,7 +305,7 @@ impl CommandReport for Report {
     const SCHEMA: &'static str = "althing.simulate-run/1";
 
     fn text(&self) -> String {
-        lines(&self.to_string())
+        wrapped(self.lines())
     }
 }
 

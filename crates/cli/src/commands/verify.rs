@@ -227,8 +227,15 @@ fn unsound(failure: &CliError, session: &CliSession) -> Result<VerifyReport, Cli
     let seq = number("seq").or_else(|| problems.first().map(|problem| problem.seq));
     if problems.iter().all(|problem| Some(problem.seq) != seq) {
         let (code, message) = (failure.code.clone(), failure.message.clone());
-        let offset = number("offset").unwrap_or_default();
-        let first = VerifyFinding::new(code, seq.unwrap_or_default(), offset, message);
+        let offset = number("offset");
+        let mut first = VerifyFinding::new(
+            code,
+            seq.unwrap_or_default(),
+            offset.unwrap_or_default(),
+            message,
+        );
+        // Only an error from replay has an offset, and its message begins with it.
+        first.states_position = offset.is_some();
         problems.insert(0, first);
     }
 

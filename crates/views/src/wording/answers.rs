@@ -21,20 +21,28 @@ pub(crate) fn answer(
     answer: &Answer,
 ) -> String {
     let mut sentence = match answer.local_denial() {
-        Some(denial) => format!(
-            "{} is denied here: {}.",
-            vocabulary.system(question.subject.as_str()),
-            explain(denial, answer.verdict().reason)
-        ),
+        Some(denial) => {
+            let name = vocabulary.system(question.subject.as_str());
+            denied_here(&name, denial, answer.verdict().reason) + "."
+        }
         None => {
             let answered = Question::new(answer.kind(), question.subject, question.context);
             with_advice(state, vocabulary, answered, answer.verdict())
         }
     };
     if answer.is_overridden() {
-        sentence += " This rests on an operator's override, so recent decisions may be missing.";
+        sentence += OVERRIDDEN;
     }
     sentence
+}
+
+/// What follows an answer that an operator's override has made possible.
+pub const OVERRIDDEN: &str =
+    " This rests on an operator's override, so recent decisions may be missing.";
+
+/// Why this installation denies the subject called `name`, without a final stop.
+pub fn denied_here(name: &str, denial: LocalDenial, reason: CheckReason) -> String {
+    format!("{name} is denied here: {}", explain(denial, reason))
 }
 
 /// The group's verdict. A freeze is mentioned even if the verdict has another reason.
