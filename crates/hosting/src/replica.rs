@@ -152,6 +152,8 @@ pub(crate) struct Replica {
     pub(crate) is_cache: bool,
     /// Kept while it works, to save a login and a handshake for every sync.
     connection: Option<(String, Connection)>,
+    /// Whether the last sync failed because the followed server is waiting after a restore.
+    pub(crate) is_host_waiting: bool,
 }
 
 impl Replica {
@@ -165,6 +167,7 @@ impl Replica {
             copy,
             is_cache: false,
             connection: None,
+            is_host_waiting: false,
         }
     }
 
@@ -292,8 +295,9 @@ impl Replica {
 
     /// Syncs with the followed server, and moves on to a new host as soon as the ledger proves its election.
     pub(crate) fn sync(&mut self, now: Timestamp) -> Result<Synced, CopyError> {
+        self.is_host_waiting = false;
         let before = self.copy.existing()?.map(|view| view.state);
-        let (url, host) = match self.followed() {
+        let (url, mut host) = match self.followed() {
             Ok(followed) => followed,
             Err(error) => return self.copy.report_health(Err(error), None),
         };
@@ -301,10 +305,11 @@ impl Replica {
         // The token may have been replaced since this connection was made, so a refusal counts only after a new one.
         if matches!(&synced, Err(CopyError::Host(error)) if error.is_token_invalid()) {
             self.disconnect();
-            let (_, host) = self.followed()?;
+            (_, host) = self.followed()?;
             synced = self.copy.refresh(host.as_ref(), now);
         }
         if synced.is_err() {
+            self.is_host_waiting = host.is_waiting_after_restore();
             self.disconnect();
         }
 

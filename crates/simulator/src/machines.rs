@@ -218,14 +218,14 @@ impl<F: Faults> Machines<F> {
     /// A connection from one machine to another.
     pub fn connect(&self, from: usize, to: usize) -> Wire<F> {
         let network = Arc::clone(&self.network);
-        Wire { network, from, to }
+        Wire::new(network, from, to)
     }
 
     fn builder(&self, from: usize) -> NodeBuilder {
         let network = Arc::clone(&self.network);
         let connect = move |url: &str| -> Connection {
             let (network, to) = (Arc::clone(&network), machine_at(url));
-            Arc::new(Wire { network, from, to })
+            Arc::new(Wire::new(network, from, to))
         };
         let network = Arc::clone(&self.network);
         Node::builder(self.dir(from))

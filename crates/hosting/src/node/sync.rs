@@ -208,11 +208,10 @@ impl Node {
             _ if self.role() == Role::ClusterNode => self.cluster_step(&mut replica).map(|()| None),
             (false, _) => self.replica_step(&mut replica),
         };
+        let is_host_waiting = std::mem::take(&mut replica.is_host_waiting);
         drop(replica);
 
-        if let Err(NodeError::Copy(CopyError::Host(error))) = &outcome
-            && error.is_waiting_after_restore()
-        {
+        if outcome.is_err() && is_host_waiting {
             // The waiting host needs this member's report, which can change while the summaries stay equal, as after
             // `--discard-history`. So force an exchange.
             self.exchange_with_followed();

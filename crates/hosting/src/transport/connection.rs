@@ -10,7 +10,6 @@ use crate::peers::{PeerRequest, PollReply, StopFeed, SyncMessage};
 use crate::protocol::codes;
 use crate::protocol::exchange::Summary;
 use crate::protocol::leases::{Lease, ReplicaReport};
-use crate::protocol::role::Reason;
 use crate::store::confirmations::Holdings;
 use althing::receipts::confirmation::Confirmation;
 use althing::rules::statements::HostElection;
@@ -86,6 +85,13 @@ pub trait HostConnection {
     #[doc(hidden)]
     fn isolation(&self) -> Option<Duration> {
         None
+    }
+
+    /// Whether the server's last error said that it is waiting after a restore. That counts as
+    /// [`HostError::Unreachable`], which has no field for a code.
+    #[doc(hidden)]
+    fn is_waiting_after_restore(&self) -> bool {
+        false
     }
 
     /// Makes the requests that are under way fail, and all later ones.
@@ -245,13 +251,6 @@ impl HostError {
     #[must_use]
     pub fn is_unknown_route(&self) -> bool {
         self.code() == codes::REQUEST_UNKNOWN_PATH
-    }
-
-    /// Returns whether the server answered that it is waiting after a restore. That is a 503, so the code is only in
-    /// the text.
-    pub(crate) fn is_waiting_after_restore(&self) -> bool {
-        let code = format!("[{}]", Reason::Restored.code());
-        matches!(self, Self::Unreachable { problem, .. } if problem.contains(&code))
     }
 
     pub(crate) fn is_token_invalid(&self) -> bool {

@@ -1,6 +1,7 @@
 //! The HTTPS connection to a host.
 
 use std::io::Read as _;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
@@ -60,6 +61,7 @@ pub struct HttpHost {
     session: Mutex<Option<Zeroizing<String>>>,
     clock_offset: Mutex<Option<i64>>,
     isolation: Mutex<Option<Duration>>,
+    is_waiting_after_restore: AtomicBool,
 }
 
 impl std::fmt::Debug for HttpHost {
@@ -74,6 +76,14 @@ impl std::fmt::Debug for HttpHost {
 pub(crate) struct HttpResponse {
     pub(crate) status: u16,
     pub(crate) body: Vec<u8>,
+}
+
+/// The body of an error response.
+#[derive(Deserialize)]
+struct Problem {
+    code: String,
+    detail: String,
+    hint: Option<String>,
 }
 
 #[derive(Clone, Copy)]
@@ -123,6 +133,7 @@ impl HttpHost {
             session: Mutex::default(),
             clock_offset: Mutex::default(),
             isolation: Mutex::default(),
+            is_waiting_after_restore: AtomicBool::new(false),
             breaker: None,
         }
     }
@@ -156,15 +167,14 @@ impl HttpHost {
     }
 
     fn refusal(&self, answer: &HttpResponse) -> HostError {
-        #[derive(Deserialize)]
-        struct Problem {
-            code: String,
-            detail: String,
-            hint: Option<String>,
-        }
+        let problem = serde_json::from_slice::<Problem>(&answer.body);
+        let is_waiting = problem
+            .as_ref()
+            .is_ok_and(|problem| problem.code == codes::RESTORE_WAITING);
+        self.is_waiting_after_restore.store(is_waiting, SeqCst);
 
         let url = self.url.clone();
-        match serde_json::from_slice(&answer.body) {
+        match problem {
             // Overload and failures say nothing about the request, so it must not count as refused.
             Ok(Problem { code, detail, hint }) if matches!(answer.status, 408 | 429 | 500..) => {
                 let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
@@ -475,6 +485,10 @@ impl HostConnection for HttpHost {
         *lock(&self.isolation)
     }
 
+    fn is_waiting_after_restore(&self) -> bool {
+        self.is_waiting_after_restore.load(SeqCst)
+    }
+
     fn shut_down(&self) {
         lock(&self.agent).clone().shutdown();
     }
@@ -575,6 +589,26 @@ mod tests {
         read_request(client);
         let response = b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nok";
         client.write_all(response).unwrap();
+    }
+
+    #[test]
+    fn the_wait_after_a_restore_is_recognized_by_its_code_alone() {
+        let host = HttpHost::new("http://localhost", Vec::new()).unwrap();
+        for (code, detail, expected) in [
+            ("restore.waiting", "wait", true),
+            (
+                "host.starting",
+                "a name with [restore.waiting] in it",
+                false,
+            ),
+        ] {
+            let body = json!({"code": code, "detail": detail})
+                .to_string()
+                .into_bytes();
+            let error = host.refusal(&HttpResponse { status: 503, body });
+            assert!(!error.is_refusal(), "{error}");
+            assert_eq!(host.is_waiting_after_restore(), expected, "{code}");
+        }
     }
 
     #[test]

@@ -1,9 +1,11 @@
 //! The simulated transport: instead of using HTTP, calls go straight to the other machine's [`Node`].
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
+use althing::codes;
 use althing::ledger::proofs::consistency;
 use althing::rules::statements::HostElection;
 use althing::storage::LedgerFiles;
@@ -98,9 +100,19 @@ pub struct Wire<F> {
     pub from: usize,
     /// The server.
     pub to: usize,
+    is_waiting_after_restore: AtomicBool,
 }
 
 impl<F: Faults> Wire<F> {
+    pub(super) const fn new(network: Arc<Network<F>>, from: usize, to: usize) -> Self {
+        Self {
+            network,
+            from,
+            to,
+            is_waiting_after_restore: AtomicBool::new(false),
+        }
+    }
+
     /// Makes a request that needs a token or a login.
     fn call<T>(&self, request: impl FnOnce(&Node) -> Result<T, NodeError>) -> Result<T, HostError> {
         self.send(|node| match F::check_access(self) {
@@ -121,6 +133,9 @@ impl<F: Faults> Wire<F> {
         }
 
         reply.map_err(|error| {
+            let is_waiting = error.code() == codes::RESTORE_WAITING;
+            self.is_waiting_after_restore.store(is_waiting, SeqCst);
+
             let is_refusal = match &error {
                 NodeError::Ledger(error) => matches!(**error, LedgerError::Refused(_)),
                 NodeError::Copy(CopyError::Host(error)) => {
@@ -244,6 +259,10 @@ impl<F: Faults> HostConnection for Wire<F> {
             let clocks = Some((now, node.ledger().now()));
             EnforcementPoints::of(node).receive(Some(&self.caller()), leases, report, clocks)
         })
+    }
+
+    fn is_waiting_after_restore(&self) -> bool {
+        self.is_waiting_after_restore.load(SeqCst)
     }
 
     fn isolation(&self) -> Option<Duration> {
