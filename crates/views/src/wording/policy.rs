@@ -57,6 +57,8 @@ pub(crate) fn changes(
 }
 
 /// The requirement that a row replaces. Once the vote is over, it may be one of an earlier policy.
+///
+/// The state keeps only the text of an ended vote's preview, so this looks for a requirement that displays as that text.
 fn earlier<'a>(state: &'a State, row: &PreviewedChange) -> Option<&'a Requirement> {
     let votes = state.proposals.of_kinds(&[ProposalKind::UpdatePolicy]);
     let proposed = votes
@@ -146,8 +148,8 @@ pub(super) fn kinds(is_wanted: impl Fn(&ProposalKind) -> bool) -> Option<String>
     listed(wanted.map(|(_, label)| label.to_lowercase()))
 }
 
-/// Rewords the library's policy warnings without the terms of the policy file. The library provides them only as
-/// sentences, so they are matched by text.
+/// Rewords the library's policy warnings without the terms of the policy file. The state keeps only the sentences
+/// of an ended vote, so they are matched by text.
 pub(crate) fn warnings(policy: &Policy, mut warnings: Vec<String>) -> Vec<String> {
     for requirement in &policy.requirements {
         let alone = Policy {
@@ -164,4 +166,51 @@ pub(crate) fn warnings(policy: &Policy, mut warnings: Vec<String>) -> Vec<String
         }
     }
     warnings
+}
+
+/// The phrases in which the library's warnings mention a grant. They are long, so that they don't match a name or a
+/// value that a warning quotes.
+const GRANT_PHRASES: [&str; 3] = [
+    "No grant can meet the requirement ",
+    " alone can veto every grant and its own removal.",
+    ", which is a veto on every grant that ",
+];
+
+/// A warning with the board's word for a grant. As in [`warnings`], only its text is available.
+pub(crate) fn about_approvals(warning: &str) -> String {
+    let mut warning = warning.to_owned();
+    for phrase in GRANT_PHRASES {
+        warning = warning.replace(phrase, &phrase.replace("grant", "approval"));
+    }
+    warning
+}
+
+#[cfg(test)]
+mod tests {
+    use althing::rules::lint::Remark;
+
+    use super::*;
+
+    #[test]
+    fn only_the_librarys_own_words_become_approvals() {
+        let veto = Remark::Veto {
+            name: "ana".to_owned(),
+        };
+        let role = Remark::Role {
+            requirement: "clinical".to_owned(),
+            role: "doctor".to_owned(),
+            expected: 2,
+            found: 1,
+        };
+        for remark in [veto, role] {
+            let worded = about_approvals(&remark.to_string());
+            assert!(
+                worded.contains("approval") && !worded.contains("grant"),
+                "{worded}"
+            );
+        }
+
+        let typed = "No requirement covers purpose scoring every grant application, only triage.";
+        assert_eq!(about_approvals(typed), typed);
+    }
 }

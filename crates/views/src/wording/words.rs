@@ -290,9 +290,7 @@ pub(crate) fn for_board(
         preview.warnings = policy::warnings(policy, preview.warnings);
     }
     for warning in &mut preview.warnings {
-        *warning = warning
-            .replace("every grant ", "every approval ")
-            .replace("No grant ", "No approval ");
+        *warning = policy::about_approvals(warning);
     }
     // A limit must not look enforced, but callers and requests mean nothing to a board without software.
     if let Some((_, terms)) = action.grants()
@@ -309,6 +307,7 @@ pub(crate) fn for_board(
             }
         }
     }
+
     // A revocation's only row counts grants, which a board calls approvals.
     if let (Some(_), [count]) = (action.revokes(), &mut preview.changes[..]) {
         count.what = "its approvals".to_owned();
