@@ -6,13 +6,11 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::protocol::role::Reason;
 use crate::time::{from_seconds, seconds};
-use crate::transport::connection::HostError;
 use althing::rules::statement::StatementContent;
 use althing::{PublicKey, Timestamp};
 
-/// The text before the host's time in its refusal. Replicas parse it, so it must stay the same in every release.
+/// The text before the host's time in a [`clock_refusal`].
 const HOST_TIME: &str = "here it is ";
 
 /// A login that proves possession of a member's machine key, valid for one host and time (SIGN-9).
@@ -36,7 +34,7 @@ impl StatementContent for HostLogin {
 
 /// Returns whether a login only repeats the host's time.
 pub(crate) fn repeats_host_time(at: Timestamp) -> bool {
-    at == from_seconds(seconds(at))
+    at == repeated_time(at)
 }
 
 /// The date for a login by this machine's own clock. It is never a whole second.
@@ -48,17 +46,34 @@ pub(crate) fn own_time(now: Timestamp) -> Timestamp {
     }
 }
 
+/// Why a login is refused for its date. Replicas up to 0.1.4 read the host's time from this sentence instead of the
+/// field `server_time`, so it must stay the same in every release.
 pub(crate) fn clock_refusal(at: Timestamp, now: Timestamp) -> String {
     format!("the login is dated {at}, but {HOST_TIME}{now}: one clock is wrong")
 }
 
-/// The time to retry with, if the host refused a login for its date.
-pub(crate) fn stated_time(error: &HostError) -> Option<Timestamp> {
-    match error {
-        HostError::Refused { code, detail, .. } if code == Reason::RequestClock.code() => {
-            let (time, _) = detail.split_once(HOST_TIME)?.1.split_once(": ")?;
-            Some(from_seconds(seconds(time.parse().ok()?)))
-        }
-        _ => None,
+/// The host's time in a [`clock_refusal`]. Hosts up to 0.1.4 state it nowhere else.
+pub(crate) fn time_from_older_host(detail: &str) -> Option<Timestamp> {
+    let (time, _) = detail.split_once(HOST_TIME)?.1.split_once(": ")?;
+    time.parse().ok()
+}
+
+/// The date for a login that repeats the host's time. It is always a whole second.
+pub(crate) fn repeated_time(host_time: Timestamp) -> Timestamp {
+    from_seconds(seconds(host_time))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_refusal_stays_as_released_replicas_parse_it() {
+        let at = "2027-01-01T09:00:00.000001Z".parse().unwrap();
+        let now = "2027-01-01T10:00:00.500000Z".parse().unwrap();
+        let released = "the login is dated 2027-01-01T09:00:00.000001Z, but here it is 2027-01-01T10:00:00.500000Z: \
+                        one clock is wrong";
+        assert_eq!(clock_refusal(at, now), released);
+        assert_eq!(time_from_older_host(released), Some(now));
     }
 }

@@ -11,10 +11,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::codes;
-use althing::LedgerError;
 use althing::ledger::past::{NoSuchPoint, TwoEntries};
 use althing::ledger::signing::SignError;
 use althing::replay::ReplayError;
+use althing::{LedgerError, Timestamp};
 
 /// Why a request failed.
 #[derive(Debug, Clone)]
@@ -28,6 +28,8 @@ pub(crate) struct HttpError {
     pub(crate) hint: Option<String>,
     /// Whether the hint is only for programmers, so that pages leave it out.
     pub(crate) is_hint_about_api: bool,
+    /// The server's time, if a login was refused for its date.
+    pub(crate) server_time: Option<Timestamp>,
 }
 
 /// The length limit for a detail, in characters, since it may quote the client's input.
@@ -41,6 +43,7 @@ impl HttpError {
             detail: detail.to_string().chars().take(MAX_DETAIL).collect(),
             hint: None,
             is_hint_about_api: false,
+            server_time: None,
         }
     }
 
@@ -110,6 +113,7 @@ impl HttpError {
             code: self.code,
             detail: &self.detail,
             hint: self.hint.as_deref(),
+            server_time: self.server_time,
             status: self.status.as_u16(),
             title: self.status.canonical_reason(),
             kind: format!("urn:althing:problem:{}", self.code),
@@ -127,6 +131,9 @@ pub(crate) struct Problem<'a> {
     /// What to do about it.
     #[serde(skip_serializing_if = "Option::is_none")]
     hint: Option<&'a str>,
+    /// The server's time, if it refused a login for its date.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    server_time: Option<Timestamp>,
     /// The HTTP status.
     status: u16,
     /// The name of the HTTP status.

@@ -142,6 +142,7 @@ impl From<NodeError> for HttpError {
             error => match error.reason() {
                 Some(reason) => Self {
                     hint: error.hint().map(str::to_owned),
+                    server_time: error.server_time(),
                     ..Self::new(status_of(reason), reason.code(), &error)
                 },
                 None => Self::busy(codes::HOST_TROUBLE, error),

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use crate::error::CopyError;
+use crate::login;
 use crate::protocol::queue::GuardRefusal;
 use crate::protocol::role::Reason;
 use crate::transport::connection::HostError;
@@ -12,7 +13,7 @@ use althing::guards::Hazard;
 use althing::ledger::past::NoSuchPoint;
 use althing::ledger::signing::SignError;
 use althing::names::NameError;
-use althing::{LedgerError, StatementFailure};
+use althing::{LedgerError, StatementFailure, Timestamp};
 
 /// Why a [`Node`](crate::Node) could not do what it was asked to.
 #[derive(Debug, thiserror::Error)]
@@ -50,6 +51,7 @@ pub enum NodeError {
 pub struct Declined {
     reason: Reason,
     detail: String,
+    server_time: Option<Timestamp>,
 }
 
 impl Reason {
@@ -57,11 +59,31 @@ impl Reason {
         NodeError::Declined(Declined {
             reason: self,
             detail: detail.to_string(),
+            server_time: None,
         })
     }
 }
 
 impl NodeError {
+    /// Refuses a login that is dated `at`, which is too far from `now`.
+    pub(super) fn misdated_login(at: Timestamp, now: Timestamp) -> Self {
+        Self::Declined(Declined {
+            reason: Reason::RequestClock,
+            detail: login::clock_refusal(at, now),
+            server_time: Some(now),
+        })
+    }
+
+    /// This node's time, if it refused a login for its date.
+    #[doc(hidden)]
+    #[must_use]
+    pub const fn server_time(&self) -> Option<Timestamp> {
+        match self {
+            Self::Declined(declined) => declined.server_time,
+            _ => None,
+        }
+    }
+
     /// The stable code.
     #[must_use]
     pub fn code(&self) -> &str {

@@ -88,7 +88,7 @@ impl Node {
     ) -> Result<Option<NodeId>, NodeError> {
         let (HostLogin { at, key, .. }, now) = (login.content(), self.ledger.now());
         if !agree(*at, now) {
-            return Err(Reason::RequestClock.because(login::clock_refusal(*at, now)));
+            return Err(NodeError::misdated_login(*at, now));
         }
         let members = &view.state.members;
         if !members.knows_key(key) || !login.is_signed_by(key, &MlDsaVerifier) {

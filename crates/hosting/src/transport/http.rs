@@ -84,6 +84,20 @@ struct Problem {
     code: String,
     detail: String,
     hint: Option<String>,
+    server_time: Option<Timestamp>,
+}
+
+impl HttpResponse {
+    /// The host's time, if it refused a login for its date.
+    fn host_time(&self) -> Option<Timestamp> {
+        let problem: Problem = serde_json::from_slice(&self.body).ok()?;
+        if problem.code != codes::SESSION_CLOCK {
+            return None;
+        }
+        problem
+            .server_time
+            .or_else(|| login::time_from_older_host(&problem.detail))
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -176,12 +190,16 @@ impl HttpHost {
         let url = self.url.clone();
         match problem {
             // Overload and failures say nothing about the request, so it must not count as refused.
-            Ok(Problem { code, detail, hint }) if matches!(answer.status, 408 | 429 | 500..) => {
+            Ok(Problem {
+                code, detail, hint, ..
+            }) if matches!(answer.status, 408 | 429 | 500..) => {
                 let hint = hint.map_or_else(String::new, |hint| format!("; {hint}"));
                 let problem = format!("{detail} [{code}]{hint}");
                 HostError::Unreachable { url, problem }
             }
-            Ok(Problem { code, detail, hint }) => HostError::Refused {
+            Ok(Problem {
+                code, detail, hint, ..
+            }) => HostError::Refused {
                 url,
                 code,
                 detail,
@@ -332,8 +350,8 @@ impl HttpHost {
         let mut last = None;
         for key in self.keys.iter().chain(&stored) {
             let mut answer = self.send_login_at(path, key, login::own_time(system_time()))?;
-            if let Some(at) = login::stated_time(&self.refusal(&answer)) {
-                answer = self.send_login_at(path, key, at)?;
+            if let Some(host_time) = answer.host_time() {
+                answer = self.send_login_at(path, key, login::repeated_time(host_time))?;
             }
             if answer.status != 401 {
                 return Ok(Some(answer));
@@ -608,6 +626,33 @@ mod tests {
             let error = host.refusal(&HttpResponse { status: 503, body });
             assert!(!error.is_refusal(), "{error}");
             assert_eq!(host.is_waiting_after_restore(), expected, "{code}");
+        }
+    }
+
+    #[test]
+    fn the_hosts_time_comes_from_the_field_or_else_from_an_older_hosts_sentence() {
+        let now: Timestamp = "2027-01-01T10:00:00.500000Z".parse().unwrap();
+        let sentence = login::clock_refusal(Timestamp::EARLIEST, now);
+        for (problem, expected) in [
+            (
+                json!({"code": "session.clock", "detail": "other words", "server_time": now}),
+                Some(now),
+            ),
+            (
+                json!({"code": "session.clock", "detail": sentence}),
+                Some(now),
+            ),
+            (
+                json!({"code": "session.audience", "detail": sentence}),
+                None,
+            ),
+        ] {
+            let body = problem.to_string().into_bytes();
+            assert_eq!(
+                HttpResponse { status: 401, body }.host_time(),
+                expected,
+                "{problem}"
+            );
         }
     }
 

@@ -2,10 +2,24 @@
 
 use std::io::{Read as _, Write as _};
 
+use althing::Timestamp;
 use althing::testing::actions;
 use althing_server::TokenScope::{Check, Read, Sign, Submit};
 
 use super::harness::{Group, Server};
+
+#[test]
+fn a_login_with_a_wrong_date_is_told_the_time_to_retry_with() {
+    let group = Group::new();
+    let server = Server::start(&group, "signs");
+    let json = [("content-type", "application/json")];
+    let log_in = |at| server.ask("POST", "/v1/session", &json, &group.login_at(1, at));
+
+    let problem = log_in("2020-01-01T00:00:00.000001Z".parse().unwrap()).json();
+    assert_eq!(problem["code"], "session.clock");
+    let now: Timestamp = problem["server_time"].as_str().unwrap().parse().unwrap();
+    log_in(now).is(200);
+}
 
 #[test]
 fn a_token_opens_its_scopes_and_nothing_else() {

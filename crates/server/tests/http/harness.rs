@@ -129,9 +129,13 @@ impl Group {
 
     /// The words with which a member's machine logs in.
     pub fn login(&self, member: usize) -> String {
+        self.login_at(member, system_time())
+    }
+
+    pub fn login_at(&self, member: usize, at: althing::Timestamp) -> String {
         let key = &self.keys[member].key;
         let login = HostLogin {
-            at: system_time(),
+            at,
             audience: "localhost".to_owned(),
             key: key.public_key().clone(),
         };
