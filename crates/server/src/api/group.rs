@@ -11,6 +11,7 @@ use serde_json::Value;
 use crate::api::history::entry;
 use crate::api::old_fields::{Grants, Member, Members, ProposalDetails};
 use crate::api::shown::Shown;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::Asker;
@@ -279,7 +280,7 @@ fn member(state: &State, wanted: &str) -> Result<NodeId, HttpError> {
     let named = || state.members.named(wanted).or_else(left);
     let found = wanted.parse().ok().filter(has_id);
     found.or_else(|| named().map(|(id, _)| id)).ok_or_else(|| {
-        HttpError::not_found("member.unknown", "there is no such member")
+        HttpError::not_found(codes::MEMBER_UNKNOWN, "there is no such member")
             .api_hint("GET /v1/nodes lists them")
     })
 }
@@ -384,7 +385,7 @@ pub(crate) async fn node(
 ) -> Result<Shown<Member>, HttpError> {
     let view = move |state: &SettledState<'_>| {
         let found = NodeView::of(state, member(state, &id)?).map(Member::from);
-        found.ok_or_else(|| HttpError::not_found("member.unknown", "there is no such member"))
+        found.ok_or_else(|| HttpError::not_found(codes::MEMBER_UNKNOWN, "there is no such member"))
     };
     shown(&asker, parameters, view).await
 }

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
 use crate::api::shown::Shown;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
@@ -215,7 +216,7 @@ async fn login_for(
     body: &str,
 ) -> Result<Signed<HostLogin>, HttpError> {
     let signed: Signed<HostLogin> = serde_json::from_str(body)
-        .map_err(|error| HttpError::bad_request("body.malformed", error))?;
+        .map_err(|error| HttpError::bad_request(codes::BODY_MALFORMED, error))?;
     let audience = signed.content().audience.as_str();
     let header = headers
         .get(header::HOST)

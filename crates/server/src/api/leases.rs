@@ -20,6 +20,7 @@ use crate::api::schemas;
 use crate::api::shown::Shown;
 use crate::auth::access::{self, TokenScope};
 use crate::auth::expiring::imminent_expiry;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, RequestBody};
 use crate::service::{Asker, Service};
@@ -98,7 +99,7 @@ async fn hold(
     // The member signs confirmations based on its leases, so anonymous clients and other members must not add any.
     if !asker.client.is_own {
         let (status, message) = (StatusCode::UNAUTHORIZED, "a lease needs a token");
-        return Err(HttpError::new(status, "access.token-missing", message)
+        return Err(HttpError::new(status, codes::ACCESS_TOKEN_MISSING, message)
             .hint("the operator can create one with `althing token create NAME --scope record`"));
     }
 
@@ -111,11 +112,11 @@ async fn hold(
     let is_long = |lease: &Lease| lease.machine.len() > 255 || lease.context.len() > 128;
     if leases.len() > MAX_BATCH || leases.iter().any(is_long) {
         let message = "expected at most 100 leases, each with up to 128 context keys and a machine name of 255 bytes";
-        return Err(HttpError::bad_request("body.malformed", message));
+        return Err(HttpError::bad_request(codes::BODY_MALFORMED, message));
     }
     if waiting.len() > 1 || !waiting.values().all(WaitingWrapper::is_valid) {
         let message = "expected at most one waiting wrapper, in at most 1 KiB";
-        return Err(HttpError::bad_request("body.malformed", message));
+        return Err(HttpError::bad_request(codes::BODY_MALFORMED, message));
     }
 
     let token = asker.token()?;

@@ -14,6 +14,7 @@ use crate::api::description::{Endpoint, get, post};
 use crate::api::hosting::MAX_WAIT;
 use crate::api::schemas;
 use crate::auth::access::TokenScope::Read;
+use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{MAX_BODY, Parameters};
 use crate::service::{Asker, Service};
@@ -46,18 +47,22 @@ async fn exchange(
     let body = body.map_err(|_| {
         HttpError::new(
             StatusCode::REQUEST_TIMEOUT,
-            "body.slow",
+            codes::BODY_SLOW,
             "the body did not arrive in time",
         )
     })?;
     let body = body.map_err(|_| {
         let expected = format!("expected a whole body of at most {MAX_BODY} bytes");
-        HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, "body.too-long", expected)
+        HttpError::new(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            codes::BODY_TOO_LONG,
+            expected,
+        )
     })?;
 
     let _turn = EXCHANGES.acquire().await;
     let request: PeerRequest = serde_json::from_slice(&body)
-        .map_err(|error| HttpError::bad_request("body.malformed", error))?;
+        .map_err(|error| HttpError::bad_request(codes::BODY_MALFORMED, error))?;
     Ok(Json(
         service
             .on_node(move |node| Replication::of(node).exchange(&request))

@@ -271,16 +271,16 @@ fn paths(name: &str, parameters: &mut Parameters) -> Result<std::vec::IntoIter<S
 async fn record_events(asker: &Asker, body: RawBody) -> Result<ImportReport, HttpError> {
     let RawBody { bytes, room } = body;
     let text = str::from_utf8(&bytes);
-    let text = text.map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let text = text.map_err(|error| HttpError::bad_request(codes::BODY_MALFORMED, error))?;
     let events: Result<Vec<RecordEvent>, _> = serde_json::Deserializer::from_str(text)
         .into_iter()
         .collect();
-    let events = events.map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let events = events.map_err(|error| HttpError::bad_request(codes::BODY_MALFORMED, error))?;
 
     let allowed = [EventKind::Started, EventKind::Stopped, EventKind::Denied];
     if !events.iter().all(|event| allowed.contains(&event.kind())) {
         let message = "expected the event started, stopped or denied";
-        return Err(HttpError::bad_request("body.malformed", message));
+        return Err(HttpError::bad_request(codes::BODY_MALFORMED, message));
     }
 
     let (client, answered) = oneshot::channel();
@@ -367,7 +367,7 @@ impl From<LogError> for HttpError {
                 Self::new(StatusCode::PAYLOAD_TOO_LARGE, codes::BODY_TOO_LONG, error)
             }
             codes::RECORD_SUBJECT => bad("subject", error),
-            _ => Self::bad_request("body.malformed", error).hint(
+            _ => Self::bad_request(codes::BODY_MALFORMED, error).hint(
                 "pass options as query parameters, such as time_format=day-first or lenient=true",
             ),
         }

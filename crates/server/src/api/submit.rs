@@ -148,7 +148,8 @@ pub(crate) async fn submit(
         .iter()
         .map(|json| Command::from_reformatted(json.get()))
         .collect();
-    let commands = commands.map_err(|error| HttpError::bad_request("body.malformed", error))?;
+    let commands =
+        commands.map_err(|error| HttpError::bad_request(codes::BODY_MALFORMED, error))?;
     record(&asker, commands).await
 }
 

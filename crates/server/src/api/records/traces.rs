@@ -116,11 +116,15 @@ impl Encoding {
 }
 
 fn malformed(error: impl std::fmt::Display) -> HttpError {
-    HttpError::bad_request("body.malformed", error)
+    HttpError::bad_request(codes::BODY_MALFORMED, error)
 }
 
 fn unsupported(message: &str) -> HttpError {
-    HttpError::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, "body.type", message)
+    HttpError::new(
+        StatusCode::UNSUPPORTED_MEDIA_TYPE,
+        codes::BODY_TYPE,
+        message,
+    )
 }
 
 fn decompress(body: &[u8]) -> Result<Vec<u8>, HttpError> {
@@ -131,7 +135,7 @@ fn decompress(body: &[u8]) -> Result<Vec<u8>, HttpError> {
         let message = "the body expands to more than 64 MiB; export smaller batches";
         return Err(HttpError::new(
             StatusCode::PAYLOAD_TOO_LARGE,
-            "body.too-long",
+            codes::BODY_TOO_LONG,
             message,
         ));
     }
