@@ -167,6 +167,29 @@ fn a_revocation_names_its_approval_while_another_use_is_only_proposed() {
 }
 
 #[test]
+fn a_renewal_keeps_its_heading_whatever_its_title() {
+    let mut group = TestGroup::of(&[1; 2]);
+    let id = pass(&mut group, &scribe(&[("duration", "60 days")]));
+    let grant = group.state.grants.get(id).unwrap();
+    let view = crate::authorizations::GrantView::of(&settled(&group), id, grant);
+
+    let form = ProposalForm::renew(&view).and("title", "Another year");
+    let posted = form
+        .pairs()
+        .map(|(name, value)| (name.to_owned(), value.to_owned()));
+    assert_eq!(
+        ProposalForm::from_pairs(form.kind, posted).heading(),
+        "Renew an approval"
+    );
+
+    let change = ProposalForm::change_facts(&group.state, id).unwrap();
+    assert_eq!(
+        change.and("title", "Renew the contract").heading(),
+        "Change an approval"
+    );
+}
+
+#[test]
 fn each_early_renewal_adds_one_term_also_after_a_change_of_facts() {
     let mut group = TestGroup::of(&[1; 2]);
     let mut id = pass(&mut group, &scribe(&[("duration", "60 days")]));
