@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use axum::Json;
-use axum::body::to_bytes;
 use axum::extract::{Request, State};
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, header};
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
@@ -16,7 +15,7 @@ use crate::api::schemas;
 use crate::auth::access::TokenScope::Read;
 use crate::codes;
 use crate::error::HttpError;
-use crate::http::parameters::{MAX_BODY, Parameters};
+use crate::http::parameters::{MAX_BODY, Parameters, whole_body};
 use crate::service::{Asker, Service};
 use althing::values::label::Label;
 use althing::{Digest, Timestamp};
@@ -43,22 +42,7 @@ async fn exchange(
     State(service): State<Arc<Service>>,
     request: Request,
 ) -> Result<Json<SyncMessage>, HttpError> {
-    let body = timeout(service.patience, to_bytes(request.into_body(), MAX_BODY)).await;
-    let body = body.map_err(|_| {
-        HttpError::new(
-            StatusCode::REQUEST_TIMEOUT,
-            codes::BODY_SLOW,
-            "the body did not arrive in time",
-        )
-    })?;
-    let body = body.map_err(|_| {
-        let expected = format!("expected a whole body of at most {MAX_BODY} bytes");
-        HttpError::new(
-            StatusCode::PAYLOAD_TOO_LARGE,
-            codes::BODY_TOO_LONG,
-            expected,
-        )
-    })?;
+    let body = whole_body(request.into_body(), MAX_BODY, service.patience).await?;
 
     let _turn = EXCHANGES.acquire().await;
     let request: PeerRequest = serde_json::from_slice(&body)

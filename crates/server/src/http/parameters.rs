@@ -3,8 +3,9 @@
 use std::fmt::Display;
 use std::str::FromStr;
 use std::sync::Arc;
+use std::time::Duration;
 
-use axum::body::{HttpBody as _, to_bytes};
+use axum::body::{Body, Bytes, HttpBody as _, to_bytes};
 use axum::extract::{FromRequest, FromRequestParts, Query, Request};
 use axum::http::StatusCode;
 use axum::http::request::Parts;
@@ -182,16 +183,8 @@ impl RawBody {
         let asker = Asker::from_request_parts(&mut parts, service).await?;
 
         let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
-        let expected = format!("expected a whole body of at most {max_bytes} bytes");
-        let too_long = || {
-            HttpError::new(
-                StatusCode::PAYLOAD_TOO_LARGE,
-                codes::BODY_TOO_LONG,
-                &expected,
-            )
-        };
         if announced > max_bytes {
-            return Err(too_long());
+            return Err(too_long(max_bytes));
         }
 
         let length = if body.size_hint().exact().is_some() {
@@ -201,27 +194,38 @@ impl RawBody {
         };
         let room = asker.room(length).await?;
 
-        let received = timeout(service.patience, to_bytes(body, max_bytes)).await;
-        let received = received.map_err(|_| {
-            let message = format!(
-                "expected the whole body within {} s",
-                service.patience.as_secs()
-            );
-            HttpError::new(StatusCode::REQUEST_TIMEOUT, codes::BODY_SLOW, message)
-        })?;
-        let bytes = received.map_err(|error| {
-            // A chunked body announces no length, so it meets the limit only here.
-            if error.into_inner().is::<LengthLimitError>() {
-                too_long()
-            } else {
-                HttpError::bad_request(codes::BODY_INCOMPLETE, &expected)
-            }
-        })?;
+        let bytes = whole_body(body, max_bytes, service.patience).await?;
         Ok(Self {
             bytes: bytes.into(),
             room,
         })
     }
+}
+
+/// Reads a body of at most `max_bytes`, which has to arrive within `time_limit`.
+pub(crate) async fn whole_body(
+    body: Body,
+    max_bytes: usize,
+    time_limit: Duration,
+) -> Result<Bytes, HttpError> {
+    let received = timeout(time_limit, to_bytes(body, max_bytes)).await;
+    let received = received.map_err(|_| {
+        let message = format!("expected the whole body within {} s", time_limit.as_secs());
+        HttpError::new(StatusCode::REQUEST_TIMEOUT, codes::BODY_SLOW, message)
+    })?;
+
+    received.map_err(|error| {
+        if error.into_inner().is::<LengthLimitError>() {
+            too_long(max_bytes)
+        } else {
+            HttpError::bad_request(codes::BODY_INCOMPLETE, "the body was cut off")
+        }
+    })
+}
+
+fn too_long(max_bytes: usize) -> HttpError {
+    let message = format!("expected a whole body of at most {max_bytes} bytes");
+    HttpError::new(StatusCode::PAYLOAD_TOO_LARGE, codes::BODY_TOO_LONG, message)
 }
 
 impl RequestBody {

@@ -3,13 +3,11 @@
 
 use std::sync::Arc;
 
-use axum::body::{Body, to_bytes};
+use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::http::StatusCode;
 use axum::response::Response;
 use tokio::sync::Mutex;
 use tokio::task::block_in_place;
-use tokio::time::timeout;
 
 use super::content::{ROWS, part};
 use super::{Content, PageContent, PageSource, bare, drafts, login};
@@ -18,6 +16,7 @@ use crate::board::drafts::Drafts;
 use crate::board::drafts::requests::Request;
 use crate::codes;
 use crate::error::HttpError;
+use crate::http::parameters::whole_body;
 use crate::http::parameters::{Parameters, bad};
 use crate::service::{Asker, Service};
 use althing::values::label::Name;
@@ -175,23 +174,14 @@ pub(super) async fn submit(
     Path(secret): Path<String>,
     body: Body,
 ) -> Result<Response, HttpError> {
-    let bytes = timeout(service.patience, to_bytes(body, MAX_BODY))
-        .await
-        .map_err(|_| {
-            HttpError::new(
-                StatusCode::REQUEST_TIMEOUT,
-                codes::BODY_SLOW,
-                "the request took too long to arrive",
-            )
-        })?
-        .map_err(|_| {
-            HttpError::new(
-                StatusCode::PAYLOAD_TOO_LARGE,
-                codes::BODY_TOO_LONG,
-                "a request can be up to 64 KiB",
-            )
-            .hint("shorten it, and link to long documents")
-        })?;
+    let bytes = whole_body(body, MAX_BODY, service.patience).await;
+    let bytes = bytes.map_err(|error| match error.code {
+        codes::BODY_TOO_LONG => {
+            HttpError::new(error.status, error.code, "a request can be up to 64 KiB")
+                .hint("shorten it, and link to long documents")
+        }
+        _ => error,
+    })?;
     let form = RequestForm::from_pairs(form_urlencoded::parse(&bytes).into_owned());
 
     with_request(&service, &secret, |state, mut request| {

@@ -133,7 +133,20 @@ fn hostile_requests_have_clear_answers() {
          transfer-encoding: chunked\r\nconnection: close\r\n\r\n{}",
         format!("8000\r\n{}\r\n", "x".repeat(0x8000)).repeat(40)
     );
+    let garbled = |path: &str| {
+        format!(
+            "POST {path} HTTP/1.1\r\nhost: localhost\r\ncontent-type: {json}\r\n\
+             transfer-encoding: chunked\r\nconnection: close\r\n\r\n1\r\nx\r\nno size\r\n"
+        )
+    };
     for (name, request, status, code) in [
+        ("garbled", garbled("/v1/statements"), 400, "body.incomplete"),
+        (
+            "garbled by a peer",
+            garbled("/v1/peers/exchange"),
+            400,
+            "body.incomplete",
+        ),
         ("too long", post(json, "", &long), 413, "body.too-long"),
         ("too long without saying so", endless, 413, "body.too-long"),
         (
