@@ -1,4 +1,5 @@
-//! Requests of other members' installations and of token replicas, for stops that the host may not have.
+//! The routes through which other members' installations, and replicas that log in with a token, learn of stops. They
+//! work without the host, so a stop spreads even if the host is down or leaves it out.
 
 use std::time::Duration;
 

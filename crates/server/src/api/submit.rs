@@ -37,10 +37,11 @@ pub(crate) struct SubmitView {
     recorded: Vec<RecordedEntry>,
     /// The proposals that the statements are about, as they are now.
     proposals: Vec<ProposalView>,
-    /// If the server signed: what it worked out before, with its warnings.
+    /// If the server signed: the plan that it made first, with its warnings.
     #[serde(skip_serializing_if = "Option::is_none")]
     plan: Option<WordedPlan>,
-    /// What else the server signed so that the request does what it means, such as an abstention.
+    /// Further statements that the plan called for. For example, approving a revocation also takes back the member's
+    /// approval of any open vote that would undo it.
     also_signed: Vec<AlsoSigned>,
 }
 

@@ -143,7 +143,7 @@ impl UseIndex<'_> {
         }
 
         Err(format!(
-            "{} has got a new approval since this was prepared; prepare it again",
+            "{} has received a new approval since this was prepared; prepare it again",
             found.name()
         ))
     }
