@@ -67,7 +67,7 @@ def code_literals(source):
     """Most codes take a rare fault to provoke, so they are read from the string literals of non-test code."""
     no_code = re.compile(
         r"^(althing|cgroup|outages|votes|transport)\.|^artifact\.(layout|with-cache)$|-$"
-        r"|\.(jsonl?|md|lock|txt|toml|pem|html|css|js|svg|csv|sock|tmp|sig|example|py|log)$"
+        r"|(?<!^record)\.(jsonl?|md|lock|txt|toml|pem|html|css|js|svg|csv|sock|tmp|sig|example|py|log)$"
     )
     skipped = re.compile(r"test|presets|artifact_scope|crates/(bench|fuzz|model)|/codes\.rs")
     paths = sorted(source.glob("src/**/*.rs")) + sorted(source.glob("crates/*/src/**/*.rs"))

@@ -38,13 +38,18 @@ def description(cell: str, message: str) -> str:
     return (message + cell[quoted.end() :]).strip() if quoted else cell or message
 
 
+def is_compared(match: re.Match[str]) -> bool:
+    """Whether the code is compared or matched at this place, and not raised."""
+    before, after = match.string[: match.start()], match.string[match.end() :]
+    return before.endswith(("== ", "!= ", " | ")) or after.startswith((" =>", " | "))
+
+
 def generate():
     cells = dict(re.findall(r"^\| \[`(.*?)`\]\S* \| (.+) \|$", PAGE.read_text(), re.M))
     rows = {}
     for path, match in code_literals(ROOT):
         code, text = match[1], message(match)
-        # A client that compares a server's code does not raise it.
-        if match.string.endswith("error.code == ", 0, match.start()):
+        if is_compared(match):
             continue
         if code not in rows or (text and not rows[code][1]):
             rows[code] = (path.relative_to(ROOT), text)
