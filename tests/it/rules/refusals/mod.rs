@@ -51,8 +51,18 @@ fn each_attempt_is_accepted_or_refused_with_its_code() {
 #[test]
 fn every_code_has_an_attempt() {
     let source = include_str!("../../../../src/rules/refusal.rs");
-    let codes = source.split("=> \"").skip(1);
-    let codes: BTreeSet<&str> = codes.filter_map(|rest| rest.split('"').next()).collect();
+    let literals = source.split("=> \"").skip(1);
+    let mut codes: BTreeSet<&str> = literals.filter_map(|rest| rest.split('"').next()).collect();
+    for constant in include_str!("../../../../src/codes.rs")
+        .split("pub const ")
+        .skip(1)
+    {
+        let (name, rest) = constant.split_once(": &str = \"").unwrap();
+        if source.contains(&format!("=> codes::{name},")) {
+            codes.extend(rest.split('"').next());
+        }
+    }
+
     assert!(codes.len() > 30, "only {codes:?}");
     let attempted = attempts().map(|(_, _, code)| *code);
     let acts = ACTS.iter().map(|(_, _, outcome)| *outcome);
