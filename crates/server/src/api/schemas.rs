@@ -32,7 +32,28 @@ fn for_clients() -> impl Transform + Clone + Send + 'static {
         // Some make a field with a default mandatory.
         schema.remove("default");
         move_fields_into_variants(schema);
+        merge_names(schema);
     })
+}
+
+/// An enum with documented variants is derived as one constant for each, of which some client generators accept only
+/// the first. This makes it a string with examples, which also admits the variants of later releases.
+fn merge_names(schema: &mut Schema) {
+    let Some(Value::Array(variants)) = schema.get("oneOf") else {
+        return;
+    };
+    let names = variants.iter().map(|variant| variant["const"].as_str());
+    let Some(names) = names.collect::<Option<Vec<_>>>() else {
+        return;
+    };
+
+    let summary = schema.get("description").and_then(Value::as_str);
+    let mut description = format!("{}\n", summary.unwrap_or_default());
+    for (name, variant) in names.iter().zip(variants) {
+        let meaning = variant["description"].as_str().unwrap_or_default();
+        description += &format!("\n- `{name}`: {meaning}");
+    }
+    *schema = json_schema!({"type": "string", "description": description, "examples": names});
 }
 
 /// A struct with a flattened enum has fields beside its variants, which some client generators drop.

@@ -93,6 +93,27 @@ fn only_free_form_values_have_no_type() {
     }
 }
 
+/// The Python generator accepts only the first of several constant alternatives, and raises an error for the others.
+#[test]
+fn no_choice_of_names_is_written_as_alternatives() {
+    let is_choice = |schema: &Value| {
+        let alternatives = schema["oneOf"].as_array().into_iter().flatten();
+        alternatives.filter(|it| it["type"] == "string").count() > 1
+    };
+    let choices = top_schemas().into_iter().filter(|(_, it)| is_choice(it));
+    let places = Vec::from_iter(choices.map(|(place, _)| place));
+    assert_eq!(places, Vec::<String>::new());
+
+    let point = &DESCRIPTION["components"]["schemas"]["EnforcementPoint"];
+    assert_eq!(point["type"], "string");
+    assert!(
+        point["examples"]
+            .as_array()
+            .unwrap()
+            .contains(&json!("mcp"))
+    );
+}
+
 /// If two types have one name, the second gets a number, and which one that is depends on the order of the routes.
 #[test]
 fn no_schema_has_a_numbered_name() {
