@@ -150,7 +150,7 @@ pub struct GrantTerms {
     /// Its restrictions, such as environments, versions and artifact digests.
     #[serde(default, skip_serializing_if = "Scope::is_unrestricted")]
     pub scope: Scope,
-    /// The model or agent that may act.
+    /// The model or agent that may act, by its full id, such as `urn:model:triage`.
     pub subject: Subject,
 }
 
@@ -178,7 +178,7 @@ pub struct RevocationTerms {
     /// The grant to revoke, or `None` for all of the subject's grants.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub grant_id: Option<GrantId>,
-    /// The model or agent.
+    /// The model or agent, by its full id, such as `urn:model:triage`.
     pub subject: Subject,
 }
 

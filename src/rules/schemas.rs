@@ -80,6 +80,7 @@ schemas! {
     Scope => {
         "type": "object",
         "additionalProperties": {
+            "description": "The limit for a key that starts with `max_`, or else the allowed values in ascending order.",
             "anyOf": [{"type": "integer"}, {"type": "array", "items": {"type": "string"}}]
         }
     }
