@@ -390,24 +390,31 @@ pub fn claimed(
     state: &State,
     session: &CliSession,
 ) -> Result<ClaimedKey, CliError> {
+    let whom = node.map_or_else(String::new, |node| format!(" --for {node}"));
+    let hint = format!(
+        "ask the key's owner for the file that this writes: `althing key claim NAME --group {}{whom} --out claim.json`",
+        state.ledger
+    );
+
     let path = Path::new(file);
     if !path.exists() {
-        own_key(file, session)?;
+        own_key(file, session).map_err(|error| match error.code.as_str() {
+            codes::KEY_NOT_FOUND => {
+                error.hint(format!("{hint}. `althing key list` shows your own keys"))
+            }
+            _ => error,
+        })?;
         return claim_own(file, node, state.ledger, session);
     }
 
     let text = read_text(path)?;
     serde_json::from_str(&text).map_err(|error| {
         let problem = match PublicKeyExport::read(text.as_bytes()) {
-            Ok(_) => "this is only a public key, which its owner has not claimed for this group".to_owned(),
+            Ok(_) => "this is only a public key, which its owner has not claimed for this group"
+                .to_owned(),
             Err(_) => format!("expected a claimed key: {error}"),
         };
         let message = format!("{}: {problem}", path.display());
-        let whom = node.map_or_else(String::new, |node| format!(" --for {node}"));
-        let hint = format!(
-            "ask its owner for the file that this writes: `althing key claim NAME --group {}{whom} --out claim.json`",
-            state.ledger
-        );
         CliError::usage("key.claim", message).hint(hint)
     })
 }

@@ -119,6 +119,12 @@ const MISTAKES: &[(&str, i32, &str, &str)] = &[
         "neither a file nor a key adda",
     ),
     (
+        "propose add-member adda --title T --as ada",
+        4,
+        "key.not-found",
+        "`althing key claim NAME --group",
+    ),
+    (
         "propose add-node stranger.pub.json --title T --as ada",
         2,
         "key.claim",
