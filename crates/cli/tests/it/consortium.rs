@@ -538,7 +538,7 @@ fn members_come_and_go(year: &Year) {
     year.decide("remove-node eir", &four);
     let gone = year.run("eir", "status");
     assert!(
-        gone.stdout.says("was removed from the group") && !gone.stdout.says("key claim"),
+        gone.stdout.times_said("was removed from the group") == 1 && !gone.stdout.says("key claim"),
         "{gone:#?}"
     );
 

@@ -62,16 +62,20 @@ impl LedgerCopy {
         // failover.
         let advice = match view.state.members.present(view.state.host.node) {
             Some(_) => "",
-            None => "; the remaining members elect a new host with `althing host stand`",
+            None => "the remaining members elect a new host with `althing host stand`",
+        };
+        let with_advice = |problem: &str| match advice {
+            "" => problem.to_owned(),
+            advice => format!("{problem}; {advice}"),
         };
 
         if let Some(upstream) = AddressBook::upstream(&self.dir)
             && view.state.members.present(upstream).is_none()
         {
             let name = view.state.members.name_of(upstream);
-            let detail = format!(
-                "this replica follows {name}, which no longer receives the group's decisions{advice}"
-            );
+            let detail = with_advice(&format!(
+                "this replica follows {name}, which no longer receives the group's decisions"
+            ));
             self.local()
                 .report(Fault::Removed, &view.tree_head(), &detail);
             let hint = "get a read token from a current member, and run `althing join URL --token-file FILE`";
@@ -80,10 +84,11 @@ impl LedgerCopy {
 
         match self.is_removed(&view.state) {
             Some(true) => {
-                let detail = format!("this member was removed from the group{advice}");
+                let detail = with_advice("this member was removed from the group");
                 let hint = "to keep reading, run `althing join URL --token-file FILE` with an empty --keys directory";
+                // The fault's own message already states the removal.
                 self.local()
-                    .report(Fault::Removed, &view.tree_head(), &detail);
+                    .report(Fault::Removed, &view.tree_head(), advice);
                 return Err(CopyError::coded(REMOVED, detail, hint));
             }
             Some(false) => self.local().clear(Fault::Removed),
