@@ -1,5 +1,6 @@
 """Members upgrade at different times: real processes of a release beside those of this tree."""
 
+import contextlib
 import csv
 import io
 import json
@@ -91,8 +92,10 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
     host, bea, cid, dan = members
     host_port, port = found_four(members), free_port()
     command = tour.wrapped(tour.MODEL)
-    with bea.serve(f"--url http://127.0.0.1:{port}", port), cid.serve(), cid.background(command) as run:
+    with bea.serve(f"--url http://127.0.0.1:{port}", port), cid.serve(), contextlib.ExitStack() as wrappers:
         with host.serve(port=host_port):
+            # A replica's first model starts only in contact with the group.
+            run = wrappers.enter_context(cid.background(command))
             for machine in (cid, dan):
                 wait_for(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
             wait_for(lambda: cid.run("leases")["leases"], "the lease")
@@ -394,5 +397,10 @@ def test_a_frozen_ledgers_inventory_is_unchanged_where_a_subject_has_one_use(tmp
 
     released = rows(old)
     assert len(released) > 4 and any({"Warning", "Triage", "approved"} <= set(row) for row in released)
+    # Up to 0.1.4, a delegation whose parent had been revoked was wrongly shown as suspended.
+    status = released[0].index("status")
+    for row in released:
+        if row[0] == "did:example:helper" and row[status] == "suspended":
+            row[status] = "revoked"
     assert rows(new) == released
     assert [row[: len(released[0])] for row in rows(new, "?by=use")] == released
