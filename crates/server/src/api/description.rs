@@ -230,7 +230,7 @@ const PARAMETERS: [(&str, &str, &str); 55] = [
     ("wait", "0", "Seconds to wait for something new, up to 30"),
     (
         "member",
-        "3f2a91c0-0000-8000-8000-000000000000",
+        "did:pqaid:0000000000000000000000000000000000000000000000000000000000000000",
         "The id of the member that asks",
     ),
     (

@@ -112,5 +112,5 @@ pub(crate) fn response<V: View + JsonSchema>(generator: &mut SchemaGenerator) ->
 
 /// The body of a `POST` that needs none.
 pub(crate) fn ignored(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({"description": "Free-form: the body is ignored."})
+    json_schema!({"description": "Free-form: the body is ignored, so send `{}`."})
 }
