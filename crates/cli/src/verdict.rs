@@ -218,7 +218,7 @@ impl<'a> Verdict<'a> {
 
     /// The sentence that came with the answer, with the subject's short name.
     ///
-    /// Servers state some facts only there, such as an open vote or the end of a freeze, so it can't be worded anew.
+    /// Servers state some facts only there, such as an open vote or the end of a freeze, so it has to be reused.
     fn given_sentence(&self) -> String {
         let Decision {
             sentence, subject, ..
