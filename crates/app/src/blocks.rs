@@ -11,6 +11,7 @@ use althing::names::NameError;
 use althing::records::{EventKind, RecordEvent, RecordsError};
 use althing::storage::LockTimeout;
 use althing::{GrantKind, State, Subject, SubjectName, Timestamp};
+use althing_views::model::standing::has_block;
 use althing_views::{View, layout};
 
 /// An operator's request to set or remove a block.
@@ -106,14 +107,8 @@ impl BlockOrder<'_> {
 pub fn subject_named(dir: &Path, name: &SubjectName) -> Result<Option<Subject>, NameError> {
     // If the blocks can't be read, the caller reports the name as unknown and removes nothing.
     let blocks = Installation::at(dir).blocks().unwrap_or_default();
-    let found = name.resolve_among(|subject| is_among(&blocks, subject))?;
+    let found = name.resolve_among(|subject| has_block(&blocks, subject))?;
     Ok(found.map(|(_, subject)| subject))
-}
-
-pub(crate) fn is_among(blocks: &[Block], subject: &Subject) -> bool {
-    blocks
-        .iter()
-        .any(|block| block.subject.as_ref() == Some(subject))
 }
 
 /// Returns the blocks in force. Other members don't get to see who set a block or why.

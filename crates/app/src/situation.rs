@@ -8,7 +8,6 @@ use std::io;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use crate::blocks;
 use crate::invitations::Invitations;
 use althing::authorization::Authorizer;
 use althing::ledger::Moment;
@@ -18,6 +17,7 @@ use althing_hosting::Node;
 use althing_hosting::internal::ledger_dir;
 use althing_views::SettledState;
 use althing_views::model::refusals::Refusal;
+use althing_views::model::standing::has_block;
 use althing_views::moment::MomentViews as _;
 use althing_views::wording::names::Names;
 
@@ -124,7 +124,7 @@ impl<'a> Situation<'a> {
     pub fn is_blocked_or_refused(&self, subject: &Subject) -> bool {
         let was_refused =
             |records| !Refusal::all(self.authorizer, records, Some(subject)).is_empty();
-        blocks::is_among(self.authorizer.blocks(), subject) || self.records().is_ok_and(was_refused)
+        has_block(self.authorizer.blocks(), subject) || self.records().is_ok_and(was_refused)
     }
 }
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::SettledState;
 use crate::authorizations::FreezeView;
 use crate::layout::log_time;
-use crate::model::standing::KINDS;
+use crate::model::standing::{KINDS, has_block};
 use althing::authorization::{Authorizer, DenialCause, LocalDenial};
 use althing::records::{Enforcement, EventKind, UseCounts};
 use althing::{GrantKind, Subject, Timestamp};
@@ -66,11 +66,7 @@ impl StopReport {
         let mut subjects = holders
             .map(|grant| &grant.terms.subject)
             .chain([&self.subject]);
-        let is_blocked = |subject: &Subject| {
-            let mut blocks = authorizer.blocks().iter();
-            blocks.any(|block| block.subject.as_ref() == Some(subject))
-        };
-        self.cause != "blocked" || subjects.any(is_blocked)
+        self.cause != "blocked" || subjects.any(|subject| has_block(authorizer.blocks(), subject))
     }
 
     /// All reports, the newest first.

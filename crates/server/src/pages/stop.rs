@@ -22,6 +22,7 @@ use althing_hosting::internal::open_stop;
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::by_use;
+use althing_views::model::standing::has_block;
 use althing_views::pages::Markup;
 use althing_views::pages::board::plan::{changes, if_approved};
 use althing_views::pages::board::stop::{self as markup, link};
@@ -163,11 +164,7 @@ fn chooser(source: &PageSource<'_>) -> Markup {
 }
 
 pub(super) fn is_blocked(source: &PageSource<'_>, subject: &Subject) -> bool {
-    source
-        .authorizer
-        .blocks()
-        .iter()
-        .any(|block| block.subject.as_ref() == Some(subject))
+    has_block(source.authorizer.blocks(), subject)
 }
 
 /// Has the server sign the freeze. For an operator, it first blocks the subject locally, because a block works even if

@@ -1,7 +1,9 @@
 //! Maps the library's `GrantStanding` to the statuses that lists and charts show. Nothing is decided here.
 
 use super::system_uses::was_live;
-use althing::authorization::{DenialCause, GrantStanding, LocalDenial, Permission, Standings};
+use althing::authorization::{
+    Block, DenialCause, GrantStanding, LocalDenial, Permission, Standings,
+};
 use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::{Action, Grant, GrantId, GrantKind, ProposalId, Scope, State, Subject, Timestamp};
@@ -59,6 +61,13 @@ impl Status {
 
 /// The kinds that a subject can be asked about. Delegations count as an agent's grants.
 pub(crate) const KINDS: [GrantKind; 2] = [GrantKind::Model, GrantKind::Agent];
+
+/// Whether one of `blocks` is on this very subject.
+pub fn has_block(blocks: &[Block], subject: &Subject) -> bool {
+    blocks
+        .iter()
+        .any(|block| block.subject.as_ref() == Some(subject))
+}
 
 /// The scope key of a model's weights.
 pub(crate) const ARTIFACT: &str = "artifact";
