@@ -1,0 +1,33 @@
+"""Runs any command. Arguments may be paths or numbers, and options are those of `subprocess`."""
+
+import subprocess
+from contextlib import contextmanager
+
+TIMEOUT_SECONDS = 600
+
+
+def attempt(*command, **options):
+    """Returns the finished process, whatever its exit code. It never reads from the developer's terminal."""
+    if options.get("input") is None:
+        options.setdefault("stdin", subprocess.DEVNULL)
+    return subprocess.run(list(map(str, command)), capture_output=True, text=True, timeout=TIMEOUT_SECONDS, **options)
+
+
+def output(result, code=0):
+    """Checks a finished process's exit code, and returns its standard output."""
+    assert result.returncode == code, f"{result.args}: exit {result.returncode}\n{result.stdout}\n{result.stderr}"
+    return result.stdout
+
+
+def run(*command, **options):
+    return output(attempt(*command, **options))
+
+
+@contextmanager
+def background(*command, **options):
+    """Starts a process, and kills it at the end of the block."""
+    with subprocess.Popen(list(map(str, command)), stdin=subprocess.DEVNULL, **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
