@@ -12,6 +12,11 @@ from .processes import run
 OWNER = "postgres" if os.geteuid() == 0 else None
 
 
+def tool(name):
+    """Finds one of PostgreSQL's programs, which Debian keeps off the PATH."""
+    return max(Path("/usr/lib/postgresql").glob(f"*/bin/{name}"), default=name)
+
+
 class Servers(ExitStack):
     """A primary and its standbys, which end with the block. Without a password they trust the user `althing`."""
 
@@ -22,11 +27,9 @@ class Servers(ExitStack):
         if OWNER:
             shutil.chown(self.directory, OWNER)
 
-    def tool(self, name, *arguments):
-        """Runs one of PostgreSQL's programs, which Debian keeps off the PATH."""
-        program = max(Path("/usr/lib/postgresql").glob(f"*/bin/{name}"), default=name)
+    def run(self, name, *arguments):
         env = {"PATH": os.environ["PATH"], "PGHOST": "127.0.0.1", "PGUSER": "althing", "PGPASSWORD": self.password}
-        return run(program, *arguments, env=env, user=OWNER, cwd=self.directory)
+        return run(tool(name), *arguments, env=env, user=OWNER, cwd=self.directory)
 
     def start_primary(self, port, settings=""):
         """The settings are lines for postgresql.conf."""
@@ -34,20 +37,20 @@ class Servers(ExitStack):
         if self.password:
             (self.directory / "password").write_text(self.password)
             login = ["--auth=scram-sha-256", "--pwfile=password"]
-        self.tool("initdb", "--pgdata=primary", "--username=althing", "--encoding=UTF8", "--no-sync", *login)
+        self.run("initdb", "--pgdata=primary", "--username=althing", "--encoding=UTF8", "--no-sync", *login)
         with (self.directory / "primary/postgresql.conf").open("a") as file:
             file.write(settings)
         self._start("primary", port)
 
     def start_standby(self, name, port, primary_port):
         source = f"port={primary_port} application_name={name}"
-        self.tool("pg_basebackup", "--pgdata", name, "--dbname", source, "--checkpoint=fast", "-R")
+        self.run("pg_basebackup", "--pgdata", name, "--dbname", source, "--checkpoint=fast", "-R")
         self._start(name, port)
 
     def _start(self, name, port):
         options = f"-p {port} -c listen_addresses=127.0.0.1 -c unix_socket_directories="
-        self.tool("pg_ctl", "start", "--pgdata", name, "--log", f"{name}.log", "--options", options)
-        self.callback(self.tool, "pg_ctl", "stop", "--pgdata", name, "--mode=immediate")
+        self.run("pg_ctl", "start", "--pgdata", name, "--log", f"{name}.log", "--options", options)
+        self.callback(self.run, "pg_ctl", "stop", "--pgdata", name, "--mode=immediate")
 
 
 @contextmanager
